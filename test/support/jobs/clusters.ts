@@ -1,4 +1,4 @@
-import type { RaftError, RaftMetrics, RaftNode, RaftWarning } from 'raftbeat';
+import type { Elector, RaftError, RaftMetrics, RaftNode, RaftWarning } from 'raftbeat';
 import { A, B, C, L } from '../constants.js';
 import { HostCluster } from '../virtual/host-cluster.js';
 import type { Network } from '../virtual/network.js';
@@ -7,12 +7,7 @@ import type { World } from '../virtual/time.js';
 
 /** One process, as the job tests see it. For a node, `raft` and `service` are the same object. */
 export interface JobMember {
-  readonly raft: Pick<RaftNode, 'whileLeader' | 'isLeader' | 'waitForLeader' | 'fencingToken'> & {
-    resign(): Promise<unknown>;
-    on(name: 'error', listener: (error: RaftError) => void): unknown;
-    on(name: 'makeLeader' | 'leaderLost', listener: () => void): unknown;
-    emit(name: 'error', error: RaftError): unknown;
-  };
+  readonly raft: Elector & { emit(name: 'error', error: RaftError): unknown };
   readonly service: {
     start(): Promise<void>;
     stop(): Promise<void>;

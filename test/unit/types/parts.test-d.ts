@@ -11,7 +11,7 @@ import type { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expectTypeOf, test } from 'vitest';
 
 describe('Transport', () => {
-  test('is implemented by the built-in stores', () => {
+  test('is implemented by the built-in transports', () => {
     expectTypeOf<HttpTransport | NacosTransport | WebSocketTransport>().toExtend<Transport>();
     expectTypeOf(new MemoryNetwork().transport()).toExtend<Transport>();
   });
@@ -87,7 +87,7 @@ describe('The contracts', () => {
 });
 
 test('internal members are not in the published declarations', () => {
-  expectTypeOf<import('raftbeat').RaftCore>().not.toHaveProperty('state');
-  expectTypeOf<import('raftbeat').RaftPeerSet>().not.toHaveProperty('state');
-  expectTypeOf<import('raftbeat').MemoryNetwork>().not.toHaveProperty('attach');
+  expectTypeOf<RaftCore>().not.toHaveProperty('state');
+  expectTypeOf<RaftPeerSet>().not.toHaveProperty('state');
+  expectTypeOf<MemoryNetwork>().not.toHaveProperty('attach');
 });

@@ -14,8 +14,8 @@ import { load, run } from './vitest.js';
 const TESTS = {
   // Joining takes several nodes and restarts, so its rules are tested on whole nodes.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
-  node: /^(unit\/(node|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
-  jobs: /^unit\/(jobs\/.*|runtime\/jobs\/.*|(host|replicas)\/jobs|schedule\/(attempts|stop-in-run))\.test\.ts$/,
+  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+  jobs: /^unit\/(jobs\/.*|schedule\/(attempts|stop-in-run))\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
   replicas: /^unit\/replicas\/.*\.test\.ts$/,

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
-import { settle } from '../../support/promises.js';
+import { delayTransferReplies, groupCluster } from '../../support/jobs/clusters.js';
+import { startCluster } from '../../support/jobs/suite.js';
+import { outcome, settle } from '../../support/promises.js';
 import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
@@ -56,4 +58,28 @@ describe("a group's handover waits for its job", () => {
     }
     expect([...together]).toEqual([]);
   });
+});
+
+test('resign() resolves if the successor takes over but its reply times out', async () => {
+  const cluster = groupCluster(3);
+  const { world, leader, untilFailover } = await startCluster(cluster);
+  delayTransferReplies(cluster.network, () => 5 * L);
+  const resigned = leader.raft.resign();
+  resigned.catch(() => {});
+  await untilFailover(L / 2);
+  await world.advance(2 * L);
+  expect(await outcome(resigned)).toBe('resolved');
+});
+
+test('resign(to) rejects if that host is stopped', async () => {
+  const hosts = new HostCluster([A, B, C], { groups: 1 });
+  await hosts.elect();
+  const { leader, others } = hosts.rolesOf('g0');
+  await hosts.stop(others[0]);
+  const resigned = hosts
+    .group(leader.ip)
+    .resign(others[0].ip)
+    .catch(({ code }) => code);
+  await hosts.until(() => hosts.leadersOf('g0').length === 1);
+  expect(await resigned).toBe('UNREACHABLE');
 });

@@ -1,10 +1,10 @@
 import type { PeerSnapshot } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../../support/promises.js';
-import { HOLD, LOSE } from '../../../support/virtual/network.js';
-import { NodeCluster } from '../../../support/virtual/node-cluster.js';
-import { beat } from '../../../support/virtual/requests.js';
+import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
+import { HOLD, LOSE } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
@@ -397,4 +397,19 @@ test('peers are returned as copies, so that a caller can change them without har
   await cluster.advance(2 * L);
   expect(cluster.leaders).toEqual([leader.ip]);
   expect(leader.node.peers.map(({ term }) => term)).toEqual([1, 1, 1]);
+});
+
+test('elect() does not resolve if the lease expired during a pause after the election', async () => {
+  const cluster = new NodeCluster();
+  let blocked = '';
+  for (const { ip, node, host } of cluster.peers)
+    node.on('makeLeader', ({ leader }) => {
+      if (leader.ip !== ip || blocked !== '') return;
+      blocked = ip;
+      const now = host.now.bind(host);
+      host.now = () => now() + 2 * L;
+    });
+  const elected = new Map(cluster.peers.map(({ ip, node }) => [ip, node.elect()]));
+  await cluster.until(() => blocked !== '');
+  expect(await outcome(elected.get(blocked) as Promise<unknown>)).toBe('pending');
 });

@@ -1,9 +1,12 @@
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { L } from '../../support/constants.js';
-import { HANDOVER_MS } from '../../support/jobs/clusters.js';
+import { HANDOVER_MS, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
 import { jobSuite } from '../../support/jobs/suite.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
 import { World } from '../../support/virtual/time.js';
+
+forbidUnhandledRejections();
 
 jobSuite('Replica', (size) => {
   const world = new World();
@@ -11,3 +14,5 @@ jobSuite('Replica', (size) => {
   const replicas = Array.from({ length: size }, () => new Replica({ ...options, clock: world.host() }));
   return { world, members: replicas.map((replica) => ({ raft: replica, service: replica })) };
 });
+
+for (const [name, create] of PEER_CLUSTERS) jobSuite(name, create);

@@ -1,9 +1,9 @@
 import { type LeaderContext, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { A, B, C, H, L } from '../../../support/constants.js';
-import { forbidUnhandledRejections, gate, outcome, settle } from '../../../support/promises.js';
-import { HOLD } from '../../../support/virtual/network.js';
-import { NodeCluster } from '../../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
+import { HOLD } from '../../support/virtual/network.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 

@@ -1,12 +1,16 @@
 import { type LeaderContext, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, L } from '../../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../../support/promises.js';
-import { NodeCluster } from '../../../support/virtual/node-cluster.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { delayTransferReplies, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
+import { startCluster } from '../../support/jobs/suite.js';
+import { outcome, settle } from '../../support/promises.js';
+import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
-forbidUnhandledRejections();
+checkHosts();
 
 const failure = new Error('the database does not answer');
+const fail = (): Promise<never> => Promise.reject(failure);
 
 function untilAborted({ signal }: LeaderContext): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
@@ -51,10 +55,10 @@ describe('a job that throws on the leader', () => {
     const { node, errors } = cluster.peer(A);
     await node.start();
     await cluster.until(() => node.isLeader());
-    const fail = (): never => {
+    const failAtOnce = (): never => {
       throw failure;
     };
-    await expect(node.whileLeader(fail)).rejects.toBe(failure);
+    await expect(node.whileLeader(failAtOnce)).rejects.toBe(failure);
     expect(node.isLeader()).toBe(true);
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
@@ -239,4 +243,81 @@ test('an error without a listener is printed once per cause, with its code and a
   }
   expect(printed).toHaveLength(2);
   expect(printed[0]).toMatch(/^raftbeat a:1: STORE_FAILED: the store could not save term 7\. What to do: /);
+});
+
+describe.each(PEER_CLUSTERS)('%s: a job that failed without retry', (_, create) => {
+  test('is reported until the same code is registered again', async () => {
+    const { world, leader, others, untilFailover, warnings } = await startCluster(create(2));
+    const faults = () => leader.service.metrics().health.jobFaults.map(({ state }) => state);
+    const errors: string[] = [];
+    leader.raft.on('error', ({ code }) => errors.push(code));
+    const register = (fails: boolean) =>
+      void leader.raft.whileLeader(() => fails && Promise.reject(new Error('down'))).catch(() => {});
+    register(true);
+    await untilFailover();
+    await world.advance(L);
+
+    void leader.raft.whileLeader(() => {});
+    void others[0].raft.resign();
+    await world.advance(4 * L);
+    expect([faults(), warnings]).toEqual([['failed'], ['JOB_NOT_RUNNING']]);
+    // The second job may be a fallback, so it is left to run.
+    expect([leader.raft.isLeader(), errors]).toEqual([true, []]);
+
+    register(false);
+    expect(faults()).toEqual([]);
+  });
+});
+
+describe.each(PEER_CLUSTERS)('%s', (_, create) => {
+  test.each([
+    ['is late', L / 2],
+    ['times out', 2 * L],
+  ])('keeps a leadership that returns while the reply to its transfer %s', async (_, delayMs) => {
+    const cluster = create(2);
+    const { world, leader, others } = await startCluster(cluster);
+    delayTransferReplies(cluster.network, () => delayMs);
+    const signals: AbortSignal[] = [];
+    void leader.raft.whileLeader(({ signal }) => signals.push(signal));
+    void others[0].raft.whileLeader(fail, { retry: true });
+    await settle();
+    leader.raft.resign().catch(() => {});
+    await world.advance(2 * L);
+    expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+  });
+
+  test('does not hand a failing job to a peer that is down', async () => {
+    const { world, leader, others, until } = await startCluster(create(3));
+    await others[0].service.stop();
+    await world.advance(L);
+    void leader.raft.whileLeader(fail, { retry: true });
+    await until(() => others[1]?.raft.isLeader() === true, L / 2);
+  });
+});
+
+test('a failing job moves to another node under the Nacos rules, which have no transfer', async () => {
+  let draws = 0;
+  const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.618) % 1 });
+  const { leader } = await cluster.elect();
+  void leader.node.whileLeader(fail, { retry: true });
+  await cluster.advance(4 * L);
+  expect(cluster.leaders).toEqual([expect.not.stringMatching(leader.ip)]);
+});
+
+test('balancing keeps a group away from the host on which its job failed, until the job is replaced', async () => {
+  const hosts = new HostCluster([A, B, C], { groups: 3, heartbeatMs: L / 4 });
+  const { raft, events } = hosts.site(A);
+  for (const group of raft.groups) group.whileLeader(() => Promise.reject(new Error('down'))).catch(() => {});
+  await hosts.start();
+  await hosts.advance(12 * L);
+  events.length = 0;
+  await hosts.advance(8 * L);
+  expect([leads(raft), events]).toEqual([[], []]);
+  const { ok, jobFaults } = raft.metrics().health;
+  expect([ok, jobFaults[0]]).toMatchObject([
+    true,
+    { state: 'failed', group: expect.stringMatching(/^g\d$/) },
+  ]);
+  for (const group of raft.groups) void group.whileLeader(() => {});
+  await hosts.until(() => hosts.isEven());
 });

@@ -5,37 +5,6 @@ import { checkHosts, HostCluster, leads } from '../../support/virtual/host-clust
 
 checkHosts();
 
-test('balancing keeps a group away from the host on which its job failed, until the job is replaced', async () => {
-  const hosts = new HostCluster([A, B, C], { groups: 3, heartbeatMs: L / 4 });
-  const { raft, events } = hosts.site(A);
-  for (const group of raft.groups) group.whileLeader(() => Promise.reject(new Error('down'))).catch(() => {});
-  await hosts.start();
-  await hosts.advance(12 * L);
-  events.length = 0;
-  await hosts.advance(8 * L);
-  expect([leads(raft), events]).toEqual([[], []]);
-  const { ok, jobFaults } = raft.metrics().health;
-  expect([ok, jobFaults[0]]).toMatchObject([
-    true,
-    { state: 'failed', group: expect.stringMatching(/^g\d$/) },
-  ]);
-  for (const group of raft.groups) void group.whileLeader(() => {});
-  await hosts.until(() => hosts.isEven());
-});
-
-test('resign(to) rejects if that host is stopped', async () => {
-  const hosts = new HostCluster([A, B, C], { groups: 1 });
-  await hosts.elect();
-  const { leader, others } = hosts.rolesOf('g0');
-  await hosts.stop(others[0]);
-  const resigned = hosts
-    .group(leader.ip)
-    .resign(others[0].ip)
-    .catch(({ code }) => code);
-  await hosts.until(() => hosts.leadersOf('g0').length === 1);
-  expect(await resigned).toBe('UNREACHABLE');
-});
-
 test('stop() right after leave() lets the transfer finish', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 1 });
   await hosts.elect();

@@ -1,19 +1,6 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { Leadership } from '../../../../src/runtime/jobs/lease-signal.js';
-import { Waiters } from '../../../../src/runtime/waiters.js';
-
-describe('a leadership', () => {
-  test('aborts its signal once when it ends, with the term in the reason', () => {
-    const leadership = new Leadership(7);
-    expect([leadership.fencingToken, leadership.signal.aborted]).toEqual([7, false]);
-    leadership.end();
-    const { reason } = leadership.signal;
-    expect(reason).toMatchObject({ code: 'NOT_LEADER', term: 7 });
-    leadership.end();
-    expect(leadership.signal.reason).toBe(reason);
-  });
-});
+import { Waiters } from '../../../src/runtime/waiters.js';
 
 /** A signal that counts its listeners. */
 function counted() {

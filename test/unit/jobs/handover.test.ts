@@ -1,8 +1,9 @@
 import type { LeaderContext } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, H, L } from '../../../support/constants.js';
-import { forbidUnhandledRejections, outcome, settle } from '../../../support/promises.js';
-import { NodeCluster, type Peer } from '../../../support/virtual/node-cluster.js';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { untilAborted } from '../../support/jobs/clusters.js';
+import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
+import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
@@ -135,56 +136,46 @@ test('a rejected removal does not abort the job', async () => {
   expect(seen.last?.signal.aborted).toBe(false);
 });
 
-describe('the signal of a job', () => {
-  test("is aborted in the first statement after a pause, even when combined with a caller's signal", async () => {
-    const cluster = new NodeCluster();
-    const { leader } = await cluster.elect();
-    const contexts: LeaderContext[] = [];
-    const note = (context: LeaderContext): void => void contexts.push(context);
-    void leader.node.whileLeader(note);
-    void leader.node.whileLeader(note, { signal: new AbortController().signal });
-    contexts.push(await leader.node.elect());
-    await settle();
-    leader.host.stall();
-    await cluster.advance(2 * L);
-    // Read each signal through a different accessor first.
-    expect(contexts[0]?.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
-    expect(() => contexts[1]?.signal.throwIfAborted()).toThrow(
-      expect.objectContaining({ code: 'NOT_LEADER' }),
-    );
-    expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, true, true]);
-  });
-
-  test('fires its abort event at lease expiry, even while a hung save blocks the queue', async () => {
+describe('a leader that removes itself', () => {
+  async function elected() {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { leader } = await cluster.elect();
-    const { signal } = await leader.node.elect();
-    let abortedAt = 0;
-    signal.addEventListener('abort', () => {
-      abortedAt = cluster.now;
-    });
-    leader.store.hangs = true;
-    void leader.node.publish('key', 1).catch(() => {});
-    await settle();
-    const endsAt = cluster.now + leader.node.leaseLeftMs;
-    await cluster.advance(2 * L);
-    expect(abortedAt).toBeGreaterThanOrEqual(endsAt);
-    expect(abortedAt).toBeLessThanOrEqual(endsAt + 1);
-    leader.store.release();
-  });
-});
+    await cluster.advance(H);
+    return { cluster, ...leader };
+  }
 
-test('elect() does not resolve if the lease expired during a pause after the election', async () => {
-  const cluster = new NodeCluster();
-  let blocked = '';
-  for (const { ip, node, host } of cluster.peers)
-    node.on('makeLeader', ({ leader }) => {
-      if (leader.ip !== ip || blocked !== '') return;
-      blocked = ip;
-      const now = host.now.bind(host);
-      host.now = () => now() + 2 * L;
+  test('waits for its job under any spelling of its id', async () => {
+    const { cluster, ip, node, host } = await elected();
+    void node.whileLeader(async (context) => {
+      await untilAborted(context);
+      await new Promise<void>((resolve) => void host.setTimer(resolve, L));
     });
-  const elected = new Map(cluster.peers.map(({ ip, node }) => [ip, node.elect()]));
-  await cluster.until(() => blocked !== '');
-  expect(await outcome(elected.get(blocked) as Promise<unknown>)).toBe('pending');
+    await settle();
+    void node.removePeer(ip.toUpperCase());
+    expect(await cluster.until(() => cluster.leaders.length === 1)).toBeGreaterThanOrEqual(L);
+  });
+
+  test.each(['after', 'during'])('completes its transfer if it is stopped %s the removal', async (when) => {
+    const { cluster, ip, node } = await elected();
+    const removed = node.removePeer(ip);
+    const stopped = when === 'after' ? removed.then(() => node.stop()) : node.stop();
+    await cluster.advance(H);
+    await Promise.all([removed, stopped]);
+    expect(cluster.sent(ip, 'transfer').map(({ signal }) => signal.aborted)).toEqual([false]);
+    expect(cluster.leaders).toHaveLength(1);
+  });
+
+  test('does not bypass its job when the previous change commits while the removal is queued', async () => {
+    const { cluster, ip, node, store } = await elected();
+    const { signal } = await node.elect();
+    void node.removePeer(ip === A ? B : A);
+    await settle();
+    store.hangs = true;
+    void node.publish('key', 1);
+    await cluster.advance(H / 2);
+    const removed = node.removePeer(ip).catch(({ code }) => code);
+    store.release();
+    await cluster.advance(H);
+    expect([await removed, signal.aborted]).toEqual(['BUSY', false]);
+  });
 });

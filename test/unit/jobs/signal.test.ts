@@ -1,0 +1,72 @@
+import type { LeaderContext } from 'raftbeat';
+import { describe, expect, test, vi } from 'vitest';
+import { Leadership } from '../../../src/runtime/jobs/lease-signal.js';
+import { A, B, C, L } from '../../support/constants.js';
+import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+
+forbidUnhandledRejections();
+
+test('a signal aborts once where abort() itself reads signal.aborted, as on Deno', () => {
+  const { abort } = AbortController.prototype;
+  vi.spyOn(AbortController.prototype, 'abort').mockImplementation(function (this: AbortController, reason) {
+    if (!this.signal.aborted) abort.call(this, reason);
+  });
+  const leadership: Leadership = new Leadership(7, () => leadership.end());
+  const listener = vi.fn();
+  leadership.signal.addEventListener('abort', listener);
+  expect(leadership.signal.aborted).toBe(true);
+  expect(leadership.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 7 });
+  expect(listener).toHaveBeenCalledOnce();
+});
+
+describe('the signal of a job', () => {
+  test("is aborted in the first statement after a pause, even when combined with a caller's signal", async () => {
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    const contexts: LeaderContext[] = [];
+    const note = (context: LeaderContext): void => void contexts.push(context);
+    void leader.node.whileLeader(note);
+    void leader.node.whileLeader(note, { signal: new AbortController().signal });
+    contexts.push(await leader.node.elect());
+    await settle();
+    leader.host.stall();
+    await cluster.advance(2 * L);
+    // Read each signal through a different accessor first.
+    expect(contexts[0]?.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
+    expect(() => contexts[1]?.signal.throwIfAborted()).toThrow(
+      expect.objectContaining({ code: 'NOT_LEADER' }),
+    );
+    expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, true, true]);
+  });
+
+  test('fires its abort event at lease expiry, even while a hung save blocks the queue', async () => {
+    const cluster = new NodeCluster([A, B, C], { registry: true });
+    const { leader } = await cluster.elect();
+    const { signal } = await leader.node.elect();
+    let abortedAt = 0;
+    signal.addEventListener('abort', () => {
+      abortedAt = cluster.now;
+    });
+    leader.store.hangs = true;
+    void leader.node.publish('key', 1).catch(() => {});
+    await settle();
+    const endsAt = cluster.now + leader.node.leaseLeftMs;
+    await cluster.advance(2 * L);
+    expect(abortedAt).toBeGreaterThanOrEqual(endsAt);
+    expect(abortedAt).toBeLessThanOrEqual(endsAt + 1);
+    leader.store.release();
+  });
+});
+
+describe('a leadership', () => {
+  test('aborts its signal once when it ends, with the term in the reason', () => {
+    const leadership = new Leadership(7);
+    expect([leadership.fencingToken, leadership.signal.aborted]).toEqual([7, false]);
+    leadership.end();
+    const { reason } = leadership.signal;
+    expect(reason).toMatchObject({ code: 'NOT_LEADER', term: 7 });
+    leadership.end();
+    expect(leadership.signal.reason).toBe(reason);
+  });
+});
