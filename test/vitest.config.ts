@@ -13,7 +13,7 @@ const alias = Object.entries<{ default?: string }>(exports).flatMap(([subpath, t
 });
 
 /** The folders that `npm test` runs. They need only Node. `npm run verify` runs the others. */
-const FOLDERS = ['unit', 'docs'];
+const FOLDERS = ['unit', 'docs', 'smoke'];
 const QUICK = FOLDERS.map((folder) => `test/${folder}/**/*.test.ts`);
 
 /** Files that mock a module need isolation, or the mock would leak into other files in the worker. */

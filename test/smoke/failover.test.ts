@@ -1,0 +1,40 @@
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import { cleanups } from '../support/cleanups.js';
+import { freeAddresses } from '../support/ports.js';
+import { Run, until } from '../support/runs.js';
+import { makeDirectory } from '../support/temp-directory.js';
+
+const INSTANCE = fileURLToPath(new URL('instance.mjs', import.meta.url));
+
+const tokensOf = ({ stdout }: Run) => [...stdout.matchAll(/^job (\d+)$/gm)].map(([, token]) => Number(token));
+
+test('the job moves to another of three processes when the leader is killed', async () => {
+  const [directory, remove] = await makeDirectory();
+  cleanups.push(remove);
+  const members = await freeAddresses(3);
+  const env = {
+    RAFTBEAT_MEMBERS: members.join(),
+    RAFTBEAT_SECRET: 'a secret that all three share',
+    RAFTBEAT_TIMEOUT_MS: '1000',
+  };
+  const runs = members.map(
+    (address) => new Run([INSTANCE], { ...env, RAFTBEAT_ADDRESS: address }, directory),
+  );
+  cleanups.push(...runs.map((run) => () => run[Symbol.asyncDispose]()));
+  /** Waits for a process that starts the job with a token above `token`. */
+  const jobAfter = (token: number) =>
+    until(
+      () => runs.find((run) => tokensOf(run).some((other) => other > token)) ?? null,
+      () => `a job in\n${runs.map(({ output }) => output).join('\n')}`,
+    );
+
+  const leader = await jobAfter(0);
+  leader.signal('SIGKILL');
+  await leader.ends();
+  const successor = await jobAfter(Math.max(...tokensOf(leader)));
+
+  expect(successor).not.toBe(leader);
+  const tokens = runs.flatMap(tokensOf);
+  expect(tokens, 'no token is used twice').toEqual([...new Set(tokens)]);
+});
