@@ -116,7 +116,7 @@ describe('a job that throws on the leader', () => {
 
   test('is run again with `retry` under the rules of Nacos, too', async () => {
     const cluster = new NodeCluster([A], { rules: 'nacos' });
-    const { node } = cluster.peer(A);
+    const { node, errors } = cluster.peer(A);
     await node.start();
     let runs = 0;
     void node.whileLeader(
@@ -127,6 +127,7 @@ describe('a job that throws on the leader', () => {
       { retry: true },
     );
     await cluster.until(() => runs === 3, 20 * L);
+    expect(errors.map(({ code }) => code)).toEqual(['JOB_FAILED', 'JOB_FAILED', 'JOB_FAILED']);
   });
 
   test('leaves its node electable with `retry`, and sits out its backoff if leadership returns', async () => {

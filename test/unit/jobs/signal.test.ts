@@ -1,4 +1,4 @@
-import type { LeaderContext } from 'raftbeat';
+import type { LeaderContext, RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
 import { Leadership } from '../../../src/runtime/jobs/lease-signal.js';
 import { A, B, C, L } from '../../support/constants.js';
@@ -21,23 +21,35 @@ test('a signal aborts once where abort() itself reads signal.aborted, as on Deno
 });
 
 describe('the signal of a job', () => {
-  test("is aborted in the first statement after a pause, even when combined with a caller's signal", async () => {
-    const cluster = new NodeCluster();
-    const { leader } = await cluster.elect();
-    const contexts: LeaderContext[] = [];
-    const note = (context: LeaderContext): void => void contexts.push(context);
-    void leader.node.whileLeader(note);
-    void leader.node.whileLeader(note, { signal: new AbortController().signal });
-    contexts.push(await leader.node.elect());
-    await settle();
-    leader.host.stall();
-    await cluster.advance(2 * L);
-    // Read each signal through a different accessor first.
-    expect(contexts[0]?.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
-    expect(() => contexts[1]?.signal.throwIfAborted()).toThrow(
-      expect.objectContaining({ code: 'NOT_LEADER' }),
+  const READS = {
+    aborted: (signal: AbortSignal) => expect(signal.aborted).toBe(true),
+    reason: (signal: AbortSignal) => expect(signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 }),
+    'throwIfAborted()': (signal: AbortSignal) =>
+      expect(() => signal.throwIfAborted()).toThrow(expect.objectContaining({ code: 'NOT_LEADER' })),
+  };
+  const inJob = (node: RaftNode, options = {}) =>
+    new Promise<LeaderContext>((resolve) => void node.whileLeader(resolve, options));
+  const SOURCES = {
+    whileLeader: inJob,
+    "whileLeader with a caller's signal": (node: RaftNode) =>
+      inJob(node, { signal: new AbortController().signal }),
+    elect: (node: RaftNode) => node.elect(),
+  };
+
+  // Any read ends an expired leadership, so each accessor needs a cluster of its own.
+  describe.each(Object.entries(SOURCES))('from %s', (_, contextOf) => {
+    test.each(Object.entries(READS))(
+      'shows an expired lease through %s right after a pause',
+      async (_, read) => {
+        const cluster = new NodeCluster();
+        const { leader } = await cluster.elect();
+        const { signal } = await contextOf(leader.node);
+        await settle();
+        leader.host.stall();
+        await cluster.advance(2 * L);
+        read(signal);
+      },
     );
-    expect(contexts.map(({ signal }) => signal.aborted)).toEqual([true, true, true]);
   });
 
   test('fires its abort event at lease expiry, even while a hung save blocks the queue', async () => {
