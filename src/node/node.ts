@@ -45,6 +45,7 @@ import {
   toDatum,
   Watchers,
 } from './registry/watchers.js';
+import { REPLICA_LABEL } from './replica-label.js';
 import { NodeWarnings } from './warnings.js';
 
 /** The events of a `RaftNode`. See `RaftEvents` for their order. */
@@ -493,6 +494,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
 
   #newJobOwner(): JobOwner {
     return {
+      label: () => (REPLICA_LABEL.isOn(this) ? REPLICA_LABEL.of(this) : this.ip),
       isLeader: () => this.isLeader(),
       leaseLeftMs: () => this.leaseLeftMs,
       election: () => this.#driver?.election ?? null,

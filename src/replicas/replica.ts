@@ -10,6 +10,7 @@ import {
 } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftNode } from '../node/node.js';
+import { REPLICA_LABEL } from '../node/replica-label.js';
 import { detached } from '../runtime/async-context.js';
 import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
@@ -88,6 +89,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
       onChange: () => this.#announceOtherHolder(),
     });
     this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });
+    REPLICA_LABEL.define(this.#node, () => label);
     const { host, runTask, generation } = SCHEDULING.of(this.#node);
     const scheduling: Scheduling = {
       host,
@@ -175,7 +177,11 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
    * @throws RaftError `NOT_LEADER` or `NOT_RUNNING`. After any other code leadership has ended too, and the lease expires by itself
    */
   async resign(): Promise<void> {
-    await this.#node.resign();
+    try {
+      await this.#node.resign();
+    } catch (error) {
+      throw error instanceof RaftError ? this.#withLabel(error) : error;
+    }
   }
 
   /** Returns the same JSON-serializable metrics as a node. The only entry in `peers` describes the record. */
@@ -224,7 +230,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   /** The node sees the arbiter in place of every other replica, so only its events about itself are passed on. */
   #forwardEvents(): void {
     const node = this.#node;
-    node.on('error', (error) => this.emit('error', error));
+    node.on('error', (error) => this.emit('error', this.#withLabel(error)));
     node.on('warning', (warning) => {
       if (warning.code !== 'NO_LEADER') this.emit('warning', warning);
     });
@@ -267,6 +273,14 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     this.#announced = null;
     this.#noLeader.add();
     this.emit('leaderLost', new LeaderLostEvent(leader, this.#snapshot()));
+  }
+
+  /** Replaces the id of the inner node, which means nothing to the application, with this replica's label. */
+  #withLabel(error: RaftError): RaftError {
+    if (error.ip !== NODE_ID) return error;
+    const { code, message, term, cause } = error;
+    const text = message.startsWith(`${NODE_ID} `) ? this.label + message.slice(NODE_ID.length) : message;
+    return new RaftError(code, text, { ip: this.label, cause, ...(term !== undefined && { term }) });
   }
 
   #snapshot(): PeerSnapshot {

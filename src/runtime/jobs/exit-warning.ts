@@ -1,11 +1,11 @@
 import { ownProcess } from '../exit-signals.js';
 
 /** The handovers in this process that are waiting for a job. They share one `exit` listener. */
-const waiting = new Set<{ readonly ip: string }>();
+const waiting = new Set<{ readonly name: string }>();
 
 /** Prints a warning if the process exits before the returned function is called. */
-export function warnOnExit(ip: string): () => void {
-  const handover = { ip };
+export function warnOnExit(name: string): () => void {
+  const handover = { name };
   if (waiting.size === 0) ownProcess()?.on('exit', printWarnings);
   waiting.add(handover);
   return () => {
@@ -15,10 +15,10 @@ export function warnOnExit(ip: string): () => void {
 }
 
 function printWarnings(): void {
-  for (const ip of new Set([...waiting].map((handover) => handover.ip))) {
+  for (const name of new Set([...waiting].map((handover) => handover.name))) {
     // biome-ignore lint/suspicious/noConsole: a logger may not flush once the process is exiting
     console.error(
-      `raftbeat ${ip}: EXIT_DURING_HANDOVER: the process exited while a handover was waiting for a whileLeader job. The job was cut short, and failover will take an election timeout. Await stop() before calling process.exit()`,
+      `raftbeat ${name}: EXIT_DURING_HANDOVER: the process exited while a handover was waiting for a whileLeader job. The job was cut short, and failover will take an election timeout. Await stop() before calling process.exit()`,
     );
   }
 }

@@ -3,6 +3,8 @@ import { warnOnExit } from './exit-warning.js';
 import type { RunningJobs } from './running-jobs.js';
 import type { JobOwner, JobRunnerOptions } from './types.js';
 
+type HandoverOwner = Pick<JobOwner, 'label' | 'warn'>;
+
 /** One planned handover. Concurrent `resign()`, `removePeer()` and `stop()` calls share it, and with it one `handoverMs` deadline. */
 export class Handover {
   /** Resolves when all jobs have ended, or after `handoverMs`. */
@@ -11,7 +13,7 @@ export class Handover {
   #transfers = 0;
   #onLastTransfer: () => void = () => {};
 
-  constructor(running: RunningJobs, owner: Pick<JobOwner, 'warn'>, options: JobRunnerOptions) {
+  constructor(running: RunningJobs, owner: HandoverOwner, options: JobRunnerOptions) {
     this.#options = options;
     this.drained = this.#drain(running, owner);
   }
@@ -44,18 +46,18 @@ export class Handover {
   }
 
   /** However short `handoverMs` is, a schedule gets one heartbeat to record the handover. Otherwise it would count as a crash. */
-  async #drain(running: RunningJobs, owner: Pick<JobOwner, 'warn'>): Promise<void> {
+  async #drain(running: RunningJobs, owner: HandoverOwner): Promise<void> {
     const { handoverMs, timing } = this.#options;
     await this.#waitForJobs(running, owner);
     if (handoverMs < timing.heartbeatMs) await running.drainHolds(timing.heartbeatMs - handoverMs);
   }
 
-  async #waitForJobs(running: RunningJobs, owner: Pick<JobOwner, 'warn'>): Promise<void> {
+  async #waitForJobs(running: RunningJobs, owner: HandoverOwner): Promise<void> {
     const { ip, clock, handoverMs } = this.#options;
     if (handoverMs === 0) return;
     if (!running.isDrained) {
       // A simulation may abandon its nodes at any point, which is not worth a warning.
-      const cancelExitWarning = clock === systemClock ? warnOnExit(ip) : null;
+      const cancelExitWarning = clock === systemClock ? warnOnExit(owner.label?.() ?? ip) : null;
       const isDrained = await running.drain(handoverMs);
       cancelExitWarning?.();
       if (!isDrained) owner.warn('SLOW_JOB', slowJobText(handoverMs));

@@ -54,6 +54,8 @@ export interface Election {
 
 /** The node or group that a `JobRunner` belongs to. */
 export interface JobOwner {
+  /** How messages name the owner, if not by its node id. */
+  label?(): string;
   /** Returns null while the owner is stopped. */
   election(): Election | null;
   /** Whether it may act as the leader right now. If not, it calls `JobRunner.onLeadershipLost`. */

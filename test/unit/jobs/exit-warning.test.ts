@@ -1,0 +1,63 @@
+import { type Elector, RaftNode } from 'raftbeat';
+import { Replica } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
+import { expect, test, vi } from 'vitest';
+import { gate, settle } from '../../support/promises.js';
+
+const TIMING = { leaderTimeoutMs: 100 };
+
+/** Starts a job on `raft`, and calls `stop()`. The returned function lets the job end, and waits for the stop. */
+async function stopDuringJob(raft: Elector & { stop(): Promise<void> }): Promise<() => Promise<void>> {
+  const step = gate();
+  void raft.whileLeader(() => step.shut);
+  await raft.elect();
+  await settle();
+  const stopped = raft.stop();
+  await settle();
+  return () => {
+    step.open();
+    return stopped;
+  };
+}
+
+/** Returns a function that calls the `exit` listeners added from now on, and returns who they warn about. */
+function watchExit(): () => readonly string[] {
+  const earlier = process.listeners('exit');
+  return () => {
+    const print = vi.spyOn(console, 'error').mockImplementation(() => {});
+    for (const listener of process.listeners('exit')) if (!earlier.includes(listener)) listener(0);
+    const names = print.mock.calls.map(
+      ([text]) => /^raftbeat (.+): EXIT_DURING_HANDOVER/.exec(text)?.[1] ?? text,
+    );
+    print.mockRestore();
+    return names;
+  };
+}
+
+test('exiting warns while a single handover waits for a job, and not afterwards', async () => {
+  const exit = watchExit();
+  const listeners = process.listenerCount('exit');
+  const finish = await stopDuringJob(new RaftNode({ ip: 'a', ...TIMING }));
+  expect(exit()).toEqual(['a']);
+  await finish();
+  expect([exit(), process.listenerCount('exit')]).toEqual([[], listeners]);
+});
+
+test('exiting warns once about each handover that is still waiting', async () => {
+  const exit = watchExit();
+  const finishA = await stopDuringJob(new RaftNode({ ip: 'a', ...TIMING }));
+  const finishB = await stopDuringJob(new RaftNode({ ip: 'b', ...TIMING }));
+  expect(exit()).toEqual(['a', 'b']);
+  await finishA();
+  expect(exit()).toEqual(['b']);
+  await finishB();
+});
+
+test('the exit warning names a replica by its label', async () => {
+  const exit = watchExit();
+  const finish = await stopDuringJob(
+    new Replica({ record: new MemoryRecord(), label: 'web 1', leaderTimeoutMs: 400 }),
+  );
+  expect(exit()).toEqual(['web 1']);
+  await finish();
+});
