@@ -1,15 +1,12 @@
-import { RaftError, type RaftRequest } from 'raftbeat';
+import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { RaftCore } from '../../../src/core/core.js';
-import { resolveTiming } from '../../../src/core/timing.js';
 import type { RaftGroup } from '../../../src/host/group.js';
 import { GroupDriver } from '../../../src/host/group-driver.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
 import type { HostDriver } from '../../../src/host/host-driver.js';
-import { Outbox } from '../../../src/host/outbox.js';
-import type { RpcClient } from '../../../src/runtime/rpc-client.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
 
 forbidUnhandledRejections();
 
@@ -21,19 +18,6 @@ function driverOf(core: object, driver: object = {}): GroupDriver {
     { now: () => 1, changed: () => {}, ...driver } as unknown as HostDriver,
     group,
   );
-}
-
-/** A stub RPC client that records requests and lets the test settle them. */
-function stubRpcClient() {
-  const sent: { to: string; request: RaftRequest; answered: (raw: unknown) => void }[] = [];
-  const begin = (
-    [to = '']: readonly string[],
-    request: RaftRequest,
-    answered: (raw: unknown) => void,
-  ): void => {
-    sent.push({ to, request, answered });
-  };
-  return { sent, requests: { begin } as unknown as RpcClient };
 }
 
 describe('a core that rejects a coalesced heartbeat', () => {
@@ -69,26 +53,5 @@ describe('a core that rejects a coalesced heartbeat', () => {
     );
     await expect(host.groupDriver.submit(() => inputs++)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
     expect(inputs).toBe(0);
-  });
-});
-
-describe('requests in an outbox', () => {
-  test('are sent together at the end of the event loop turn, unless the host has stopped', async () => {
-    const { sent, requests } = stubRpcClient();
-    const driver = {
-      options: { timing: resolveTiming() },
-      requests,
-      isRunning: true,
-      now: () => 1,
-      onReplies: () => {},
-    };
-    const outbox = new Outbox('b:1', driver as unknown as HostDriver);
-    for (const id of [1, 2]) outbox.put(driverOf({}), { type: 'peer', id });
-    await settle();
-    expect(sent.map(({ request }) => request.type === 'groups' && request.requests.length)).toEqual([2]);
-    outbox.put(driverOf({}), { type: 'peer' });
-    driver.isRunning = false;
-    await settle();
-    expect(sent).toHaveLength(1);
   });
 });

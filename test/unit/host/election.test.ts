@@ -1,8 +1,10 @@
+import type { Member } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import type { Beats } from '../../../src/core/messages.js';
+import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { outcome } from '../../support/promises.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
+import { LOSE } from '../../support/virtual/network.js';
 import { beats } from '../../support/virtual/requests.js';
 
 checkHosts();
@@ -93,5 +95,57 @@ describe('while its save is pending, a host', () => {
     await hosts.advance(0);
     expect(await reply).toMatchObject({ version: 1, refused: [] });
     expect(store.states.get('g0')).toMatchObject({ term: 1, promisedMs: L });
+  });
+});
+
+describe('groups that start simultaneously', () => {
+  const GROUPS = 4_500;
+
+  /** Tracks the peak number of in-flight requests between hosts. */
+  function watch(hosts: HostCluster): Map<string, number> {
+    const open = new Map<string, number>();
+    const peaks = new Map<string, number>();
+    const { onLeaving } = hosts.network;
+    hosts.network.onLeaving = (ip, request, reply) => {
+      onLeaving(ip, request, reply);
+      if (request.type !== 'groups' || reply !== undefined) return;
+      const { to } = hosts.network.sent.at(-1)!;
+      const link = `${ip} ${to}`;
+      open.set(link, (open.get(link) ?? 0) + (request as GroupRequests).requests.length);
+      peaks.set(link, Math.max(peaks.get(link) ?? 0, open.get(link)!));
+    };
+    hosts.network.treat((from, to, request) => {
+      if (request.type !== 'groups') return null;
+      const closed = (reply: unknown): unknown => {
+        open.set(`${from} ${to}`, open.get(`${from} ${to}`)! - request.requests.length);
+        return reply;
+      };
+      return { does: 'carry', replyMs: 20, alter: closed };
+    });
+    return peaks;
+  }
+
+  test.each<readonly [string, readonly (string | Member)[]]>([
+    ['three hosts', [A, B, C]],
+    [
+      'three hosts and two observers',
+      [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
+    ],
+  ])('campaign in batches, so that their elections do not time out: %s', async (_, members) => {
+    const hosts = new HostCluster(members, { groups: GROUPS });
+    const peaks = watch(hosts);
+    await hosts.start();
+    await hosts.until(() => hosts.isLed(), 20 * L);
+    expect(peaks.size).toBeGreaterThan(0);
+    for (const peak of peaks.values()) expect(peak).toBeLessThan(1_300);
+  });
+
+  test('are not delayed by one unresponsive host', async () => {
+    const hosts = new HostCluster([A, B, C], { groups: 1_500 });
+    hosts.network.treat((from, to) => (from === C || to === C ? LOSE : null));
+    await hosts.start();
+    const responsive = [hosts.site(A), hosts.site(B)];
+    await hosts.until(() => hosts.isLed(responsive), 10 * L);
+    expect(responsive.flatMap(({ raft }) => leads(raft))).toHaveLength(1_500);
   });
 });

@@ -1,9 +1,8 @@
 import { describe, expect, test } from 'vitest';
-import type { BeatsReply } from '../../../src/wire/replies.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { gate } from '../../support/promises.js';
 import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
-import { peer, vote } from '../../support/virtual/requests.js';
+import { vote } from '../../support/virtual/requests.js';
 
 checkHosts();
 
@@ -125,64 +124,4 @@ describe('a group that only some hosts have opened', () => {
     }
     expect(['g1', 'g2'].map((name) => hosts.leadersOf(name).length)).toEqual([1, 1]);
   });
-});
-
-describe('a host with an empty store', () => {
-  test('rejects heartbeats until it has recovered its state, then follows the leaders', async () => {
-    const hosts = new HostCluster([A, B, C], { groups: 3 });
-    await hosts.spread();
-    const { leader, others } = hosts.rolesOf('g0');
-    const [wiped, other] = others;
-    await hosts.stop(wiped);
-    wiped.store.states.clear();
-    other.process.stall();
-    const from = hosts.network.answered.length;
-    await wiped.raft.start();
-    await hosts.advance(L - 10);
-    const answers = hosts.network.answered.slice(from).filter((reply) => reply.from === wiped.ip);
-    const rejections = answers.flatMap(({ request, reply }) =>
-      request.type === 'beats' ? (reply as BeatsReply).refused : [],
-    );
-    expect(new Set(rejections.map(({ code }) => code))).toEqual(new Set(['REJOINING']));
-    expect(hosts.group(leader.ip).isLeader()).toBe(false);
-    other.process.resume();
-    await hosts.until(() => hosts.isLed(), 10 * L);
-    expect(wiped.store.states.size).toBe(3);
-  });
-
-  test('forms a cluster with other empty hosts when bootstrap is set', async () => {
-    const hosts = new HostCluster([A, B, C], { groups: 5, empty: true, bootstrap: true });
-    await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
-    await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));
-    expect(hosts.names.map((name) => hosts.leadersOf(name).length)).toEqual([1, 1, 1, 1, 1]);
-  });
-
-  test('bootstraps only the groups that are opened with bootstrap: true', async () => {
-    const hosts = new HostCluster([A, B, C], { groups: 0, empty: true });
-    await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
-    const groups = [A, B].map((ip) => hosts.site(ip).raft.group('new', { bootstrap: true }));
-    const withoutBootstrap = [A, B].map((ip) => hosts.site(ip).raft.group('unsaid'));
-    await hosts.until(() => groups.every(({ leader }) => leader !== null));
-    expect(withoutBootstrap.map(({ leader }) => leader)).toEqual([null, null]);
-  });
-});
-
-test('a heartbeat rejection with a higher term deposes the leader of that group only', async () => {
-  const hosts = new HostCluster();
-  await hosts.spread();
-  const { leader, others } = hosts.rolesOf('g0');
-  const { term } = hosts.group(leader.ip);
-  const before = hosts.names.map((name) => hosts.leadersOf(name));
-  const higher = { ...peer(others[1].ip, { state: 'CANDIDATE', voteFor: others[1].ip }), term: term + 5 };
-  const events = leader.events.length;
-  const { granted } = (await hosts.ask(others[0].ip, 'g0', {
-    type: 'vote',
-    peer: higher,
-    transfer: true,
-  })) as { granted: boolean };
-  expect(granted).toBe(true);
-  await hosts.until(() => hosts.leadersOf('g0').length === 1 && hosts.group(leader.ip).term > term);
-  expect(leader.events.slice(events)[0]).toBe(`g0 leaderLost ${leader.ip} ${term}`);
-  expect(hosts.names.slice(1).map((name) => hosts.leadersOf(name))).toEqual(before.slice(1));
-  expect(leader.events.slice(events).every((event) => event.startsWith('g0 '))).toBe(true);
 });

@@ -1,9 +1,11 @@
-import { RaftError } from 'raftbeat';
+import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import type { GroupDriver, RunningHost } from '../../../src/host/group-driver.js';
+import type { HostDriver } from '../../../src/host/host-driver.js';
 import { Outbox } from '../../../src/host/outbox.js';
+import type { RpcClient } from '../../../src/runtime/rpc-client.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { settle } from '../../support/promises.js';
 import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
@@ -193,4 +195,40 @@ test.each([
   for (const [, { requests }, answer] of messages)
     answer({ replies: requests.map(() => ({ ...peer(B), granted: true })) });
   expect(outbox.capacityAt(0)).toBe(most);
+});
+
+/** A stub RPC client that records requests and lets the test settle them. */
+function stubRpcClient() {
+  const sent: { to: string; request: RaftRequest; answered: (raw: unknown) => void }[] = [];
+  const begin = (
+    [to = '']: readonly string[],
+    request: RaftRequest,
+    answered: (raw: unknown) => void,
+  ): void => {
+    sent.push({ to, request, answered });
+  };
+  return { sent, requests: { begin } as unknown as RpcClient };
+}
+
+describe('requests in an outbox', () => {
+  const stubGroup = () => ({ name: 'g', isRunning: true, pendingRequests: 0 }) as unknown as GroupDriver;
+
+  test('are sent together at the end of the event loop turn, unless the host has stopped', async () => {
+    const { sent, requests } = stubRpcClient();
+    const driver = {
+      options: { timing: resolveTiming() },
+      requests,
+      isRunning: true,
+      now: () => 1,
+      onReplies: () => {},
+    };
+    const outbox = new Outbox('b:1', driver as unknown as HostDriver);
+    for (const id of [1, 2]) outbox.put(stubGroup(), { type: 'peer', id });
+    await settle();
+    expect(sent.map(({ request }) => request.type === 'groups' && request.requests.length)).toEqual([2]);
+    outbox.put(stubGroup(), { type: 'peer' });
+    driver.isRunning = false;
+    await settle();
+    expect(sent).toHaveLength(1);
+  });
 });

@@ -3,6 +3,7 @@ import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat, vote } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
@@ -32,5 +33,39 @@ describe('a node with an empty store', () => {
     // Allow for the startup wait, one round trip to found the cluster, and another to confirm that the peers have founded it too.
     await cluster.until(() => cluster.leaders.length === 1, 9.5 * L);
     expect(cluster.leaders).toHaveLength(1);
+  });
+});
+
+describe('empty stores', () => {
+  test('a new cluster in which every store is empty elects a leader', async () => {
+    const cluster = new NodeCluster([A, B, C], { stored: null });
+    await cluster.elect();
+    expect(cluster.leaders).toHaveLength(1);
+  });
+
+  test('a wiped node rejects heartbeats and vote requests until it has heard from its peers', async () => {
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    const [{ ip, node, store }] = followers;
+    await node.stop();
+    store.state = null;
+    cluster.network.isolate(ip);
+    await node.start();
+    await cluster.advance(5 * L);
+    expect(await cluster.network.receive(ip, beat(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
+    expect(await cluster.network.receive(ip, vote(leader.ip, 1))).toMatchObject({ code: 'REJOINING' });
+    expect(await cluster.network.receive(ip, { type: 'state' })).toMatchObject({ rejoining: true, term: 0 });
+    expect(store.state).toBe(null);
+    cluster.network.treat(() => ({ does: 'carry' }));
+    await cluster.until(() => node.leader !== null);
+    expect(node.leader?.ip).toBe(leader.ip);
+    expect(cluster.leaders).toEqual([leader.ip]);
+  });
+
+  test('a single node with an empty store starts a new cluster', async () => {
+    const cluster = new NodeCluster([A], { stored: null, durable: true });
+    await cluster.elect();
+    expect(cluster.node(A).fencingToken).toBe(1);
+    expect(cluster.peer(A).events[0]).toBe('warning EMPTY_STORE');
   });
 });

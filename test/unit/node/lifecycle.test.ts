@@ -1,5 +1,5 @@
-import { RaftError, RaftNode } from 'raftbeat';
-import { describe, expect, test } from 'vitest';
+import { RaftCore, RaftError, RaftNode } from 'raftbeat';
+import { describe, expect, test, vi } from 'vitest';
 import type { ExitSignals } from '../../../src/runtime/exit-signals.js';
 import { Lifecycle } from '../../../src/runtime/lifecycle.js';
 import { A, B, DEADLINE, H, L } from '../../support/constants.js';
@@ -405,4 +405,17 @@ describe('a start() that is queued behind a stop()', () => {
     await stopping;
     expect(listens()).toBe(true);
   });
+});
+
+test('a bug in the core stops the node and is reported with its cause', async () => {
+  const cluster = new NodeCluster();
+  const { leader } = await cluster.elect();
+  const cause = new TypeError('undefined is not a function');
+  const tick = vi.spyOn(RaftCore.prototype, 'tick').mockImplementation(() => {
+    throw cause;
+  });
+  await cluster.until(() => leader.errors.length > 0);
+  tick.mockRestore();
+  expect(leader.errors).toMatchObject([{ code: 'INTERNAL', cause }]);
+  expect(leader.transport.isServing).toBe(false);
 });

@@ -273,3 +273,12 @@ test.each([publish, remove, get])('a cluster without the Nacos rules rejects $ty
   const reply = await ask(cluster, leader.ip, request);
   expect(reply).toMatchObject({ code: 'UNSUPPORTED' });
 });
+
+test('under the Nacos rules, a peer has random timer values until first contact', async () => {
+  const { node } = new NodeCluster([A, B, C], { rules: 'nacos', random: () => 0.5 }).peer(A);
+  expect(node.peers[1]).toMatchObject({ ip: B, leaderDueMs: 0.5 * L, heartbeatDueMs: 0.5 * H });
+  expect(new NodeCluster([A, B, C], { random: () => 0.5 }).peer(A).node.peers[1]).toMatchObject({
+    leaderDueMs: 0,
+    heartbeatDueMs: 0,
+  });
+});

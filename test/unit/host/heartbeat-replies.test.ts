@@ -1,0 +1,77 @@
+import { describe, expect, test } from 'vitest';
+import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
+import { A, L } from '../../support/constants.js';
+
+describe('a reply to a coalesced heartbeat', () => {
+  const answer = (fields: { process?: number; sentAt?: number; version?: number }) => ({
+    process: 1,
+    sentAt: 10,
+    version: 5,
+    refused: [],
+    ...fields,
+  });
+
+  /** Returns a follower that has acknowledged version 5, in a heartbeat that was sent at time 10. */
+  function acknowledged(): RemoteFollower {
+    const host = new RemoteFollower(A);
+    expect(host.onReply(answer({}), 5, 20)).toBe(true);
+    host.record(10, 20, 1);
+    return host;
+  }
+
+  test('counts only if its version matches and it is not older than the last acknowledgement', () => {
+    expect(acknowledged().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
+    expect(acknowledged().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
+    expect(acknowledged().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
+    expect(acknowledged().onReply(answer({ sentAt: 9 }), 5, 21)).toBe(false);
+  });
+
+  test('updates the known list version, unless it arrives out of order', () => {
+    const host = acknowledged();
+    host.onReply(answer({ sentAt: 11, version: 3 }), 5, 21);
+    expect(host.version).toBe(3);
+    host.onReply(answer({ sentAt: 9, version: 4 }), 4, 22);
+    expect(host.version).toBe(3);
+  });
+
+  test('updates the version if it comes from a new process, but never counts for an older heartbeat', () => {
+    const host = acknowledged();
+    expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
+    expect(host.version).toBe(0);
+    expect(acknowledged().onReply(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
+  });
+
+  test('tracks how long the host has been responsive', () => {
+    const host = acknowledged();
+    expect(host.upSince).toBe(20);
+    host.onReply(answer({ sentAt: 30 }), 5, 31);
+    expect(host.upSince).toBe(20);
+    host.onFailure();
+    expect(host.upSince).toBe(Number.POSITIVE_INFINITY);
+    host.onReply(answer({ sentAt: 40 }), 5, 41);
+    expect(host.upSince).toBe(41);
+  });
+
+  test('marks the host stable after two election timeouts without a failure, while heartbeats continue', () => {
+    const host = acknowledged();
+    expect(host.isStable(20 + 2 * L, L)).toBe(false);
+    host.record(30, 21 + L, 2);
+    expect(host.isStable(19 + 2 * L, L)).toBe(false);
+    expect(host.isStable(20 + 2 * L, L)).toBe(true);
+    expect(host.isStable(21 + 2 * L, L)).toBe(false);
+    host.record(40, 21 + 2 * L, 3);
+    expect(host.isStable(22 + 2 * L, L)).toBe(true);
+    host.onFailure();
+    expect(host.isStable(22 + 2 * L, L)).toBe(false);
+  });
+
+  test("is converted to a per-group reply with that group's term", () => {
+    expect(acknowledged().replyFor(7)).toMatchObject({
+      ip: A,
+      term: 7,
+      requestTerm: 7,
+      sentAt: 10,
+      state: 'FOLLOWER',
+    });
+  });
+});

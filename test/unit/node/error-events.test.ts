@@ -1,0 +1,63 @@
+import { describe, expect, test } from 'vitest';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
+
+forbidUnhandledRejections();
+
+describe('the error event', () => {
+  test('reports a second leader in the same term on the follower that detects it', async () => {
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    const reply = await cluster.network.receive(followers[0].ip, beat(followers[1].ip, 1));
+    expect(reply).toMatchObject({ code: 'CONFLICTING_LEADER', term: 1 });
+    expect(followers[0].errors).toMatchObject([{ code: 'CONFLICTING_LEADER' }]);
+    expect(followers[0].node.leader?.ip).toBe(leader.ip);
+  });
+
+  test('reports a second leader in the same term on the leader whose heartbeat is rejected', async () => {
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.treat((from, to, { type }) =>
+      from === leader.ip && type === 'beat' && to === cluster.peers.find((p) => p !== leader)!.ip
+        ? { does: 'answer', reply: { code: 'CONFLICTING_LEADER', message: 'two leaders', term: 1 } }
+        : null,
+    );
+    await cluster.advance(H + 5);
+    expect(leader.errors).toMatchObject([{ code: 'CONFLICTING_LEADER' }]);
+  });
+
+  test.each(['beat', 'vote', 'transfer'] as const)(
+    'reports a duplicate node id in a %s request',
+    async (type) => {
+      const cluster = new NodeCluster();
+      await cluster.elect();
+      const { errors } = cluster.peer(A);
+      const reply = await cluster.network.receive(A, { ...beat(A, 3), type });
+      expect(reply).toMatchObject({ code: 'DUPLICATE_PEER' });
+      expect(errors).toMatchObject([{ code: 'DUPLICATE_PEER' }]);
+      expect(cluster.node(A).term).toBe(1);
+    },
+  );
+
+  test('does not throw if it has no listener', async () => {
+    const cluster = new NodeCluster([A, B, C], { listens: false });
+    for (const { node } of cluster.peers) {
+      node.on('makeLeader', () => {
+        throw new Error('a listener');
+      });
+      node.on('makeLeader', async () => {
+        throw new Error('a listener');
+      });
+    }
+    const { leader, followers } = await cluster.elect();
+    await cluster.network.receive(followers[0].ip, beat(followers[1].ip, 1));
+    await cluster.network.receive(followers[0].ip, beat(followers[0].ip, 1));
+    await cluster.advance(5 * L);
+    expect(cluster.leaders).toEqual([leader.ip]);
+    leader.store.saveFault = { how: 'reject', cause: new Error('full') };
+    await cluster.network.receive(leader.ip, beat(followers[0].ip, 9));
+    expect(leader.transport.isServing).toBe(false);
+  });
+});

@@ -1,0 +1,116 @@
+import { describe, expect, test } from 'vitest';
+import { L } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+import { beat } from '../../support/virtual/requests.js';
+
+forbidUnhandledRejections();
+
+describe('event order', () => {
+  test('an election emits state changes, leaderElectFinished, then makeLeader with the first lease', async () => {
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    expect(leader.events).toEqual([
+      'stateChange FOLLOWER>CANDIDATE 1',
+      'stateChange CANDIDATE>LEADER 1',
+      'leaderElectFinished 1',
+      `makeLeader ${leader.ip} 1`,
+    ]);
+    for (const { events } of followers) expect(events).toEqual([`makeLeader ${leader.ip} 1`]);
+  });
+
+  test('lease expiry emits stateChange, then leaderLost', async () => {
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    cluster.network.isolate(leader.ip);
+    leader.events.length = 0;
+    await cluster.advance(L);
+    expect(leader.events).toEqual(['stateChange LEADER>FOLLOWER 1', `leaderLost ${leader.ip} 1`]);
+  });
+
+  test('leaderLost precedes the makeLeader of a higher term', async () => {
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    const { ip, events } = followers[0];
+    events.length = 0;
+    await cluster.network.receive(ip, beat(followers[1].ip, 5));
+    expect(events).toEqual([`leaderLost ${leader.ip} 1`, `makeLeader ${followers[1].ip} 5`]);
+  });
+
+  test('a deposed leader emits stateChange, leaderLost, then makeLeader', async () => {
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    leader.events.length = 0;
+    await cluster.network.receive(leader.ip, beat(followers[0].ip, 5));
+    expect(leader.events).toEqual([
+      'stateChange LEADER>FOLLOWER 5',
+      `leaderLost ${leader.ip} 1`,
+      `makeLeader ${followers[0].ip} 5`,
+    ]);
+  });
+
+  test('each stateChange starts from the state in which the previous one ended', async () => {
+    const cluster = new NodeCluster();
+    await cluster.elect();
+    for (let round = 0; round < 5; round++) {
+      const heal = cluster.network.isolate(cluster.leaders[0]!);
+      await cluster.advance(3 * L);
+      heal();
+      await cluster.until(() => cluster.leaders.length === 1);
+      await cluster.advance(L);
+    }
+    for (const { events, node } of cluster.peers) {
+      const changes = events.filter((event) => event.startsWith('stateChange'));
+      const pairs = changes.map((event) => event.split(' ')[1]!.split('>'));
+      const terms = changes.map((event) => Number(event.split(' ')[2]));
+      expect(pairs.map(([from]) => from)).toEqual(
+        ['FOLLOWER', ...pairs.slice(0, -1).map(([, to]) => to)].slice(0, pairs.length),
+      );
+      expect(terms).toEqual(terms.toSorted((a, b) => a - b));
+      expect(pairs.at(-1)?.[1] ?? 'FOLLOWER').toBe(node.state);
+    }
+    expect(cluster.tooEarly).toEqual([]);
+  });
+
+  test('each leader is announced once, with one leaderLost between leaders', async () => {
+    const cluster = new NodeCluster();
+    await cluster.elect();
+    for (let round = 0; round < 5; round++) {
+      const heal = cluster.network.isolate(cluster.leaders[0]!);
+      await cluster.advance(3 * L);
+      heal();
+      await cluster.until(() => cluster.leaders.length === 1);
+    }
+    for (const { events } of cluster.peers) {
+      const emitted = events.filter((event) => /^(makeLeader|leaderLost)/.test(event));
+      emitted.forEach((event, at) => {
+        const [name, ip, term] = event.split(' ');
+        if (at % 2 === 0) expect(name).toBe('makeLeader');
+        else expect([name, ip, term]).toEqual(['leaderLost', ...emitted[at - 1]!.split(' ').slice(1)]);
+      });
+    }
+  });
+
+  test('listeners see fully updated state', async () => {
+    const cluster = new NodeCluster();
+    const seen: unknown[] = [];
+    for (const { node } of cluster.peers) {
+      node.on('makeLeader', ({ leader, local, term }) => {
+        seen.push([
+          node.leader?.ip === leader.ip,
+          node.term === term,
+          local.ip === node.ip,
+          node.isLeader() === (leader.ip === node.ip),
+        ]);
+      });
+      node.on('leaderLost', ({ leader }) => {
+        seen.push([node.leader === null, leader.ip !== node.ip || !node.isLeader()]);
+      });
+    }
+    const { leader } = await cluster.elect();
+    cluster.network.isolate(leader.ip);
+    await cluster.advance(3 * L);
+    expect(seen.length).toBeGreaterThan(5);
+    expect(seen.flat()).not.toContain(false);
+  });
+});

@@ -1,0 +1,50 @@
+import { describe, expect, test } from 'vitest';
+import { A, B, C } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
+
+forbidUnhandledRejections();
+
+describe('startup warnings', () => {
+  test('EMPTY_STORE is emitted only for an empty durable store', async () => {
+    for (const [durable, stored, expected] of [
+      [true, null, ['warning EMPTY_STORE']],
+      [true, { term: 0, voteFor: null, promisedMs: 0 }, []],
+      [false, null, []],
+    ] as const) {
+      const cluster = new NodeCluster([A, B, C], { durable, stored });
+      await cluster.node(A).start();
+      expect(cluster.peer(A).events).toEqual(expected);
+    }
+  });
+
+  test('EMPTY_STORE advises addPeer only for a registry without automatic readmission', async () => {
+    for (const options of [{}, { registry: true }, { registry: true, readmit: false }]) {
+      const cluster = new NodeCluster([A, B, C], { durable: true, stored: null, ...options });
+      const messages: string[] = [];
+      cluster.node(A).on('warning', ({ message }) => messages.push(message));
+      await cluster.node(A).start();
+      expect(messages.map((message) => message.includes('addPeer'))).toEqual([options.readmit === false]);
+    }
+  });
+
+  test('NACOS_RULES is emitted on each start under the Nacos rules', async () => {
+    const cluster = new NodeCluster([A, B, C], { rules: 'nacos' });
+    const { node, events } = cluster.peer(A);
+    await node.start();
+    expect(events).toEqual(['warning NACOS_RULES']);
+    await node.stop();
+    await node.start();
+    expect(events).toEqual(['warning NACOS_RULES', 'warning NACOS_RULES']);
+  });
+
+  test('a failing warning listener does not fail start()', async () => {
+    const cluster = new NodeCluster([A, B, C], { durable: true, stored: null });
+    const { node, errors } = cluster.peer(A);
+    node.on('warning', () => {
+      throw new Error('a listener');
+    });
+    await node.start();
+    expect(errors).toMatchObject([{ code: 'LISTENER_FAILED' }]);
+  });
+});
