@@ -225,27 +225,27 @@ describe('a failed save', () => {
     expect(hosts.sent(A, 'groups').length + hosts.sent(A, 'beats').length).toBe(from);
     expect(site.process.timers).toBe(0);
   });
+});
 
-  test('is not attempted if it is still queued when the host stops', async () => {
-    const hosts = new HostCluster([A, B, C], { groups: 1 });
-    hosts.site(A).store.hangs = true;
-    const [site] = hosts.sites as [Site];
-    site.raft.group('g1');
-    site.store.states.set('g1', IN_USE);
-    await site.raft.start();
-    await hosts.advance(L);
-    const first = hosts.ask(A, 'g0', vote(B, 1));
-    await settle();
-    const second = hosts.ask(A, 'g1', vote(B, 1));
-    await settle();
-    await site.raft.stop();
-    site.store.release();
-    expect(await Promise.all([first, second])).toMatchObject([
-      { code: 'NOT_RUNNING' },
-      { code: 'NOT_RUNNING' },
-    ]);
-    expect(site.store.writes.map((states) => [...states.keys()])).toEqual([['g0']]);
-  });
+test('a save that is still queued when the host stops is never written', async () => {
+  const hosts = new HostCluster([A, B, C], { groups: 1 });
+  hosts.site(A).store.hangs = true;
+  const [site] = hosts.sites as [Site];
+  site.raft.group('g1');
+  site.store.states.set('g1', IN_USE);
+  await site.raft.start();
+  await hosts.advance(L);
+  const first = hosts.ask(A, 'g0', vote(B, 1));
+  await settle();
+  const second = hosts.ask(A, 'g1', vote(B, 1));
+  await settle();
+  await site.raft.stop();
+  site.store.release();
+  expect(await Promise.all([first, second])).toMatchObject([
+    { code: 'NOT_RUNNING' },
+    { code: 'NOT_RUNNING' },
+  ]);
+  expect(site.store.writes.map((states) => [...states.keys()])).toEqual([['g0']]);
 });
 
 describe('RaftHost.start()', () => {

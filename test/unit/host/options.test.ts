@@ -42,7 +42,7 @@ describe('host options', () => {
     ['sendBeatOnly', true],
     ['releaseOnDisconnect', false],
     ['colour', 'red'],
-  ])('reject %s: %j with an error that names the option', (name, value) => {
+  ])('reject %s set to %j, with an error that names the option', (name, value) => {
     const error = thrownBy(() => new RaftHost({ ...GIVEN, [name]: value }));
     expect(error.code).toBe('BAD_OPTION');
     expect(error.message).toContain(name);

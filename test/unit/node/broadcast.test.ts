@@ -47,7 +47,7 @@ function beatsOf({ direct }: SentRequests): readonly RaftRequest[] {
   return direct.filter(({ type }) => type === 'beat');
 }
 
-describe('with a transport that supports broadcast', () => {
+describe('with a transport that supports broadcast,', () => {
   test('each heartbeat is one broadcast, and the replies renew the lease', async () => {
     const { cluster, sent } = broadcastCluster();
     const { leader, followers } = await cluster.elect();

@@ -36,7 +36,7 @@ describe('a node with an empty store', () => {
   });
 });
 
-describe('empty stores', () => {
+describe('empty stores:', () => {
   test('a new cluster in which every store is empty elects a leader', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     await cluster.elect();

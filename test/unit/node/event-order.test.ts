@@ -6,7 +6,7 @@ import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
-describe('event order', () => {
+describe('event order:', () => {
   test('an election emits state changes, leaderElectFinished, then makeLeader with the first lease', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();

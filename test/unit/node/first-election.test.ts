@@ -133,7 +133,7 @@ describe.each([
     expect(cluster.warnings.filter(({ code }) => code === 'NO_LEADER')).toEqual([]);
   });
 
-  describe('with bootstrap: true', () => {
+  describe('with bootstrap', () => {
     test.each([[THREE], [FIVE]])('elects a leader in time with any quorum of %j', async (members) => {
       for (const first of members.keys()) {
         const quorum = [...members, ...members].slice(first, first + (members.length + 1) / 2);

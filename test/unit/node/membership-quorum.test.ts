@@ -309,7 +309,7 @@ describe('promote()', () => {
   });
 });
 
-describe('with sendBeatOnly', () => {
+describe('with sendBeatOnly,', () => {
   const sendsData = async (cluster: Deployment) => {
     const before = cluster.network.sent.length;
     await cluster.world.advance(L);

@@ -55,7 +55,7 @@ const publish = { type: 'nacosPublish', key: KEY, value: VALUE } as const;
 const remove = { type: 'nacosRemove', key: KEY } as const;
 const held = (timestamp: number) => ({ datums: [{ key: KEY, value: VALUE, timestamp }] });
 
-describe('with the Nacos rules', () => {
+describe('with the Nacos rules,', () => {
   test('the sendBeatOnly option applies from startup', async () => {
     const { cluster, leader } = await newCluster({ sendBeatOnly: true });
     await ask(cluster, leader.ip, publish);

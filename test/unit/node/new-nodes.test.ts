@@ -63,7 +63,7 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
   });
 });
 
-describe('with a registry', () => {
+describe('with a registry,', () => {
   test('unlisted nodes become learners, and vote once they are added and promoted', async () => {
     const cluster = new Deployment({ members, registry: true, bootstrap: true });
     await cluster.start([A], { members: [A] });

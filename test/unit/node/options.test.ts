@@ -248,7 +248,7 @@ describe('the members option', () => {
   });
 
   test.each([-1, 1_001, 1.5, Number.NaN, Number.POSITIVE_INFINITY, '1', null, true])(
-    'rejects the priority %s',
+    'rejects the priority %o',
     (priority) => {
       const members = [IP, { ip: 'b:1', priority }];
       expect(optionError({ ip: IP, members, transport }).message).toMatch(

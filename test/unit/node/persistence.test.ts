@@ -16,7 +16,7 @@ async function voter(): Promise<{ readonly cluster: NodeCluster; readonly own: P
   return { cluster, own };
 }
 
-describe('until a save is durable', () => {
+describe('until a save is durable,', () => {
   test('a candidate neither requests votes nor counts its own', async () => {
     const cluster = new NodeCluster();
     for (const { store } of cluster.peers) store.hangs = true;

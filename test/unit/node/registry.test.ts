@@ -280,7 +280,7 @@ describe('remove()', () => {
   });
 });
 
-describe('registry reads', () => {
+describe('registry reads:', () => {
   test('readDatum reflects acknowledged writes on every node, even where getDatum lags', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
@@ -332,7 +332,7 @@ describe('registry reads', () => {
   });
 });
 
-describe('registry restarts', () => {
+describe('with a registry,', () => {
   test('acknowledged writes survive a full cluster restart', async () => {
     const { cluster, leader } = await registryCluster();
     for (let at = 0; at < 5; at++) await cluster.resultOf(leader.node.publish(`k${at}`, at));

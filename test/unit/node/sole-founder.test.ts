@@ -197,7 +197,7 @@ describe.each([
       return cluster;
     },
   ],
-])('when a cluster %s, and a wiped member restarts with only itself in its member list', (_name, found) => {
+])('when a cluster %s, and a wiped member restarts with only itself in its member list,', (_name, found) => {
   async function ledByA() {
     const cluster = await found();
     const leader = await cluster.leader();

@@ -5,7 +5,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-describe('startup warnings', () => {
+describe('startup warnings:', () => {
   test('EMPTY_STORE is emitted only for an empty durable store', async () => {
     for (const [durable, stored, expected] of [
       [true, null, ['warning EMPTY_STORE']],

@@ -49,7 +49,7 @@ test.each<[string, (extra: object) => unknown]>([
     async (extra) =>
       expect((await registry()).addPeer('b', extra)).rejects.toHaveProperty('code', 'UNREACHABLE'),
   ],
-])('%s accepts an unknown field and warns once, without printing the value', async (name, use) => {
+])('an unknown field passed to %s causes one warning, which omits the value', async (name, use) => {
   const warnings = processWarnings();
   await use({ [`extra of ${name}`]: SECRET });
   await use({ [`extra of ${name}`]: SECRET });
@@ -115,7 +115,7 @@ test.each<[string, string, (node: RaftNode) => unknown]>([
   ['remove', 'ifTimestap', (it) => it.remove('a', { ifTimestap: 0 } as object)],
   ['addPeer', 'an integer from 0 to 1000, got NaN', (it) => it.addPeer('b', { priority: Number.NaN })],
   ['addPeer', 'an integer from 0 to 1000, got "2"', (it) => it.addPeer('b', { priority: '2' as never })],
-])('%s rejects an invalid argument: %s', async (_name, what, call) => {
+])('%s() rejects an invalid argument with an error that contains %j', async (_name, what, call) => {
   const node = new RaftNode({ ip: 'a', registry: true });
   nodes.push(node);
   await node.start();

@@ -13,7 +13,7 @@ test.each([
   ['a; b', new AggregateError([new Error('a'), new Error('b'), new Error('a')])],
   ['EPIPE', Object.assign(new Error(), { code: 'EPIPE' })],
   ['loop', circular],
-])('reasonOf returns %j', (reason, error) => {
+])('reasonOf summarizes an error and its causes as %j', (reason, error) => {
   expect(reasonOf(error)).toBe(reason);
 });
 
