@@ -1,8 +1,7 @@
 import { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { RaftCore } from '../../../src/core/core.js';
-import type { RaftGroup } from '../../../src/host/group.js';
-import { GroupDriver } from '../../../src/host/group-driver.js';
+import { type GroupCallbacks, GroupDriver } from '../../../src/host/group-driver.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteLeader } from '../../../src/host/heartbeats/remote-leader.js';
 import type { HostDriver } from '../../../src/host/host-driver.js';
@@ -12,7 +11,7 @@ forbidUnhandledRejections();
 
 /** Returns a standalone group driver with a stub host. */
 function driverOf(core: object, driver: object = {}): GroupDriver {
-  const group = { name: 'g' } as unknown as RaftGroup;
+  const group = { name: 'g' } as unknown as GroupCallbacks;
   return new GroupDriver(
     core as RaftCore,
     { now: () => 1, changed: () => {}, ...driver } as unknown as HostDriver,
