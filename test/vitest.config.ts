@@ -31,11 +31,11 @@ export default defineConfig({
     root: fileURLToPath(new URL('..', import.meta.url)),
     silent: 'passed-only',
     setupFiles: ['test/support/setup.ts'],
-    // Many tests wait for timers and sockets.
+    // Use more workers than cores, because many tests wait for timers and sockets.
     maxWorkers: availableParallelism() + 2,
     maxConcurrency: 4,
     expect: { poll: { timeout: 120_000 } },
-    // Generous, so that only a hang times out, even on a slow machine.
+    // The timeouts are generous, so that only a hang times out, even on a slow machine.
     testTimeout: 300_000,
     hookTimeout: 300_000,
     projects: [

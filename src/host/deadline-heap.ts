@@ -1,8 +1,8 @@
 /** An item with a deadline. */
 export interface HeapItem {
-  /** In ms of the core's clock. */
+  /** The deadline, in ms on the core's clock. */
   due: number;
-  /** Its index in the heap; -1 if it is not in it. */
+  /** The item's index in the heap, or -1 if it is not in the heap. */
   heapIndex: number;
 }
 
@@ -51,7 +51,7 @@ export class DeadlineHeap<Item extends HeapItem> {
     this.#put(item, due, gap);
   }
 
-  /** Where the gap moves next: to a later parent, to the earliest child before `due`, or nowhere. */
+  /** Returns the gap's next index: its parent if that is due later than `due`, else its earliest child if that is due sooner, else its own. */
   #towards(due: number, heapIndex: number): number {
     const dues = this.#dues;
     const parent = (heapIndex - 1) >> 1;

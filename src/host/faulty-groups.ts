@@ -26,7 +26,7 @@ export class FaultyGroups {
     );
   }
 
-  /** The groups that peers should not transfer to this host, for a heartbeat reply. */
+  /** Returns the fields of a heartbeat reply that tell peers which groups not to transfer to this host. */
   hints(): Pick<BeatsReply, 'faulty' | 'failed'> {
     const faulty = this.#select((group) => group.shouldAvoidLeadership).map(({ name }) => name);
     const failed = this.#select((group) => group.hasFailedJob).map(({ name }) => name);

@@ -12,7 +12,7 @@ import type { RemoteLeader } from './heartbeats/remote-leader.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import type { SaveBatcher } from './save-batcher.js';
 
-/** A group's peer set. It passes events directly to the group driver, which saves registering listeners for thousands of groups. */
+/** A group's peer set. It passes events directly to the group driver, so that thousands of groups need no listeners. */
 export class GroupPeers extends RaftPeerSet {
   groupDriver: GroupDriver | null = null;
 
@@ -21,7 +21,7 @@ export class GroupPeers extends RaftPeerSet {
     return true;
   }
 
-  /** Skips fetching a former leader that is known to be down, which thousands of groups would otherwise do after a crash. */
+  /** Does not query a former leader that is known to be down. Otherwise thousands of groups would query it after a crash. */
   override output(output: Output): void {
     const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
     if (isForFormerLeader && this.groupDriver?.isDown(output.from) === true) this.fetchFailed(output.from);
@@ -48,7 +48,7 @@ export interface RunningHost {
   send(groupDriver: GroupDriver, output: Output): void;
   /** Called after each input of a core, and after each save. */
   changed(groupDriver: GroupDriver): void;
-  /** Syncs an idle group and gives it its own deadline again. */
+  /** Applies the heartbeats that an idle group has skipped, and gives the group its own deadline again. */
   wake(groupDriver: GroupDriver): void;
   /** Makes every group whose lease has expired step down. */
   expireLeases(now: number): void;
@@ -58,7 +58,7 @@ export interface RunningHost {
   fail(cause: unknown): void;
 }
 
-/** The group that a group driver belongs to. */
+/** What a group driver needs from its group. */
 export interface GroupCallbacks {
   readonly name: string;
   readonly bootstrap: boolean;
@@ -80,18 +80,18 @@ export class GroupDriver extends Mailbox implements HeapItem {
   readonly name: string;
   due: number = Infinity;
   heapIndex = -1;
-  /** The heap that contains its deadline. */
+  /** The heap that contains this group's deadline. */
   deadlines: DeadlineHeap<GroupDriver> | null = null;
-  /** Whether it shares a deadline instead of being in a heap; see `IdleGroups`. */
+  /** Whether this group shares a deadline instead of being in a heap; see `IdleGroups`. */
   isIdle = false;
   /** The host whose coalesced heartbeats cover this group, if any. */
   follows: RemoteLeader | null = null;
-  /** The list version that added it to the led groups; 0 unless this host leads it. */
+  /** The version of the led list that added this group, or 0 if this host does not lead it. */
   ledVersion = 0;
   pendingRequests = 0;
   /** The sequence number of the latest heartbeat or reply applied to the core. */
   syncedSequence = 0;
-  /** Its latest transfer request; set by the host. */
+  /** The group's latest leadership transfer request. The host sets it. */
   transfer: Transfer | null = null;
   readonly #host: RunningHost;
   readonly #group: GroupCallbacks;

@@ -92,9 +92,7 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   }
 
   /**
-   * Hands over leadership and leaves the group on this host. The store keeps the group's state, so `RaftHost.group` can rejoin it. If
-   * that is called while the host is still leaving, it rejoins as soon as it has left. A mere lookup by the group's own jobs or
-   * listeners does not rejoin. Idempotent.
+   * Hands over leadership and leaves the group on this host. The store keeps the group's state, so `RaftHost.group` can rejoin it. If you call `RaftHost.group` while the host is still leaving, the host rejoins as soon as it has left. That does not apply when the group's own jobs or listeners call it only to look up the group. Idempotent.
    *
    * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
    */

@@ -56,7 +56,7 @@ export class HostDriver implements RunningHost {
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
-  /** Leaders have their own heap, because their leases must expire before any reply is processed. */
+  /** The deadlines of the groups that this host leads. They have their own heap, because expired leases must be handled before any reply. */
   readonly #leases = new DeadlineHeap<GroupDriver>();
   readonly #elections = new DeadlineHeap<GroupDriver>();
   readonly #idleGroups: IdleGroups;
@@ -113,7 +113,7 @@ export class HostDriver implements RunningHost {
     const core = new RaftCore({ peers, random, timing, stored, bootstrap, rejoin, group: name });
     const groupDriver = new GroupDriver(core, this, group);
     peers.groupDriver = groupDriver;
-    // All groups must use the lease time that the host's heartbeats carry.
+    // Apply past clock jumps to the new core. All groups must use the same lease time as the host's heartbeats.
     core.wallClockGained(this.lease.aheadMs);
     this.groupDrivers.set(name, groupDriver);
     this.monitor.setLeaderless(true, name);
@@ -133,7 +133,7 @@ export class HostDriver implements RunningHost {
     const groupDriver = this.groupDrivers.get(group);
     if (groupDriver === undefined) return null;
     groupDriver.deliver(resignTo());
-    // Drain pending saves: queued inputs depend on them, and so does the group's state if it is reopened.
+    // Wait for pending saves. Queued inputs depend on them, and a reopened group starts from the saved state.
     do await groupDriver.post(nothing).catch(nothing);
     while (groupDriver.isSaving && groupDriver.isRunning);
     this.#close(groupDriver);
@@ -199,7 +199,7 @@ export class HostDriver implements RunningHost {
     groupDriver.stop();
   }
 
-  /** The machine was probably suspended. Applies earlier acknowledgements first, then shortens the leases. */
+  /** Handles a jump of the wall clock, which probably means that the machine was suspended. The acknowledgements from before the jump are applied first, and then the leases are shortened. */
   #onClockJump(ms: number): void {
     for (const groupDriver of this.groupDrivers.values()) {
       if (!groupDriver.isSaving) this.heartbeats.sync(groupDriver);
@@ -271,12 +271,12 @@ export class HostDriver implements RunningHost {
     const needed = Math.floor(voters.length / 2);
     const all = voters.flatMap(({ ip }) => this.#outboxes.get(ip) ?? []);
     const answering = all.filter(({ isResponsive }) => isResponsive);
-    // A dead host's outbox always has capacity. Counting it would start elections that fail and wait up to a timeout to retry.
+    // Ignore unresponsive hosts. Their outboxes look free, but an election that depends on them will fail.
     const capacities = (answering.length < needed ? all : answering).map((outbox) => outbox.capacityAt(now));
     return capacities.sort((a, b) => b - a)[needed - 1] ?? Infinity;
   }
 
-  /** Sends a core's requests. Its first heartbeat adds the group to the led list. */
+  /** Sends a core's requests. A new leader's first heartbeat is not sent by itself, but adds the group to the led list. */
   send(groupDriver: GroupDriver, output: Output): void {
     if (output.type === 'fetchPeer') {
       const { from, id } = output;
@@ -306,7 +306,7 @@ export class HostDriver implements RunningHost {
   }
 
   changed(groupDriver: GroupDriver): void {
-    // A lone host sends no heartbeats, which would otherwise add the group to the led list.
+    // A group normally joins the led list with its first heartbeat. A lone host sends none, so add the group here.
     if (this.heartbeats.followers.length === 0) this.heartbeats.addLed(groupDriver);
     this.heartbeats.changed(groupDriver);
     this.#schedule(groupDriver);
@@ -324,7 +324,7 @@ export class HostDriver implements RunningHost {
     else deadlines.set(groupDriver, due + this.#replyGraceMs(groupDriver));
   }
 
-  /** How long a due group waits for outstanding replies, which never arrive if the other host is down. */
+  /** How long a group whose deadline has passed still waits for outstanding replies. The wait is bounded, because a host that is down never replies. */
   #replyGraceMs(groupDriver: GroupDriver): number {
     const waits = groupDriver.pendingRequests > 0 && groupDriver.deadlines === this.#elections;
     return waits ? this.options.timing.leaderTimeoutMs : 0;
@@ -338,7 +338,7 @@ export class HostDriver implements RunningHost {
     this.#timer.set(Math.min(due, this.#idleGroups.due));
   }
 
-  /** Without outbox capacity, elections wait for a reply or the next heartbeat. */
+  /** Returns when the next election is due. While the outboxes are full, elections wait for a reply or the next heartbeat. */
   #electionDue(): number {
     const due = this.#elections.first;
     return due < this.#timer.at && this.#electionCapacity(this.now()) > 0 ? due : Infinity;
@@ -369,7 +369,7 @@ export class HostDriver implements RunningHost {
     return deadlines.first <= now;
   }
 
-  /** Syncs first, because skipped heartbeats or replies may postpone the deadline. */
+  /** Handles a group's deadline. Skipped heartbeats and replies are applied first, because they may postpone it. */
   #processGroup(groupDriver: GroupDriver, now: number): void {
     this.heartbeats.sync(groupDriver);
     if (!groupDriver.isSaving && groupDriver.core.nextDeadline() <= now) groupDriver.deliver(tick);
@@ -434,7 +434,7 @@ function resignTo(to?: string): Input<void> {
   };
 }
 
-/** Returns the input of the core for a request. */
+/** Converts a request into an input for the core. */
 function inputOf(request: GroupRequest): Input<Exclude<GroupReply, ErrorReply>> {
   switch (request.type) {
     case 'vote':

@@ -44,7 +44,7 @@ export function resolveHostOptions(options: WithAnyLogger<RaftHostOptions>): Res
   checkOption('balance', typeof balance === 'boolean', 'true or false', balance);
   checkOption('store', hasMethods(store, 'open', 'save', 'close'), 'a GroupStore, with open, save and close');
   const shared = resolveRuntimeOptions(options);
-  // Elections are slower when thousands run at once. Longer delays keep the next candidate, and retries, from disrupting them.
+  // Elections are slower when thousands run at once. Wait longer before retrying or letting the next candidate start, so that a slow election can finish.
   const { leaderTimeoutMs } = shared.timing;
   const { staggerMs = leaderTimeoutMs, randomMs = leaderTimeoutMs } = options;
   const timing = resolveTiming({ ...shared.timing, staggerMs, randomMs });

@@ -241,7 +241,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #depart(group: HostedGroup, departure: Departure): Promise<void> {
     this.#departures.set(group, departure);
-    // A shutdown completes all departures itself.
+    // Check after each wait that the departure is still pending, because a shutdown completes all departures itself.
     const isPending = (): boolean => this.#departures.get(group) === departure;
     await group.beginStop();
     if (!isPending()) return;
@@ -259,7 +259,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#driver?.faultyGroups.delete(group);
     if (rejoined === null) this.#groups.delete(group.name);
     else if (this.#driver !== null) this.#open(this.#driver, group);
-    // A graceful stop ends the waiting calls. After a failure they go on and get its error.
+    // A graceful stop rejects the calls that wait for the rejoin. After a failure they continue, and then get the error that stopped the host.
     if (this.#isStopping) rejoined?.rejectAll(notRunning('host'));
     else rejoined?.resolveAll();
     left.resolveAll();
@@ -324,10 +324,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // Before the first `await`, so that no leader-only work starts once `stop()` has been called.
+    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been called.
     void this.#stopJobs();
     await started?.catch(() => {});
-    // Repeated, because the awaited start may have begun a new run.
+    // Stop the jobs again, because the start that has just finished may have started some.
     await this.#stopJobs();
     await this.#driver?.resignAll();
     await this.#shutDown();
@@ -335,7 +335,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #stopJobs(): Promise<void> {
     this.#isStopping = true;
-    // While one group drains, the host can win another whose job from an earlier term is still running. So all of them drain.
+    // If any group waits for its jobs, all groups do. During that wait, the host could win a group whose job from an earlier term is still running.
     const groups = [...this.#groups.values()];
     const drains = groups.some((group) => group.drainsOnStop);
     await Promise.all(groups.map((group) => group.beginStop(drains)));
@@ -366,7 +366,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     );
   }
 
-  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (D4). */
+  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (protocol rule D4). */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
     this.emit('error', error);

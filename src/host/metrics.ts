@@ -69,7 +69,7 @@ export function hostStateReplyOf({
   };
 }
 
-/** The voters that hold up the first election of the group that has been without a leader for longest. */
+/** Finds the group that has been without a leader for longest, and returns the voters that its first election is waiting for. */
 export function awaitedVotersOf({ groupDrivers, monitor }: DriverState): readonly AwaitedVoter[] {
   return groupDrivers.get(monitor.leaderlessGroups[0] ?? '')?.core.awaitedVoters ?? [];
 }
@@ -107,7 +107,7 @@ function viewOf(driver: DriverState, state: HostState): ClusterView {
   };
 }
 
-/** A host counts as unable to vote if that is true for any group led here. */
+/** Returns why a peer cannot vote, if it cannot vote in at least one of the groups that this host leads. */
 function noVoteOf(ip: string, { heartbeats }: DriverState): NoVoteReason | null {
   if (heartbeats.led.size === 0) return null;
   const rejections = heartbeats.followers.find((follower) => follower.ip === ip)?.rejections ?? [];

@@ -34,7 +34,7 @@ export interface LateCalls {
   readonly changeMembers: (asked: Omit<MembersWrite, 'id'>) => Promise<WriteReply>;
   readonly hold: (request: HoldRequest, gone: AbortSignal | undefined) => Promise<HoldReply>;
   readonly resign: (to?: string) => Promise<string>;
-  /** Throws if a forwarded call that names this founder was meant for another cluster. */
+  /** Throws if the founder id in a forwarded call shows that the call was meant for another cluster. */
   readonly checkFounder?: (founder: Founder) => void;
 }
 
@@ -46,7 +46,7 @@ export interface Watch {
   readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
   /** The remaining startup wait. */
   readonly startupWaitMs?: () => number;
-  /** Whether a job with `retry` has failed on this node, and has not run well since. */
+  /** Whether a job with `retry` has failed on this node, and has not run successfully since. */
   readonly hasFailedJob?: () => boolean;
   /** Called with the id and sender of each `peer` request. */
   readonly asked?: (id: number | undefined, sender?: string) => void;
@@ -253,8 +253,7 @@ export class RaftController {
 }
 
 /**
- * Wraps `receive` to reject admin commands. A flag would fail open if an application's own wrapper forgot to pass it
- * on. Requests without a valid type pass through, and `receive` rejects them.
+ * Wraps `receive` to reject admin commands. This is a wrapper and not a flag, because an application's own wrapper could drop a flag and so allow the commands. Requests without a valid type pass through, and `receive` rejects them.
  */
 export function withoutAdminCommands(receive: Receive): Receive {
   return (raw, from, gone) =>

@@ -70,7 +70,7 @@ export class DisconnectWatch {
     for (const end of [...this.#held.values()]) end(error);
   }
 
-  /** Probes first, so that a failure to connect is not mistaken for a dropped connection. */
+  /** Keeps a request open to the leader. It sends a probe first, so that a failure to connect is not mistaken for a dropped connection. */
   async #hold(leader: string, generation: number): Promise<void> {
     const { ask, ip, lost, clock, heartbeatMs } = this.#options;
     const isStale = (): boolean => generation !== this.#generation;
@@ -85,7 +85,7 @@ export class DisconnectWatch {
       return;
     }
     if (isStale()) return;
-    // No deadline: a timeout would close the connection, which looks like a crash.
+    // The request has no deadline, because a timeout would close the connection, which looks like a crash.
     const isLost = await ask(leader, { type: 'hold', ip, wait: true }, Infinity).then(
       isShutdownReply,
       ({ code }: RaftError) => code !== 'TIMEOUT',

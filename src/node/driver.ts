@@ -38,7 +38,7 @@ export interface DriverHooks {
   readonly nacosLacks: (message: string) => void;
   /** Called when the node finds that it has lost its data and cannot vote (`RaftCore.isLearner`). */
   readonly becameLearner: () => void;
-  /** Drained before a leadership transfer. */
+  /** The node's jobs. A leadership transfer waits for them to end. */
   readonly jobs: JobRunner;
   /** Called after a failed save or assertion has stopped the driver. */
   readonly failed: (error: RaftError) => void;
@@ -74,7 +74,7 @@ export class NodeDriver extends Mailbox {
     this.#counters = counts;
     const { transport, clock } = options;
     this.now = suspendAwareNow(clock, (ms) => core.wallClockGained(ms));
-    // A reply that takes longer than a lease cannot renew it.
+    // Requests time out after one lease, because a later reply could not renew the lease.
     const deadlineMs = Math.floor(leaseMs(core.timing));
     this.#requests = new RpcClient(transport, clock, deadlineMs, counts.rpcStats, () => core.peers.ips);
     this.#dispatcher = new Dispatcher(this, this.#requests);
@@ -119,19 +119,19 @@ export class NodeDriver extends Mailbox {
     return select(this.core, this.now());
   }
 
-  /** The field that ties a call that is forwarded to `leader` to this node's cluster. */
+  /** Returns the field that a call forwarded to `leader` must carry, so that a leader of another cluster rejects it. */
   founderField(leader: string): { readonly founder?: Founder } {
     const founder = this.core.registry?.founder.expectedOf(leader);
     return founder === undefined ? {} : { founder };
   }
 
-  /** @throws RaftError `NOT_LEADER` if the sender of a forwarded call takes this node for the leader that it was before a wipe */
+  /** @throws RaftError `NOT_LEADER` if a forwarded call was meant for the cluster that this node led before it lost its store */
   checkFounder(founder: Founder): void {
     if (this.core.registry?.founder.isOriginalCluster(founder))
       throw new RaftError('NOT_LEADER', `${this.options.ip} lost its store and founded a second cluster`);
   }
 
-  /** Nacos servers cannot report it, so under their rules a turn is all that a peer gets. */
+  /** Whether a peer has reported a failed job. Nacos servers cannot report that, so under the Nacos rules this is always true, and each peer gets only one turn. */
   peerHasFailedJob(ip: string): boolean {
     return this.core.peers.isNacos || this.#dispatcher.peersWithFailedJob.has(ip);
   }
@@ -165,7 +165,7 @@ export class NodeDriver extends Mailbox {
 
   async #removeSelf(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
     const { core } = this;
-    // A removal that is likely to be rejected must not interrupt the jobs, so the core first waits until it could commit.
+    // If the removal may be rejected, do a dry run first, so that a rejection does not interrupt the jobs.
     if (asked.term !== core.peers.self.term || !core.mayChangeMembers(asked.change))
       await this.calls.changeMembers({ ...asked, isDryRun: true });
     return new Promise((resolve, reject) => {
@@ -201,7 +201,7 @@ export class NodeDriver extends Mailbox {
    * @throws RaftError like `RpcClient.ask`
    */
   ask(to: string, request: RaftRequest, longerMs = 0): Promise<unknown> {
-    // The transport may open a connection that outlives the caller's async context.
+    // Leave the caller's async context, because the transport may open a connection that outlives the call.
     return detached(() => this.#requests.ask(to, request, 2 * this.core.timing.leaderTimeoutMs + longerMs));
   }
 
@@ -291,7 +291,7 @@ export class NodeDriver extends Mailbox {
       peers.on(name, (event: unknown) =>
         this.deferEvent(() => this.#hooks.emit(name, event as never), name === 'leaderLost'),
       );
-    // Not deferred: a slow save must not delay aborting the jobs.
+    // Abort the jobs at once, not after the save like other events. A slow save must not delay it.
     peers.on('leaderLost', () => this.#hooks.jobs.onLeadershipLost());
   }
 

@@ -419,10 +419,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // Before the first `await`, so that no leader-only work starts once `stop()` has been called.
+    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been called.
     void this.#jobs.beginStop();
     await started?.catch(() => {});
-    // Repeated, because the awaited start may have begun a new run.
+    // Stop the jobs again, because the start that has just finished may have started some.
     await this.#jobs.beginStop();
     if (this.#driver?.isLeader() === true) await this.#driver.transferLeadership().catch(() => {});
     await this.#shutDown();
@@ -449,7 +449,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     );
   }
 
-  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (D4). */
+  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (protocol rule D4). */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
     this.emit('error', error);

@@ -18,7 +18,7 @@ import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warni
 /** A registry of this many characters needs over 1 GiB of memory, which deserves a warning whatever the limit. */
 const LARGE_DATA_SIZE = 2 ** 29;
 
-/** What `NodeWarnings` reads from its node. A listener can stop the node between two warnings. */
+/** What `NodeWarnings` reads from its node. These are functions, because a listener can stop the node between two warnings. */
 export interface WarningSource {
   /** Returns null while the node is not running. */
   core(): RaftCore | null;

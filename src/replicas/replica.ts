@@ -39,7 +39,7 @@ export interface ReplicaEvents extends RaftEvents {
 
 const NODE_ID = 'replica';
 
-/** The record holds the only vote that matters, so the node has nothing to persist or to recover. */
+/** A store that saves nothing. The shared record decides the election, so the inner node has nothing to persist or to recover. */
 const NO_STORE: RaftStore = {
   durable: false,
   open: async () => ({ term: 0, voteFor: null, promisedMs: 0 }),
@@ -62,7 +62,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   readonly #noLeader: NoLeaderWatch;
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
   #arbiter: Arbiter | null = null;
-  /** The leader in the last `makeLeader` event, until `leaderLost`. Labels may repeat, so they cannot tell whether it is this replica. */
+  /** The leader in the last `makeLeader` event, until `leaderLost`. `isSelf` is needed because several replicas may have the same label. */
   #announced: { readonly leader: PeerSnapshot; readonly isSelf: boolean } | null = null;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
@@ -156,7 +156,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
-    // The node carries the wait across a restart. It resolves early when the arbiter begins an election.
+    // Wait on the inner node first, because its wait survives a restart. It can resolve before a replica leads, so check again afterwards.
     if (this.leader === null) await this.#node.waitForLeader(options);
     if (this.#arbiter === null) throw notRunning('node');
     return this.leader ?? this.#leaderWaiters.next(options.signal);
@@ -227,7 +227,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     };
   }
 
-  /** The node sees the arbiter in place of every other replica, so only its events about itself are passed on. */
+  /** Re-emits the inner node's events. Leader events pass only if they are about this replica, because the node sees every other replica as the arbiter. */
   #forwardEvents(): void {
     const node = this.#node;
     node.on('error', (error) => this.emit('error', this.#withLabel(error)));

@@ -24,14 +24,14 @@ const { process } = globalThis as {
 };
 const hooks = process?.getBuiltinModule?.('async_hooks');
 
-/** The resource is marked as destroyed at once, or tools such as `jest --detectOpenHandles` would report it. It remains usable. */
+/** Captures the current async context. The resource is marked as destroyed at once, so that tools such as `jest --detectOpenHandles` do not report it. It remains usable. */
 function captureContext(): AsyncResource | undefined {
   const resource = hooks && new hooks.AsyncResource('raftbeat', { requireManualDestroy: true });
   resource?.emitDestroy();
   return resource;
 }
 
-/** A lazy `import()` can load this module inside a request. Unless cleared, every heartbeat would join that request's trace. */
+/** A context without values. It is cleared because a lazy `import()` can load this module inside a request, and every heartbeat would then join that request's trace. */
 const emptyContext = captureContext();
 if (emptyContext !== undefined) clearAsyncContext(emptyContext);
 

@@ -18,7 +18,7 @@ export const systemClock: Clock = {
   wallNow: () => Date.now(),
   setTimer(run, ms) {
     let timer: ReturnType<typeof setTimeout>;
-    // `setTimeout` fires at once if the delay exceeds MAX_MS, and a multiple of a valid option can.
+    // Split long delays, because `setTimeout` fires at once above MAX_MS. A multiple of a valid option can be that long.
     const wait = (leftMs: number): void => {
       timer = leftMs > MAX_MS ? setTimeout(() => wait(leftMs - MAX_MS), MAX_MS) : setTimeout(run, leftMs);
     };

@@ -49,8 +49,7 @@ export class Dispatcher {
   }
 
   /**
-   * Fetches a peer's state. A core that is joining polls, so its requests are limited to one per peer and get a
-   * longer deadline: processes that start together on a slow machine can take seconds to reply.
+   * Fetches a peer's state. A joining core repeats this request, so only one per peer is sent at a time. It also gets a longer deadline, because processes that start together on a slow machine can take seconds to reply.
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
     if (id === undefined) {
@@ -71,8 +70,7 @@ export class Dispatcher {
   }
 
   /**
-   * Lets the next query to `sender` go out at once if `id` shows that it has just started. A broker or firewall may have
-   * dropped the one in flight, whose deadline would delay the first election by several timeouts.
+   * Handles a peer's query. If `id` shows that the peer has just started, our next query to it goes out at once. A broker or firewall may have dropped our previous query, and waiting for its deadline would delay the first election by several timeouts.
    */
   onQuery(sender: string, id: number): void {
     const { peers } = this.#mailbox.core;

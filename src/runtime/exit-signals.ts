@@ -132,7 +132,7 @@ class SignalHandler {
     // The kernel discards unhandled signals for PID 1.
     if (pid === 1) exit();
     else this.#process.kill(pid, this.#name);
-    // Only signal-exit is left. Some of its versions defer to each other and never exit.
+    // Any remaining listeners belong to signal-exit. Force the exit after a second, because two of its versions can each wait for the other.
     if (this.#process.listeners(this.#name).length > 0) setTimeout(exit, 1_000);
   }
 }

@@ -60,7 +60,7 @@ export class Lifecycle {
       this.#stopping = null;
       if (this.#starting === null) this.#signals.unlisten();
     });
-    // Set before `work` runs: it aborts the jobs' signals, and their listeners may call `stop` or `start`.
+    // Record the stop before `work` runs. `work` aborts the jobs' signals, and their listeners may call `stop` or `start`.
     this.#stopping = stopping;
     settle(detached(() => work(started)));
     return stopping;

@@ -97,7 +97,7 @@ export abstract class Mailbox {
     return new Promise<T>((resolve, reject) => this.deliver(input, resolve, reject));
   }
 
-  /** Like `submit`, without the queue limit. For local inputs, which their callers already bound. */
+  /** Like `submit`, without the queue limit. It is for local inputs, whose number the callers already limit. */
   post<T>(input: Input<T>): Promise<T> {
     return this.submit(input, Infinity);
   }
@@ -120,7 +120,7 @@ export abstract class Mailbox {
       rejection: null,
     };
     if (this.#isHandling) this.#queue.push(entry);
-    // Otherwise the next heartbeat, and every one after it, would inherit the async context of this caller.
+    // Leave the caller's async context, or the next heartbeat and every one after it would inherit that context.
     else detached(() => this.#handleAll(entry));
   }
 
@@ -144,7 +144,7 @@ export abstract class Mailbox {
 
   /** Calls `emit` when the current input completes. An earlier stop cancels it, unless `survivesStop` is set. */
   protected deferEvent(emit: () => void, survivesStop = false): void {
-    // Allocated lazily, because a host has thousands of mostly idle mailboxes.
+    // Allocate the array lazily, because a host has thousands of mostly idle mailboxes.
     this.#events ??= [];
     this.#events.push({ emit, survivesStop });
   }

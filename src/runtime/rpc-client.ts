@@ -6,7 +6,7 @@ import { RpcStats } from './health/rpc-stats.js';
 import { reasonOf } from './reason.js';
 import type { Transport } from './transport.js';
 
-/** How many peers share a signal. Node warns when it has more than ten listeners, and a transport may add two for each request. */
+/** How many peers share a signal. Node warns when a signal has more than ten listeners, and a transport may add two for each request. */
 const MAX_PEERS_PER_SIGNAL = 5;
 
 /** Sends requests with deadlines. Each request settles exactly once, even if the transport misbehaves. */
@@ -163,7 +163,7 @@ type ReplyCallback = (reply: unknown, from: string) => void;
 type FailureCallback = (error: RaftError, to: string) => void;
 
 /** The abort reason for a broadcast that every peer has answered. */
-const ANSWERED = new RaftError('ABORTED', 'all peers have responded');
+const ANSWERED = new RaftError('ABORTED', 'the broadcast was closed because every peer has replied');
 
 /** A request to several peers, which share one timer and one abort signal. */
 class OpenRequest {

@@ -51,7 +51,7 @@ export function isMisspelling(name: string, intended: string): boolean {
   const [given, wanted] = [fold(name), fold(intended)];
   // A very short name is one letter away from unrelated words (`tls`, `tld`, `ts`), so all its letters must be present.
   if (wanted.length <= 3 && ![...wanted].every((letter) => given.includes(letter))) return false;
-  // A bare suffix is a word of its own: a `timestamp` field is not an attempt at `ifTimestamp`.
+  // A name without the prefix is a different word, not a typo: `timestamp` does not mean `ifTimestamp`.
   if (given === wanted.slice(2)) return false;
   return isWithinEdits(given, wanted, wanted.length > 8 ? 2 : 1);
 }

@@ -28,7 +28,7 @@ export function overConnection(
     () => create(connect),
   );
   if (isUsed) return socket;
-  // Otherwise the handshake would go to a placeholder host, without TLS.
+  // Give up, because the handshake would go to a placeholder host, without TLS.
   socket.on('error', () => {}).terminate();
   connection.destroy();
   return null;

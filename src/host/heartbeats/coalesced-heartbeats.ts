@@ -9,10 +9,10 @@ import { RemoteLeader } from './remote-leader.js';
 /** How many groups handle a heartbeat before yielding to I/O. Smaller batches make the reply miss its deadline. */
 const MAX_AT_ONCE = 2_000;
 
-/** How many list changes to retain for an unresponsive host, beyond one per led group. */
+/** An unresponsive host's backlog of list changes may grow to the number of led groups plus this many. */
 const SPARE_CHANGES = 100_000;
 
-/** Resending more changes than this costs more than waiting for a round trip. */
+/** A heartbeat with more list changes than this counts as large. Waiting for its reply is cheaper than resending them. */
 const MANY_CHANGES = 50;
 
 /** A host counts as down after this many consecutive failed heartbeats. One is not enough: an election may still need that host. */
@@ -23,12 +23,10 @@ const DOWN_AFTER_FAILURES = 3;
  * acknowledges them all, so idle groups cost nothing. A core receives only the latest heartbeat or replies, just before its
  * next input or deadline.
  *
- * Skipping the others is safe because, within a term, they only move deadlines, and the latest moves them furthest. That
- * requires the core to have accepted such a heartbeat and to still follow its sender. Otherwise the group is "unconfirmed", and
- * receives each heartbeat individually until it accepts one.
+ * Skipping the earlier messages is safe: within a term they only move deadlines, and the latest one moves them furthest. This holds only if the core has accepted a heartbeat from that sender and still follows it. Any other group is "unconfirmed", and receives each heartbeat individually until it accepts one.
  */
 export class CoalescedHeartbeats {
-  /** The groups that this host leads, in the order of their `ledVersion`. */
+  /** The "led list": the groups that this host leads, in the order of their `ledVersion`. */
   readonly led: Set<GroupDriver> = new Set();
   readonly followers: readonly RemoteFollower[];
   readonly #leaders: ReadonlyMap<string, RemoteLeader>;
@@ -63,7 +61,7 @@ export class CoalescedHeartbeats {
       if (follows.sequence > syncedSequence)
         core.receivedBeat(follows.heartbeatFor(groupDriver.name), follows.receivedAt);
     } else if (groupDriver.ledVersion > 0) {
-      // An idle group has skipped replies for longer than a lease. Given only the latest ones, its core would step down.
+      // Bring an idle leader's lease up to date first. It may have skipped replies for longer than a lease, and would step down if it got only the latest ones.
       if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
         if (follower.sequence <= syncedSequence || follower.unconfirmed.has(groupDriver)) continue;
@@ -85,7 +83,7 @@ export class CoalescedHeartbeats {
     return this.followers.some(({ ip }) => this.isDown(ip));
   }
 
-  /** Updates which host the group follows, or whether it leads, after an input of its core. */
+  /** Records which host now leads the group. It is called after each input to the group's core. */
   changed(groupDriver: GroupDriver): void {
     const { self } = groupDriver.core.peers;
     if (groupDriver.follows !== null && !isFollowing(groupDriver, groupDriver.follows)) {
@@ -96,13 +94,11 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Adds a newly elected group, and sends its first heartbeat at the end of this turn. Every heartbeat repeats all
-   * unacknowledged changes, thousands after a crash, so this extra one skips hosts that are failing or still processing a large
-   * one.
+   * Adds a newly elected group to the led list, and sends an extra heartbeat at the end of this turn. That heartbeat skips hosts that are failing or still processing a large heartbeat, because every heartbeat repeats all unacknowledged changes, and there can be thousands after a crash.
    */
   addLed(groupDriver: GroupDriver): void {
     if (groupDriver.ledVersion > 0 || groupDriver.core.peers.self.state !== 'LEADER') return;
-    // Failure counts are stale if no heartbeats were being sent.
+    // Reset the failure counts if this host led no group. It sent no heartbeats then, so they are out of date.
     if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;
     this.led.add(groupDriver);
     groupDriver.ledVersion = this.#changeList(groupDriver);
@@ -152,7 +148,7 @@ export class CoalescedHeartbeats {
    */
   async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
-    // Read the clock before numbering this heartbeat: a clock jump syncs every numbered heartbeat to the cores.
+    // Read the clock before this heartbeat gets a sequence number. If the read detects a clock jump, it applies every numbered heartbeat to the cores.
     const now = this.#host.now();
     const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
     // The list may change while groups save, but the reply must describe this heartbeat's version.
@@ -188,7 +184,7 @@ export class CoalescedHeartbeats {
   async #deliverToUnconfirmed(leader: RemoteLeader): Promise<readonly RefusedBeat[]> {
     const refused: RefusedBeat[] = [];
     const deliveries: (Promise<void> | null)[] = [];
-    // Iterate over the live set, because the latest list applies.
+    // Iterate over the set itself and not a copy, so that list changes during the loop take effect.
     for (const group of leader.unconfirmed) {
       deliveries.push(this.#deliver(leader, group, refused));
       if (deliveries.length % MAX_AT_ONCE === 0)
@@ -216,9 +212,9 @@ export class CoalescedHeartbeats {
       );
   }
 
-  /** The core has accepted a heartbeat, so later ones cover this group. */
+  /** Marks a group as confirmed after its core has accepted a heartbeat. Later heartbeats then cover it without being delivered. */
   #attach(leader: RemoteLeader, groupDriver: GroupDriver): void {
-    // The host may have left it during the save.
+    // The host may have left the group during the save.
     if (this.#host.groupDrivers.get(groupDriver.name) !== groupDriver) return;
     if (!isFollowing(groupDriver, leader) || !leader.unconfirmed.delete(groupDriver.name)) return;
     groupDriver.follows = leader;
@@ -250,7 +246,7 @@ export class CoalescedHeartbeats {
     requests.begin([follower.ip], { type: 'beats', ...beats }, onReply, onFailure);
   }
 
-  /** The term in which a group is led here, or null. */
+  /** Returns the term in which this host leads a group, or null. */
   readonly #termOf = (group: string): number | null => {
     const groupDriver = this.#host.groupDrivers.get(group);
     return groupDriver !== undefined && groupDriver.ledVersion > 0 ? groupDriver.core.peers.self.term : null;
@@ -276,7 +272,7 @@ export class CoalescedHeartbeats {
     this.#sendTo(follower, now);
   }
 
-  /** Resends the whole list. That host's replies do not cover a group until the group is in its new copy. */
+  /** Resends the whole led list to a follower. Its replies acknowledge a group again only once it has received that group's entry. */
   #resendList(follower: RemoteFollower): void {
     follower.resetList();
     for (const groupDriver of this.led) {
@@ -312,7 +308,7 @@ export class CoalescedHeartbeats {
   #markUnconfirmed({ unconfirmed }: RemoteFollower, groupDriver: GroupDriver): void {
     if (unconfirmed.has(groupDriver)) return;
     this.sync(groupDriver);
-    // An idle group takes its lease from the shared one, which counts even a reply that rejects this group.
+    // Wake the group. While idle it uses the shared lease, which even a reply that rejects this group would renew.
     this.#host.wake(groupDriver);
     unconfirmed.add(groupDriver);
   }
@@ -335,7 +331,7 @@ function isListed({ version }: Beats, { ledVersion }: GroupDriver): boolean {
   return ledVersion > 0 && ledVersion <= version;
 }
 
-/** Whether the core follows that host in the term of its list. */
+/** Whether the group's core follows `leader`, in the term that the leader has listed for the group. */
 function isFollowing({ name, core }: GroupDriver, host: RemoteLeader): boolean {
   const { self, leader } = core.peers;
   const isLeader = leader?.ip === host.ip && leader.term === self.term;

@@ -3,7 +3,7 @@ import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
 
-/** The limit on list changes per heartbeat, in UTF-16 code units. For any text, this stays below the 1 MiB message limit. */
+/** The maximum size of the list changes in one heartbeat, in UTF-16 code units. It keeps a heartbeat below the 1 MiB message limit, whatever characters the group names contain. */
 const MAX_TEXT = 2 ** 18;
 /** The size of an entry without its group name. */
 const ENTRY_TEXT = 32;
@@ -11,18 +11,18 @@ const ENTRY_TEXT = 32;
 /** A leader's view of another host: its copy of the led list, and its latest acknowledgement. */
 export class RemoteFollower {
   readonly ip: string;
-  /** Groups led here that its acknowledgements do not cover yet. */
+  /** The groups that this host leads, but that the follower's acknowledgements do not cover yet. */
   readonly unconfirmed: Set<GroupDriver> = new Set();
-  /** The list version it holds, or 0 for none. */
+  /** The version of the led list that the follower holds, or 0 for none. */
   version = 0;
-  /** How often its copy of the list was reset. */
+  /** How often the follower's copy of the list was reset. */
   listResets = 0;
-  /** When its latest acknowledged heartbeat was sent (in lease time), and when the reply arrived. */
+  /** When the latest acknowledged heartbeat was sent (in lease time), and when the reply arrived. */
   sentAt: number = -Infinity;
   repliedAt: number = -Infinity;
-  /** That reply's position among all heartbeats and replies received. */
+  /** The sequence number of the follower's latest reply, among all heartbeats and replies that this host has received. */
   sequence = 0;
-  /** The start of its current run of successful heartbeats; Infinity if the last one failed. */
+  /** Since when every heartbeat to the follower has succeeded, or Infinity if the last one failed. */
   upSince: number = Infinity;
   /** Consecutive failed heartbeats. */
   failures = 0;
@@ -35,7 +35,7 @@ export class RemoteFollower {
   #process = -1;
   #faultyGroups: readonly string[] = [];
   #failedGroups: readonly string[] = [];
-  /** The groups that changed in the list since its version, and the version that changed each, oldest first. */
+  /** The list changes that the follower lacks, oldest first. Maps each group to the version that changed it. */
   readonly #changed = new Map<string, number>();
 
   constructor(ip: string) {
@@ -53,7 +53,7 @@ export class RemoteFollower {
   }
 
   /**
-   * The changes it is missing. If they exceed one message, returns the oldest ones as an intermediate version, so a long list
+   * Returns the list changes that the follower lacks. If they exceed one message, returns the oldest ones as an intermediate version, so a long list
    * arrives in parts.
    *
    * @param version the newest version of the list
@@ -79,14 +79,14 @@ export class RemoteFollower {
     return { since, version, led, unled };
   }
 
-  /** Starts the list over, because its copy is lost or too old. */
+  /** Restarts the list from version 0, because the follower's copy is lost or too old. */
   resetList(): void {
     this.listResets++;
     this.version = 0;
     this.#changed.clear();
   }
 
-  /** Handles a reply. Returns whether it counts: it matches the list version sent and is not older than the previous reply. */
+  /** Handles a reply, and returns whether it counts. A reply counts if it matches the list version that was sent, and is not older than the previous reply. */
   onReply(
     { process, sentAt, version, faulty = [], failed = [] }: BeatsReply,
     sentVersion: number,
@@ -113,17 +113,17 @@ export class RemoteFollower {
     this.sequence = sequence;
   }
 
-  /** Whether every heartbeat has succeeded for two election timeouts, the latest within the last one. */
+  /** Whether all heartbeats of the last two election timeouts have succeeded, and the latest one is at most one timeout old. */
   isStable(now: number, leaderTimeoutMs: number): boolean {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.repliedAt > now - leaderTimeoutMs;
   }
 
-  /** Whether it has reported that a job of `group` has failed or hangs there. */
+  /** Whether the follower has reported a failed or hung job in `group`. */
   hasJobFault(group: string): boolean {
     return this.#faultyGroups.length === MAX_FAULTY_GROUPS || this.#faultyGroups.includes(group);
   }
 
-  /** Whether it has reported that a job of `group` with `retry` has failed there, and has not run well since. */
+  /** Whether the follower has reported that a `retry` job in `group` has failed, and has not run successfully since. */
   hasFailedJob(group: string): boolean {
     return this.#failedGroups.length === MAX_FAULTY_GROUPS || this.#failedGroups.includes(group);
   }
@@ -133,7 +133,7 @@ export class RemoteFollower {
     this.failures++;
   }
 
-  /** Its latest acknowledgement, as a single group's reply. */
+  /** Converts the follower's latest acknowledgement into a heartbeat reply for one group. */
   replyFor(term: number): BeatReply {
     const { ip, sentAt } = this;
     const state = 'FOLLOWER';

@@ -130,7 +130,7 @@ export class NacosRegistry {
       return null;
     } catch (error) {
       if (isUnanswered(error)) this.#unanswered = error;
-      // Otherwise a value that the peers reject would stay in every heartbeat. This fails only if the node has stopped.
+      // Roll the value back, or a value that the peers reject would stay in every heartbeat. The rollback fails only if the node has stopped.
       await this.#submit((core, now) =>
         nacosDatums(core).rollBack(outcome.datum, outcome.previous, now),
       ).catch(() => {});
@@ -146,7 +146,7 @@ export class NacosRegistry {
   }
 }
 
-/** Whether a publish failed because peers did not respond. A rejected value, by contrast, says nothing about the next one. */
+/** Whether a publish failed because peers did not respond, in which case the next publish will probably fail too. */
 function isUnanswered(error: unknown): error is RaftError {
   if (!(error instanceof RaftError) || error.code !== 'TIMEOUT') return false;
   return error.cause === undefined || NO_RESPONSE.has((error.cause as RaftError).code);

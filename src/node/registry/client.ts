@@ -75,7 +75,7 @@ export class RegistryClient {
     return datum === null ? null : toDatum(datum);
   }
 
-  /** Includes the id that the new node reports for its store, so that the change admits only that instance. */
+  /** Asks the new node for its store id and records it in the change, so that another process at the same address cannot take its place. */
   async addPeer(ip: string, { priority = 1, ...unknown }: AddPeerOptions = {}): Promise<void> {
     checkUnknownOptions('addPeer', unknown);
     checkIp('ip', ip);

@@ -16,7 +16,7 @@ const MAX_WAITING = 10_000;
 /** The target size of a request, unless the transport's limit is lower. A larger write is sent on its own. */
 const MAX_CHARACTERS = 65_536;
 
-/** Errors that guarantee that nothing was written. `NOT_RUNNING` does not: this node may stop after sending. */
+/** Errors that guarantee that nothing was written. `NOT_RUNNING` is not one of them, because this node may stop after it has sent the write. */
 const NOT_WRITTEN: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'BAD_REQUEST',
   'BAD_TARGET',

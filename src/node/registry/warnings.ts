@@ -46,7 +46,7 @@ export function unelectableWarning(
 ): RaftWarning | null {
   const gone = findMember(members, removed);
   const voters = members.filter((member) => member !== gone && !member.observer);
-  // A node that is still joining knows no voters.
+  // Do not warn if there are no voters at all: a node that is still joining does not know them yet.
   if (voters.length === 0 || voters.some(canLead)) return null;
   const message =
     `${removed} was the last voter with a priority above 0, so no leader can be elected. To keep using the cluster, run ` +

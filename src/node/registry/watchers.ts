@@ -88,7 +88,7 @@ export class Watchers {
     this.#datums = datums;
     this.#isNewCluster = isNewCluster;
     if (datums === null) return;
-    // Everything that was visible is committed, even if the store does not know that yet.
+    // Apply the log up to the revision that was visible before the restart. That revision is committed, even if the store has not recorded it.
     if (datums.holds(previous.revision)) datums.fold(previous.revision.seq);
     this.#previous = previous;
     if (this.#isBehind) return;
@@ -152,7 +152,7 @@ export class Watchers {
     this.#notifyAll(
       differences(this.#watched(previous.datums), { ...visible, datums: this.#watched(visible.datums) }),
     );
-    // The diff omits unwatched keys, so it may not have reached this revision.
+    // Mark the whole revision as delivered. The diff covers only watched keys, so its last change may be older.
     this.#notifiedSeq = visible.revision.seq;
   }
 
@@ -168,7 +168,7 @@ export class Watchers {
     this.#notifiedSeq = changes.reduce((seq, { revision }) => Math.max(seq, revision.seq), notifiedSeq);
     for (const { key, datum, revision } of changes) {
       if (revision.seq <= notifiedSeq) continue;
-      // Copied, because a listener may add or remove others.
+      // Iterate over a copy, because a listener may add or remove other listeners.
       for (const watcher of [...(this.#byKey.get(key) ?? []), ...this.#prefixWatchers])
         if (revision.seq > watcher.since && matches(watcher.prefix, key)) this.#notify(watcher, key, datum);
     }

@@ -19,7 +19,7 @@ export interface Pool extends PostgresPool {
     readonly verify?: (client: Client, done: (error?: unknown) => void) => unknown;
   };
   query(text: string, values?: string[]): Promise<Result>;
-  /** Missing in a wrapper that exposes only `query`. */
+  /** This method is missing if the pool is a wrapper that exposes only `query`. */
   connect?(): Promise<PooledClient>;
   readonly ending?: boolean;
   listenerCount(event: 'acquire' | 'error'): number;
@@ -28,7 +28,7 @@ export interface Pool extends PostgresPool {
 }
 
 export interface Client extends EventEmitter {
-  /** Missing in the native bindings, like `readyForQuery`. */
+  /** The native bindings have neither this field nor `readyForQuery`. */
   readonly connection?: { readonly stream: { destroy(): void; unref?(): void } };
   readonly readyForQuery?: boolean;
   connect(): Promise<unknown>;
@@ -57,7 +57,7 @@ export function rowsOf(results: unknown): Rows {
 export async function untilIdle(client: Client): Promise<void> {
   while (client.readyForQuery === false) {
     await once(client, 'drain');
-    // A listener may follow one query with another.
+    // Wait for one more turn, because a listener may start another query when its first one ends.
     await setImmediate();
   }
 }

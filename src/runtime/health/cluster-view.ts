@@ -16,9 +16,9 @@ export interface ClusterView {
   readonly jobFaults: readonly JobFault[];
   /** The voters that hold up the first election, if the cluster may be new. */
   readonly awaited?: readonly AwaitedVoter[];
-  /** The leader that this node yielded to, if it founded a second cluster after losing its store. */
+  /** Set if this node lost its store and founded a second cluster. It names the leader of the original cluster. */
   readonly supersededBy?: string | undefined;
-  /** The sole voter that this observer follows without taking its data. */
+  /** Set if this observer no longer takes data from its leader, a sole voter that lost its store. It names that leader. */
   readonly followsWithoutData?: string | undefined;
 }
 

@@ -52,7 +52,7 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   };
 }
 
-/** A voter denies its vote to a candidate with older data. */
+/** Whether a voter could win an election. It cannot if too many voters have newer data, because they would deny their votes. */
 function canWin({ priority, revision }: MemberStatus, { available, quorum }: Votes): boolean {
   const supporters = available.filter(
     (voter) => !revision || !voter.revision || compareRevisions(revision, voter.revision) >= 0,
@@ -60,7 +60,7 @@ function canWin({ priority, revision }: MemberStatus, { available, quorum }: Vot
   return priority > 0 && supporters.length >= quorum;
 }
 
-/** A registry stores the priorities with its data, so the `members` option can no longer change them. */
+/** Advises how to get a node that can lead. With a registry, editing the `members` option does not help, because the priorities are stored with the data. */
 function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
   const start = 'Start an up-to-date voter with a priority above 0';
   return votes.voters.some(hasRegistryState)
@@ -68,7 +68,7 @@ function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
     : [`${start}, or raise the priority of one`];
 }
 
-/** A new cluster has nothing to recover, so it only names the nodes that it is waiting for. */
+/** Diagnoses a new cluster by naming the nodes that it is waiting for. It never advises recovery, because there is nothing to recover. */
 function diagnoseFirstStart({ self, peers, isHost, awaited = [] }: ClusterView): Diagnosis | null {
   if (awaited.length === 0) return null;
   const absent = awaited.filter(({ isRunning }) => !isRunning);
@@ -100,7 +100,7 @@ function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
   // Requests time out on a slow event loop even though every peer is running.
   if (view.self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT')) return [];
   const start = adviseStart(voters);
-  // Suggesting bootstrap beside a cluster that already exists would invite a second one.
+  // Suggest `bootstrap` only if the cluster may be new. If it already exists, `bootstrap` could create a second cluster.
   const mayBeNew = voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
   if (mayBeNew) return [...start, describeFirstStart(view.isHost)];
   return start.length === 0

@@ -6,12 +6,11 @@ import { RpcClient } from '../rpc-client.js';
 
 type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'random'>;
 
-/** A busy machine can take seconds to reply, and the check is not repeated while there is a leader. */
+/** The probe's deadline. It is long because a busy machine can take seconds to reply, and the check is not repeated while there is a leader. */
 const DEADLINE_MS = 10_000;
 
 /**
- * Detects another process with this node's id. It sends a probe to its own id: if a reply arrives although the probe never did,
- * another process sent it.
+ * Detects another process with this node's id. The node sends a probe to its own id. If it gets a reply without having received the probe, another process has replied.
  */
 export class DuplicateIdDetector {
   readonly #ip: string;

@@ -73,7 +73,7 @@ export class EventLoopMonitor {
     const { leaderTimeoutMs, heartbeatMs } = this.#timing;
     const longestMs = Math.max(...turns);
     const typicalMs = (sum(turns) - longestMs) / Math.max(1, turns.length - 1);
-    // A block can begin a whole interval before the timer is due, and just before a heartbeat would have renewed the lease.
+    // Assume the worst case: the block began a whole sampling interval before the timer was due, and just before a heartbeat.
     const blockMs = longestMs + this.#intervalMs;
     const isBlocked = longestMs > JITTER_MS && blockMs >= leaseMs(this.#timing) - heartbeatMs;
     const renewalMs = TURNS_PER_RENEWAL * typicalMs;

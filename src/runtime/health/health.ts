@@ -23,7 +23,7 @@ export function stoppedHealth(ip: string): Health {
   };
 }
 
-/** State and metrics can be read over the network without the secret, and an application's errors may contain credentials. */
+/** Removes the messages of job errors from a reply. They may contain credentials, and state and metrics can be read over the network without the secret. */
 export function redactJobErrors<Reply extends { readonly health: Health }>(reply: Reply): Reply {
   const jobFaults = reply.health.jobFaults.map((fault) => ({
     ...fault,
@@ -76,7 +76,7 @@ function assessAsLeader(input: HealthInput): Assessment {
   return { failuresTolerated, missing, nonVoting, sentences };
 }
 
-/** One lost heartbeat does not make a peer missing, unless it has never answered this leader, which then knows nothing of it. */
+/** Whether the leader should report a peer as missing. One lost heartbeat is not enough, unless the peer has never replied to this leader. */
 function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: HealthInput): boolean {
   const { silentMs, problem } = peer;
   if (isUnreachable(peer) && (silentMs === null || silentMs > leadingMs)) return true;
@@ -112,7 +112,7 @@ function describeNonVoting(members: readonly MemberStatus[]): readonly string[] 
   return members.flatMap(({ ip, noVote }) => (noVote === null ? [] : describeNoVote(ip, noVote)));
 }
 
-/** The messages stay out of the text, because they quote the application's errors. */
+/** Summarizes the job faults. Their messages are left out, because they quote the application's errors. */
 export function describeJobFaults(faults: readonly JobFault[]): readonly string[] {
   if (faults.length === 0) return [];
   const states = [...new Set(faults.map(({ state }) => state))].join(', ');

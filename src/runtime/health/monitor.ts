@@ -73,7 +73,7 @@ export class HealthMonitor {
     this.#isRunning = true;
     this.#startupWaitEnd =
       clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
-    // A fake clock says nothing about the event loop: a test that skips ahead would look like a block.
+    // Monitor the event loop only on the real clock. With a fake clock, a test that skips ahead would look like a block.
     if (clock === systemClock)
       this.#eventLoop = new EventLoopMonitor(clock, timing, (message) => {
         if (this.#usesLeases) this.#owner.warn({ code: 'EVENT_LOOP_DELAY', message });
@@ -157,7 +157,7 @@ export class HealthMonitor {
     return this.#otherMembers.filter(({ observer }) => !observer);
   }
 
-  /** With a registry, an observer may hold the newest data. */
+  /** The members to poll. With a registry this includes observers, because one of them may hold the newest data. */
   get #polledMembers(): readonly Member[] {
     return this.#owner.hasRegistry ? this.#otherMembers : this.#otherVoters;
   }

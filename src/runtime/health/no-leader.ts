@@ -1,10 +1,10 @@
 import type { Clock } from '../clock.js';
 
-// These are in election timeouts. Most elections succeed within one, and need neither a diagnosis nor a warning.
+// The following delays are in election timeouts. Most elections succeed within one timeout, and need neither a diagnosis nor a warning.
 const DIAGNOSE_AFTER = 2;
 const WARN_AFTER = 5;
 
-/** An empty node queries its peers after one timeout. This much later, those that are running have replied. */
+/** How long to wait for replies after a node with an empty store has queried its peers, which it does after one timeout. */
 const FIRST_START_GRACE = 0.25;
 
 const BACKOFF_FACTOR = 4;

@@ -3,7 +3,7 @@ import type { ClusterView, Votes } from './cluster-view.js';
 import { hasData, type MemberStatus } from './member-status.js';
 
 /**
- * The whole recovery procedure. Without registry data, `recover` cannot change the member list, so every member has to run.
+ * Describes the whole recovery procedure. Without registry data, `recover` cannot change the member list, so every member has to run.
  *
  * With data, this node's member list may be outdated and omit the best survivor, so the operator has to confirm the choice.
  */

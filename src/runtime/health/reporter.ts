@@ -32,7 +32,7 @@ export class Reporter {
     this.#stderr = new StderrFallback(ip);
   }
 
-  /** Undefined without a logger, so that no message has to be composed. */
+  /** Logs a line about a schedule. It is undefined without a logger, so that callers can skip composing the message. */
   get scheduleLog(): ScheduleLog | undefined {
     const log = this.#log;
     if (log === null) return undefined;
@@ -73,7 +73,7 @@ export class Reporter {
     if (this.#log === null) return;
     const fields = { ...this.#fields(event, group), leader: leader.ip, term };
     const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
-    // One host failure changes the leader of thousands of groups. A node's changes are few, and each one matters.
+    // Rate-limit only the entries of groups. One host failure changes the leader of thousands of groups, whereas a node has few changes.
     if (group === undefined) this.#log.write('info', fields, message);
     else this.#log.writeLimited('info', fields, `${message} of group ${group}`);
   }

@@ -35,7 +35,7 @@ export class StderrFallback {
   /** @param event the event that would have reported it */
   print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning): void {
     if (event === 'warning' && NOT_PRINTED.has(code)) return;
-    // Messages with the same cause differ in terms and times.
+    // Ignore numbers, because messages with the same cause differ in their terms and times.
     const cause = message.replace(/\d+/g, '');
     const printed = this.#printed.get(code) ?? new Set();
     if (printed.has(cause) || printed.size >= MAX_PRINTED_PER_CODE) return;

@@ -2,7 +2,7 @@ import { MAX_IP_LENGTH } from '../../core/membership.js';
 import { Fields } from '../../wire/fields.js';
 import { REJOIN_STEPS } from './warnings.js';
 
-/** Without a secret, a client can send requests under any number of names. */
+/** How many unknown senders to report. The limit is needed because, without a secret, a client can use any number of names. */
 const MAX_REPORTED = 20;
 
 /** A member that was just added is briefly unknown to some nodes, so the first rejections are not reported. */

@@ -40,7 +40,7 @@ export class FailedJobs {
     else this.#jobs = this.#jobs.filter((failed) => failed !== same);
   }
 
-  /** Other work may be a fallback or unrelated. So the faults are still reported, but no longer move leadership. */
+  /** Records that the application has registered different work, which may be a fallback for the failed jobs. Their faults are still reported, but no longer cause a failover. */
   onOtherWork(): void {
     for (const failed of this.#jobs) failed.mayBeReplaced = true;
   }
@@ -50,7 +50,7 @@ export class FailedJobs {
   }
 }
 
-/** An inline function or a bound method is a new object each time. All bound functions have the same source, but keep their name. */
+/** Compares two job functions by their source, because an inline function or a bound method is a new object each time. All bound functions have the same source, so those are compared by name. */
 function isSameCode(a: JobFunction, b: JobFunction): boolean {
   const source = String(a);
   return source === String(b) && (a.name === b.name || !source.includes('[native code]'));

@@ -31,7 +31,7 @@ export class Handover {
     if (--this.#transfers === 0) this.#onLastTransfer();
   }
 
-  /** Waits for the jobs, and then for pending transfers. Those get one election timeout, so that a stalled disk cannot block a stop. */
+  /** Waits for the jobs, and then for pending transfers. The transfers get one election timeout, so that a stalled disk cannot block a stop. */
   async finished(): Promise<void> {
     const { clock, timing } = this.#options;
     await this.drained;
@@ -45,7 +45,7 @@ export class Handover {
     });
   }
 
-  /** However short `handoverMs` is, a schedule gets one heartbeat to record the handover. Otherwise it would count as a crash. */
+  /** Waits for the jobs. However short `handoverMs` is, a schedule gets one heartbeat interval to record the handover. Otherwise its interrupted run would count as a crash. */
   async #drain(running: RunningJobs, owner: HandoverOwner): Promise<void> {
     const { handoverMs, timing } = this.#options;
     await this.#waitForJobs(running, owner);
@@ -56,7 +56,7 @@ export class Handover {
     const { ip, clock, handoverMs } = this.#options;
     if (handoverMs === 0) return;
     if (!running.isDrained) {
-      // A simulation may abandon its nodes at any point, which is not worth a warning.
+      // Warn about an exit only on the real clock, because a simulation may abandon its nodes at any point.
       const cancelExitWarning = clock === systemClock ? warnOnExit(owner.label?.() ?? ip) : null;
       const isDrained = await running.drain(handoverMs);
       cancelExitWarning?.();

@@ -11,7 +11,7 @@ export class IdleWarnings {
   readonly #owner: JobOwner;
   readonly #options: JobRunnerOptions;
   readonly #failed: FailedJobs;
-  /** Whatever delays a job's last step, such as a database outage, often ends with the election. So the job gets `handoverMs`. */
+  /** A hung job is not reported until `handoverMs` after the election. The cause of the hang, such as a database outage, often ends just before the election. */
   readonly #graceUntil: number;
   readonly #quietUntil = new WeakMap<JobFault, number>();
 

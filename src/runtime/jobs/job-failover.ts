@@ -1,16 +1,16 @@
 import { Turns } from './turns.js';
 import type { Election, JobOwner, JobRunnerOptions } from './types.js';
 
-/** A failover that interrupted the other jobs for some time is not repeated for this many times as long. */
+/** The cooldown after a failover, as a multiple of the time for which the failover interrupted the other jobs. */
 const COOLDOWN_FACTOR = 40;
 
-/** The longest such cooldown, in election timeouts. */
+/** The longest cooldown after a failover, in election timeouts. */
 const MAX_COOLDOWN = 60;
 
 /** The first interval between failovers for a job that is not retried, in election timeouts. It doubles each time. */
 const FIRST_REPEAT = 20;
 
-/** More than the voters of any practical cluster. */
+/** How many recent leaders to remember. This exceeds the number of voters in any practical cluster. */
 const MAX_RECENT_LEADERS = 32;
 
 /**
@@ -48,7 +48,7 @@ export class JobFailover {
     this.#startedAt = null;
   }
 
-  /** Whether to hand over now for a job with `retry` that has just failed. If so, the caller must. */
+  /** Decides whether to hand over now, because a job with `retry` has just failed. If it returns true, the caller must hand over. */
   tryBegin(election: Election): boolean {
     return election.liveSuccessors().some((ip) => this.#deservesTurn(ip)) && this.#begin();
   }
@@ -83,12 +83,12 @@ export class JobFailover {
     return true;
   }
 
-  /** A peer that reports no failure after its turn has restarted since, or has run the job well. */
+  /** Whether a peer should get the job: either it has not had its turn, or it no longer reports a failure because it has restarted or run the job successfully. */
   #deservesTurn(ip: string): boolean {
     return !this.turns.has(ip) || !this.#owner.peerHasFailedJob(ip);
   }
 
-  /** The live peer whose turn was longest ago. The default successor could bounce between two broken nodes and skip a healthy third. */
+  /** Returns the live peer whose turn was longest ago. The core's default successor could bounce between two broken nodes and skip a healthy third. */
   #successor(election: Election): string | undefined {
     const rank = (ip: string): number =>
       this.#recentLeaders.indexOf(ip) +

@@ -62,7 +62,7 @@ type State =
   | { readonly name: 'stopping'; readonly handover: Handover | null; readonly finished: Promise<void> }
   | { readonly name: 'failed'; readonly error: RaftError };
 
-/** Health is sent over the network, and an outage can affect thousands of schedules. */
+/** How many faults health lists. It is limited because health is sent over the network, and an outage can affect thousands of schedules. */
 const MAX_LISTED_FAULTS = 100;
 
 /** A pending `whileLeader` or `schedule` call. */
@@ -82,7 +82,7 @@ export class JobRunner {
   readonly #failover: JobFailover;
   readonly #failed = new FailedJobs();
   readonly #calls = new Set<Call>();
-  /** The tasks that are `whileLeader` jobs. There can be thousands of others. */
+  /** The `whileLeader` jobs among the tasks. They are kept separately, because there can be thousands of schedules. */
   readonly #jobs = new Set<Job>();
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
   readonly #leadershipWaiters = new Waiters<void>();
@@ -104,7 +104,7 @@ export class JobRunner {
     return 'handover' in this.#state;
   }
 
-  /** The jobs and schedules that are not working normally, those that block this node first. */
+  /** Returns the faults of jobs and schedules. The faults that keep work from running on this node come first. */
   faults(): readonly JobFault[] {
     const faults = this.#blockingFaults();
     for (const { task } of this.#calls) {
@@ -119,13 +119,13 @@ export class JobRunner {
     return this.#failed.needsFailover || this.#taskFaults().length > 0;
   }
 
-  /** Whether a job with `retry` has failed here in the current round of turns, and has not run well since. */
+  /** Whether a job with `retry` has failed on this node in the current round of failovers (see `Turns`), and has not run successfully since. */
   get hasFailedJob(): boolean {
     for (const job of this.#jobs) if (job.hasFailed) return this.#failover.turns.has(this.#options.ip);
     return false;
   }
 
-  /** Changes as soon as all calls made so far are bound to end, because the owner has begun to stop or to leave. */
+  /** A counter that changes when the owner begins to stop or to leave its group. All calls made before that will end. */
   get generation(): number {
     return this.#cancellations + this.#stops;
   }
@@ -196,7 +196,7 @@ export class JobRunner {
   }
 
   #onElected(term: number): void {
-    // Leadership can return before the reply to the transfer does. While draining, the transfer is still to come and applies to the new term.
+    // If leadership returns before the reply to the transfer, the handover is over. A handover that is still waiting for jobs continues, and transfers the new term.
     if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
     if (!this.#owner.isLeader()) return;
     const leadership = new Leadership(term, () => this.#owner.isLeader());
@@ -216,7 +216,7 @@ export class JobRunner {
     try {
       return await transfer();
     } finally {
-      // The jobs have been aborted, so a core that still leads would be idle. Only the last call decides, as an earlier one may succeed.
+      // Step down if the transfer failed, because the jobs have been aborted and the leader would be idle. Do so only when no other transfer is pending, since that one may succeed.
       if (isCurrent() && handover.transfers === 1) await election.stepDown(isCurrent);
       handover.endTransfer();
       if (isCurrent() && handover.transfers === 0) this.#enter({ name: 'following' });
@@ -259,7 +259,7 @@ export class JobRunner {
   async elect(signal?: AbortSignal): Promise<LeaderContext> {
     if (this.#owner.pendingStart() !== null) await this.#nextStart(signal);
     this.#failed.onOtherWork();
-    // A loop, because the process may be paused past the end of the lease before the wait returns.
+    // Check again after each wait, because the process may have been paused past the end of the lease.
     for (;;) {
       this.#throwIfFailed();
       const leadership = this.#leadership();
@@ -324,7 +324,7 @@ export class JobRunner {
     if (call.stoppedBy !== null && signal?.aborted !== true) throw call.stoppedBy;
   }
 
-  /** A group can have to wait twice: for its host to start, and then to be rejoined. */
+  /** Waits until a requested start begins. A group may wait twice: for its host to start, and then for the host to rejoin it. */
   async #nextStart(signal: AbortSignal | undefined): Promise<void> {
     const cancellations = this.#cancellations;
     for (let start = this.#owner.pendingStart(); start !== null; start = this.#owner.pendingStart()) {
@@ -370,7 +370,7 @@ export class JobRunner {
       return;
     }
     const { clock, timing } = this.#options;
-    // A successor may appear with any heartbeat. A single voter's lease is infinite, but only until a second voter joins.
+    // After a failure, look for a successor at every heartbeat. Otherwise check once per timeout, even on an infinite lease, which becomes finite when a second voter joins.
     const intervalMs = hasJustFailed ? timing.heartbeatMs : timing.leaderTimeoutMs;
     const waitMs = Math.min(this.#owner.leaseLeftMs(), intervalMs);
     this.#cancelTimer();
@@ -383,18 +383,18 @@ export class JobRunner {
     this.#supervise();
   }
 
-  /** Hands over regardless of any cooldown, because the process is likely to exit when `whileLeader` rejects. */
+  /** Handles a job that failed without `retry`. It hands over regardless of any cooldown, because the process is likely to exit when `whileLeader` rejects. */
   async #onFailure(work: JobFunction, { signal }: JobOptions, cause: unknown): Promise<void> {
     this.#failed.add(work, signal, cause);
     this.#failover.resetRepeats();
     const election = this.#owner.election();
     const handedOver = election?.canTransfer() ? this.#failOver(election) : null;
     this.#onFault();
-    // The handover waits for an enclosing job, which may in turn be waiting for this `whileLeader` call.
+    // Do not await the handover from inside another job: each would wait for the other.
     if (!this.#running.includesCaller) await handedOver;
   }
 
-  /** A failed transfer needs no handling: the core has stepped down, and an election follows. */
+  /** Hands over because a job has failed. A failed transfer needs no handling: the core has stepped down, and an election follows. */
   async #failOver(election: Election): Promise<void> {
     await detached(() => this.#handOver(election, () => this.#failover.transfer(election))).catch(() => {});
   }

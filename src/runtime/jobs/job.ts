@@ -10,7 +10,7 @@ import type { JobFunction, JobOptions, LeaderContext, Task, TaskHooks } from './
 const MIN_BACKOFF = 2;
 const MAX_BACKOFF = 20;
 
-/** A follower cannot retry, so its fault expires after this many backoffs. Then balancing may give it another chance. */
+/** A retry fault expires after this many backoff periods. A follower cannot clear it by retrying, and balancing would otherwise never give it the group again. */
 const FAULT_LIFETIME = 10;
 
 /** One execution of the job, with a signal of its own. */
@@ -45,7 +45,7 @@ export class Job implements Task {
   #state: JobState = { name: 'waiting' };
   #isClosed = false;
   #backoffMs = 0;
-  /** How long the last failed attempt ran. Null until one fails, and once the job has run well again. */
+  /** How long the last failed attempt ran. Null until one fails, and again once the job has run successfully. */
   #failedAfterMs: number | null = null;
   #retryFault: { readonly fault: JobFault; readonly expiresAt: number } | null = null;
   #cancelTimer: () => void = () => {};
@@ -68,7 +68,7 @@ export class Job implements Task {
       // The job may refer to the result of `whileLeader`, so let that call return first.
       await Promise.resolve();
       while (!this.#isClosed && this.#callerSignal?.aborted !== true) {
-        // No await between this check and the start, or a handover could begin without waiting for the job.
+        // Do not await between this check and the start of the job, or a handover could begin without waiting for the job.
         const leadership = this.#hooks.leadership();
         if (leadership !== null && this.#state.name === 'waiting') await this.#attempt(leadership);
         else await this.#nextUpdate();
@@ -101,7 +101,7 @@ export class Job implements Task {
     return this.#hooks.options.clock.now() < this.#retryFault.expiresAt ? this.#retryFault.fault : null;
   }
 
-  /** Whether the job has failed here, and has not run well since. Unlike a fault, this does not expire. */
+  /** Whether the job has failed on this node, and has not run successfully since. Unlike a fault, this does not expire. */
   get hasFailed(): boolean {
     return !this.#isClosed && this.#failedAfterMs !== null;
   }
@@ -201,7 +201,7 @@ export class Job implements Task {
   }
 
   async #nextUpdate(): Promise<void> {
-    // The lease check runs abort listeners, which may have closed this job.
+    // Do not wait if the job is closed. The preceding lease check runs abort listeners, which may have closed it.
     if (this.#isClosed) return;
     await new Promise<void>((resolve) => {
       this.#wake = resolve;

@@ -8,7 +8,7 @@ import { detached } from '../async-context.js';
 export class LeaseAbortController {
   readonly signal: AbortSignal;
   readonly #controller = new AbortController();
-  /** Set before the signal is aborted. Deno's `abort()` reads `signal.aborted`, which must not call `abort` again. */
+  /** This flag is set before the signal is aborted, because Deno's `abort()` reads `signal.aborted`, which must not call `abort` again. */
   #isAborted = false;
 
   /** @param refresh calls `abort` if the signal should be aborted by now */
@@ -52,7 +52,7 @@ function refreshOnRead(signal: AbortSignal, refresh: () => void): AbortSignal {
   return Object.defineProperties(signal, {
     aborted: { get: () => read('aborted') },
     reason: { get: () => read('reason') },
-    // Node's own implementation reads an internal field.
+    // Override this too, because Node's own implementation reads an internal field and would skip the lease check.
     throwIfAborted: {
       value: () => {
         if (signal.aborted) throw signal.reason;

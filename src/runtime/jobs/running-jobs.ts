@@ -3,13 +3,13 @@ import type { Clock } from '../clock.js';
 
 /** One invocation of a job function. */
 interface Invocation {
-  /** The number of its pending `stop()`, `resign()` and similar calls. While there is one, waiting for the job would deadlock. */
+  /** How many `stop()`, `resign()` and similar calls the job has pending. While there is one, waiting for the job would deadlock. */
   handoverCalls: number;
   /** Set if a handover went ahead without this job. It is called if the job outlives its handover calls. */
   onOverlap?: (() => void) | undefined;
 }
 
-/** The job that the current code belongs to, and its enclosing jobs. Without it, in browsers, `handoverMs` ends the deadlock. */
+/** Tracks which job the current code belongs to, and the jobs that enclose it. Browsers cannot track this, so there a job that awaits its own handover blocks it for `handoverMs`. */
 const callers = createContextStorage<readonly Invocation[]>();
 
 /** The running invocations of all nodes and groups in this process. */
@@ -31,7 +31,7 @@ export class RunningJobs {
   readonly #clock: Clock;
   readonly #running = new Set<Invocation>();
   readonly #holds = new Set<object>();
-  /** Called whenever there may be less to wait for. */
+  /** The pending drains. Each is called whenever a job ends or becomes exempt. */
   readonly #waiters = new Set<() => void>();
 
   constructor(clock: Clock) {
@@ -58,7 +58,7 @@ export class RunningJobs {
       await (callers === null ? work() : callers.run([...callersAmong(runningInProcess), invocation], work));
     } finally {
       runningInProcess.delete(invocation);
-      // Before Node 24, an enabled storage slows down every promise in the process.
+      // Disable the storage when no job runs. Before Node 24, an enabled storage slows down every promise in the process.
       if (runningInProcess.size === 0) callers?.disable();
       this.#running.delete(invocation);
       this.#notify();
@@ -83,7 +83,7 @@ export class RunningJobs {
     this.#notify();
     return call.finally(() => {
       for (const invocation of exempt) invocation.handoverCalls--;
-      // A job whose last step was this call ends within the current turn.
+      // Check for overlap only after this turn. A job whose last step was this call has ended by then.
       this.#clock.afterMail(() => this.#reportOverlap(exempt));
     });
   }

@@ -1,17 +1,17 @@
 import type { Timing } from '../../core/timing.js';
 
-/** A job has run well if it lasted for this many election timeouts. */
+/** A run counts as successful once it has lasted for this many election timeouts. */
 const GOOD_RUN = 20;
 
-/** A job that keeps failing after the same time has not run well, unless that time exceeds this. */
+/** After a failure, a run must also last twice as long as the failed one to count as successful. This constant caps that time. */
 const MAX_SLOW_FAILURE_MS = 600_000;
 
-/** Whether a job that lasted `ms` has run well, given that its previous failure came after `failedAfterMs`. */
+/** Whether a run that lasted `ms` counts as successful. `failedAfterMs` is how long the previous failed run lasted. */
 export function isGoodRun(ms: number, failedAfterMs: number, { leaderTimeoutMs }: Timing): boolean {
   return ms > Math.max(GOOD_RUN * leaderTimeoutMs, Math.min(2 * failedAfterMs, MAX_SLOW_FAILURE_MS));
 }
 
-/** The nodes that have had their turn at a failing job, in the current round. */
+/** A failing job moves from node to node in rounds, in which each node gets one turn. This tracks the nodes that have had theirs. */
 export class Turns {
   readonly #self: string;
   readonly #timing: Timing;
@@ -28,7 +28,7 @@ export class Turns {
     return this.#taken.has(ip);
   }
 
-  /** A peer that led for long may have run the job well, so a new round begins after it. */
+  /** Records a new leader's turn. If the previous leader was a peer that led for long, it may have run the job successfully, so a new round begins. */
   onLeader(ip: string, now: number): void {
     const previous = this.#current;
     const ledMs = previous === null || previous.ip === this.#self ? 0 : now - previous.since;
@@ -37,7 +37,7 @@ export class Turns {
     this.#current = { ip, since: now };
   }
 
-  /** @param isFirst whether the job had run well, or not at all, before this failure. That begins a new round */
+  /** @param isFirst whether this is the job's first failure since it last ran successfully. If so, a new round begins */
   onFailure(afterMs: number, isFirst: boolean): void {
     this.#failedAfterMs = afterMs;
     if (isFirst) this.#taken.clear();

@@ -61,7 +61,7 @@ export interface JobOwner {
   /** Whether it may act as the leader right now. If not, it calls `JobRunner.onLeadershipLost`. */
   isLeader(): boolean;
   leaseLeftMs(): number;
-  /** Set while a requested start has not begun. Calls made in that time belong to the next run. */
+  /** Returns the waiters for a start that was requested but has not begun, or null. Calls made in that time wait for that start. */
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` is known to have a job fault. */
   peerHasFault?(ip: string): boolean;
@@ -80,9 +80,9 @@ export interface Task {
   /** Called when leadership begins or ends, and when a peer is elected. */
   update(): void;
   close(): void;
-  /** What keeps the task from doing its work, or null. A `hung` fault is the same object for as long as it lasts. */
+  /** Returns the fault that keeps the task from doing its work, or null. A `hung` fault is the same object for as long as it lasts. */
   fault(isLeader: boolean): JobFault | null;
-  /** A late or lost run. It only shows in health: the task reports it, and it is no reason to move leadership. */
+  /** Returns a late or lost run, if any. It appears only in health, because the task emits its own warning, and it never causes a failover. */
   runFault?(): JobFault | null;
 }
 

@@ -5,7 +5,7 @@ import { type Base, NO_DATA, type StoredData, type StoredDatum } from '../../cor
 import { Datums } from '../../core/registry/datums.js';
 import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
 
-/** An upper bound on missed changes, used if the clock is behind: ten thousand per second for three years. */
+/** An upper bound on the changes that this store may have missed: ten thousand per second for three years. It is used if the clock is behind. */
 const MISSED = 2 ** 40;
 
 /** The contents of a store after recovery. */
@@ -34,7 +34,7 @@ export function recover(
   return held === undefined ? { state } : { state, base: rewritten(ip, state.term, now * 1_000, held) };
 }
 
-/** A number that no counter from 0, or from a time before `now`, can have reached. */
+/** Returns a number above any value that the counter can have on a lost node, whether it started at 0 or at an earlier recovery. */
 function beyond(known: number, now: number): number {
   return known < now ? now : known + MISSED;
 }

@@ -10,7 +10,7 @@ export function lendRequire(): () => void {
   if ('require' in globalThis || process?.getBuiltinModule === undefined) return () => {};
   const require = (name: string): unknown => {
     const found = process.getBuiltinModule?.(name);
-    // Both packages probe for optional dependencies and catch this error.
+    // `debug` and `ws` probe for optional dependencies, and catch this error.
     if (found === undefined) throw new Error(`Cannot find module '${name}'`);
     return found;
   };

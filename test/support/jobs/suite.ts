@@ -75,7 +75,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(job.hasEnded).toBe(true);
     });
 
-    test('inside a job waits for the other jobs only, even during an outside stop()', async () => {
+    test('called from a job waits only for the other jobs, even if stop() was also called from outside', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
@@ -87,7 +87,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([other.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test('warns if it inherits the context of a job that then keeps running', async () => {
+    test('warns if it is called from the async context of a job that then keeps running', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => handOver(leader)));
       await untilFailover();
@@ -95,14 +95,14 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([job.hasEnded, warnings]).toEqual([false, ['JOB_NOT_AWAITED']]);
     });
 
-    test('waits for the job whose context it inherits if it is wrapped in outsideJob', async () => {
+    test('waits for the calling job too if it is wrapped in outsideJob', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
       await untilFailover();
       expect([job.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test('does not warn as the last step of a job', async () => {
+    test('does not warn if it is the last step of a job', async () => {
       const { world, leader, untilFailover, warnings } = await startCluster(create(3));
       void leader.raft.whileLeader(() => handOver(leader));
       await untilFailover(0.6 * L);
@@ -110,7 +110,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(warnings).toEqual([]);
     });
 
-    test('inside a nested job does not wait for the enclosing job', async () => {
+    test('called from a nested job does not wait for the enclosing job', async () => {
       const { leader, untilFailover } = await startCluster(create(3));
       void leader.raft.whileLeader(({ signal }) =>
         leader.raft.whileLeader(() => handOver(leader), { signal }),
@@ -161,7 +161,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a leader`, () => {
-    test('reports a job that hangs from an earlier term, and starts it once it has ended', async () => {
+    test('reports a job that is still hung from an earlier term, and restarts it once it has ended', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const hang = gate();
       let runs = 0;
@@ -173,7 +173,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual(['hung']);
       void others[0].raft.resign();
       await until(() => leader.raft.isLeader());
-      // Whatever held up the job, such as a database outage, may have ended only just now.
+      // The new leader waits for `handoverMs` before it warns, in case the job is about to end.
       await world.advance(HANDOVER_MS - 1);
       expect(warnings).toEqual(['SLOW_JOB']);
       await world.advance(L);
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('tells bound methods apart, and recognizes one that is bound again', async () => {
+    test('clears the fault of a bound method only when the same method is registered again', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -223,7 +223,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([leader.raft.isLeader(), warnings, faultsOf(leader)]).toEqual([true, [], []]);
     });
 
-    test('serves calls that were made after a start() that had to wait for a stop()', async () => {
+    test('runs jobs that were registered while a start() was waiting for a stop()', async () => {
       const { leader, slowJob, until } = await startCluster(create(1));
       slowJob(L);
       await settle();
@@ -256,7 +256,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
     });
 
-    test('lets an enclosing job handle the error and finish before the handover', async () => {
+    test('that is nested in another job lets that job handle the error and finish before the handover', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
       await untilFailover();
@@ -281,7 +281,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a job that fails everywhere`, () => {
-    /** Lets every node have its turn. The job fails after `failsAfterMs`, except on the members in `healthy`. */
+    /** Runs a failing job until it has failed on every node. The job fails after `failsAfterMs`, except on the members in `healthy`. */
     async function failEverywhere(failsAfterMs = 0) {
       const cluster = await startCluster(create(3));
       const { world, members, sleep } = cluster;
@@ -327,7 +327,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(repaired.raft.isLeader()).toBe(true);
     });
 
-    test.each([0, 1])('gives every node another turn after it has run well (follower %i)', async (index) => {
+    test.each([0, 1])('is tried on every node again after a successful run (follower %i)', async (index) => {
       const { world, leader, others, healthy, seen, until } = await failEverywhere();
       healthy.add(leader);
       await until(() => seen.worker === leader, 21 * L);

@@ -14,7 +14,7 @@ const handoverOf = (running: RunningJobs) =>
     { ip: 'a', clock: frozen, handoverMs: 60_000, timing: resolveTiming() },
   );
 
-test('a job is exempt from draining only until its own handover call settles', async () => {
+test('a handover skips the job that requested it only while that request is pending', async () => {
   const running = new RunningJobs(frozen);
   await running.run(async () => {
     const call = running.exemptCaller(Promise.resolve());
@@ -24,7 +24,7 @@ test('a job is exempt from draining only until its own handover call settles', a
   });
 });
 
-test('a job that stops another node is still awaited by its own node', async () => {
+test('a node still waits for its own job when that job stops another node', async () => {
   const [own, other] = [new RunningJobs(frozen), new RunningJobs(frozen)];
   await own.run(() => {
     void other.exemptCaller(gate().shut);

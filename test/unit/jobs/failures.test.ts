@@ -63,7 +63,7 @@ describe('a job that throws on the leader', () => {
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('is reported again if its node is re-elected without a job', async () => {
+  test('is reported with JOB_FAILED if its node is re-elected and the job was not registered again', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
@@ -114,7 +114,7 @@ describe('a job that throws on the leader', () => {
     expect(pauses.slice(1)).toEqual([2, 4, 8, 2, 4]);
   });
 
-  test('is run again with `retry` under the rules of Nacos, too', async () => {
+  test('is retried under the Nacos rules too', async () => {
     const cluster = new NodeCluster([A], { rules: 'nacos' });
     const { node, errors } = cluster.peer(A);
     await node.start();
@@ -130,7 +130,7 @@ describe('a job that throws on the leader', () => {
     expect(errors.map(({ code }) => code)).toEqual(['JOB_FAILED', 'JOB_FAILED', 'JOB_FAILED']);
   });
 
-  test('leaves its node electable with `retry`, and sits out its backoff if leadership returns', async () => {
+  test('with `retry` finishes its backoff before it runs again, even if its node is re-elected sooner', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const startedAt: number[] = [];
@@ -181,7 +181,7 @@ describe('a node stopped by a failure', () => {
     await rejected;
   });
 
-  test('does not reject a whileLeader that its caller has aborted before', async () => {
+  test('resolves a whileLeader call whose signal was aborted before the failure', async () => {
     const cluster = new NodeCluster([A], { registry: true, handoverMs: L });
     const { node, store } = (await cluster.elect()).leader;
     const aborter = new AbortController();
@@ -274,7 +274,7 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
   test.each([
     ['is late', L / 2],
     ['times out', 2 * L],
-  ])('keeps a leadership that returns while the reply to its transfer %s', async (_, delayMs) => {
+  ])('stays the leader if it is re-elected while the reply to its own transfer %s', async (_, delayMs) => {
     const cluster = create(2);
     const { world, leader, others } = await startCluster(cluster);
     delayTransferReplies(cluster.network, () => delayMs);

@@ -7,7 +7,7 @@ import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
-/** Hosts whose jobs work in steps. Records any group whose steps overlap across hosts. */
+/** Starts hosts whose jobs work in steps, and records any group whose steps overlap across hosts. */
 async function atWork(stepMs: number) {
   const hosts = new HostCluster([A, B, C], { groups: 6 });
   const steps = new Map<string, string>();

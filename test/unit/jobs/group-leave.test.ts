@@ -41,14 +41,14 @@ describe('a group that is opened again during leave()', () => {
     expect([tokens, leads(raft)]).toEqual([[2], ['g0']]);
   });
 
-  test('is left for good by another leave()', async () => {
+  test('is not rejoined if leave() is called again', async () => {
     const { raft, tokens, second, finish } = await reopened();
     void raft.group('g0').leave();
     await finish();
     expect([tokens, raft.groups, await outcome(second)]).toEqual([[], [], 'resolved']);
   });
 
-  test('ends the new whileLeader call if the host stops', async () => {
+  test('resolves the new whileLeader call without running its job if the host stops', async () => {
     const { raft, tokens, second, finish } = await reopened();
     void raft.stop();
     await finish();

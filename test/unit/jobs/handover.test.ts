@@ -38,7 +38,7 @@ describe.each([
   ['resign()', ({ node }: Peer) => node.resign()],
   ['stop()', ({ node }: Peer) => node.stop()],
 ])('%s', (_, handOver) => {
-  test('aborts the signal at once, and lets the step end before another process leads', async () => {
+  test('aborts the signal at once, and lets the job finish its current step before another node leads', async () => {
     const { cluster, seen, leader } = await atWork(3 * L);
     const { signal } = seen.last as LeaderContext;
     const done = handOver(leader);
@@ -72,7 +72,7 @@ describe.each([
     expect(leader.events.filter((event) => event.startsWith('warning'))).toEqual([]);
   });
 
-  test('from within the job does not wait for that job', async () => {
+  test('does not wait for the job that calls it', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const ended = leader.node.whileLeader(async () => {
@@ -85,7 +85,7 @@ describe.each([
   });
 });
 
-test('stop() during a handover lets the step end, too', async () => {
+test('stop() during a resign() also lets the job finish its current step', async () => {
   const { cluster, seen, leader } = await atWork(L);
   const resigned = leader.node.resign().catch(() => {});
   const stopped = leader.node.stop();
@@ -102,7 +102,7 @@ test('resign() rejects an impossible transfer without aborting the job', async (
   expect([cluster.leaders, seen.last?.signal.aborted]).toEqual([[leader.ip], false]);
 });
 
-test('steps down even if the successor fails while the job is ending', async () => {
+test('a resigning leader steps down even if its chosen successor is removed while the job is ending', async () => {
   const { cluster, leader } = await atWork(L, { registry: true });
   const heir = [A, B, C].find((ip) => ip !== leader.ip) ?? '';
   const resigned = leader.node.resign(heir);
@@ -113,7 +113,7 @@ test('steps down even if the successor fails while the job is ending', async () 
   expect(cluster.leaders).not.toContain(leader.ip);
 });
 
-test('a leader finishes its step before appending its own removal', async () => {
+test('a leader waits for its job to end before it appends its own removal', async () => {
   const { cluster, seen, leader } = await atWork(4 * L, { registry: true });
   const others = cluster.peers.filter((peer) => peer !== leader);
   const removed = others[0]?.node.removePeer(leader.ip);
@@ -144,7 +144,7 @@ describe('a leader that removes itself', () => {
     return { cluster, ...leader };
   }
 
-  test('waits for its job under any spelling of its id', async () => {
+  test('waits for its job even if removePeer spells its id differently', async () => {
     const { cluster, ip, node, host } = await elected();
     void node.whileLeader(async (context) => {
       await untilAborted(context);
@@ -165,7 +165,7 @@ describe('a leader that removes itself', () => {
     expect(cluster.leaders).toHaveLength(1);
   });
 
-  test('does not bypass its job when the previous change commits while the removal is queued', async () => {
+  test('waits for its job even if the removal was queued behind another membership change', async () => {
     const { cluster, ip, node, store } = await elected();
     const { signal } = await node.elect();
     void node.removePeer(ip === A ? B : A);

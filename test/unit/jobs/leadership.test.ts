@@ -67,7 +67,7 @@ describe('leadership', () => {
     expect((await waiting).ip).toBe(winner.ip);
   });
 
-  test('ends one lease after sending the last heartbeat that a quorum acknowledged', async () => {
+  test('ends one lease duration after the last heartbeat that a quorum acknowledged was sent', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(5 * H);
@@ -273,18 +273,21 @@ describe('resign', () => {
     expect(cluster.leaders).toEqual([target]);
   });
 
-  test.each([undefined, 0, 1])('works as an admin command, and returns the successor: %s', async (at) => {
-    const cluster = new NodeCluster();
-    const { leader, followers } = await cluster.elect();
-    await cluster.advance(2 * H);
-    const to = at === undefined ? {} : { to: followers[at as 0 | 1].ip };
-    const reply = cluster.network.receive(leader.ip, { type: 'resign', ...to });
-    await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip), H);
-    expect(await reply).toEqual({ successor: cluster.leaders[0] });
-    expect({ to: cluster.leaders[0] }).toMatchObject(to);
-  });
+  test.each([undefined, 0, 1])(
+    'works as an admin command and returns the successor (target: %s)',
+    async (at) => {
+      const cluster = new NodeCluster();
+      const { leader, followers } = await cluster.elect();
+      await cluster.advance(2 * H);
+      const to = at === undefined ? {} : { to: followers[at as 0 | 1].ip };
+      const reply = cluster.network.receive(leader.ip, { type: 'resign', ...to });
+      await cluster.until(() => cluster.leaders.some((ip) => ip !== leader.ip), H);
+      expect(await reply).toEqual({ successor: cluster.leaders[0] });
+      expect({ to: cluster.leaders[0] }).toMatchObject(to);
+    },
+  );
 
-  test('as an admin command is rejected on a follower and for an unknown target', async () => {
+  test('rejects an admin command that reaches a follower or names an unknown target', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const answers = await Promise.all([
@@ -369,7 +372,7 @@ describe('resign', () => {
     expect(cluster.sent(leader.ip, 'transfer')).toHaveLength(1);
   });
 
-  test('delays a stop until its transfer has been answered or has timed out', async () => {
+  test('makes a following stop() wait until the transfer has been answered or has timed out', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));

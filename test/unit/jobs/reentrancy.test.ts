@@ -37,7 +37,7 @@ test('timers and messages inherit the async context of neither start() nor publi
   expect([...contexts]).toEqual([undefined]);
 });
 
-test('stop() from an abort listener joins the stop that aborted the signal', async () => {
+test('calling stop() from an abort listener during a stop closes the store only once', async () => {
   const cluster = new NodeCluster([A]);
   const { node, store } = (await cluster.elect()).leader;
   (await node.elect()).signal.addEventListener('abort', () => void node.stop());
@@ -46,7 +46,7 @@ test('stop() from an abort listener joins the stop that aborted the signal', asy
   expect(store.closes).toBe(1);
 });
 
-test('waitForLeader() together with start() does not get the error of the previous run', async () => {
+test('waitForLeader() called right after a restart does not reject with the failure that stopped the node', async () => {
   const cluster = new NodeCluster([A]);
   const { node, store, errors } = cluster.peer(A);
   store.saveFault = { how: 'reject', cause: new Error('full') };

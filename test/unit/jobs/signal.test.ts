@@ -7,7 +7,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-test('a signal aborts once where abort() itself reads signal.aborted, as on Deno', () => {
+test('a signal aborts only once on a runtime whose abort() reads signal.aborted, such as Deno', () => {
   const { abort } = AbortController.prototype;
   vi.spyOn(AbortController.prototype, 'abort').mockImplementation(function (this: AbortController, reason) {
     if (!this.signal.aborted) abort.call(this, reason);

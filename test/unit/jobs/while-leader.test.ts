@@ -78,7 +78,7 @@ describe('a job', () => {
     expect([cluster.leaders, job.runs]).toEqual([[], []]);
   });
 
-  test('does not start on a winner before its first lease', async () => {
+  test('does not start on an election winner until that node holds a lease', async () => {
     const cluster = new NodeCluster();
     const jobs = cluster.peers.map(({ node }) => {
       const job = new Job();
@@ -240,7 +240,7 @@ describe('a job', () => {
     expect(tokens).toEqual([1, 3]);
   });
 
-  test('that returns early is not run again in the same leadership, but in the next', async () => {
+  test('that returns early is not run again until its node is re-elected', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const tokens: number[] = [];
@@ -404,7 +404,7 @@ describe('whileLeader', () => {
   });
 });
 
-test('a job that stops its own node ends like any other', async () => {
+test('whileLeader resolves after its job has stopped the node', async () => {
   const cluster = new NodeCluster([A]);
   const { node, store } = cluster.peer(A);
   await node.start();

@@ -41,7 +41,7 @@ describe('node options', () => {
 });
 
 describe('A node', () => {
-  test('describes its state', () => {
+  test('has typed getters for its state', () => {
     expectTypeOf(raft.state).toEqualTypeOf<PeerState>();
     expectTypeOf(raft.state).toEqualTypeOf<'FOLLOWER' | 'CANDIDATE' | 'LEADER'>();
     expectTypeOf(raft.leader).toEqualTypeOf<PeerSnapshot | null>();
@@ -98,7 +98,7 @@ describe('The registry', () => {
 });
 
 describe('An error', () => {
-  test('has one of the known codes', () => {
+  test('has a code from a closed union', () => {
     expectTypeOf(new RaftError('BUSY', '').code).toEqualTypeOf<RaftErrorCode>();
     expectTypeOf<'NOT_LEADER'>().toExtend<RaftErrorCode>();
     expectTypeOf<string>().not.toExtend<RaftErrorCode>();

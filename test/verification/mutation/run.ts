@@ -18,7 +18,7 @@ const PARTS = {
 } as const;
 type Part = keyof typeof PARTS;
 
-/** Only tests against a real server can judge these. */
+/** These files are left out, because only tests against a real server can detect their mutants. */
 const NEEDS_SERVER = '!src/replicas/{postgres/@(driver|lease-row|sql|table),kubernetes/api}.ts';
 
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
@@ -55,7 +55,7 @@ async function runPart(part: Part): Promise<readonly MutantResult[]> {
       tempDirName: join(work, 'sandbox'),
       coverageAnalysis: 'perTest',
       concurrency: 1,
-      // Long, so that a mutant fails because of a test, and not because the machine is busy.
+      // The timeout is long, so that a mutant fails because of a test, and not because the machine is busy.
       timeoutMS: 60_000,
       reporters: ['progress-append-only'],
       allowEmpty: false,

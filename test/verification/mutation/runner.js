@@ -10,7 +10,7 @@ import {
 import { bundle } from './bundle.js';
 import { load, run } from './vitest.js';
 
-/** Only in-process tests that import the source directly: no child processes or builds. */
+/** The tests of each part. They must import the source directly, and use no child processes or builds. */
 const TESTS = {
   // Joining takes several nodes and restarts, so its rules are tested on whole nodes.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
@@ -61,7 +61,7 @@ class Runner {
     const result = await this.#runWith(options);
     const isKept = options.testFilter !== undefined && result.status === MutantRunStatus.Killed;
     if (!isKept || (await this.#passes(options.sandboxFileName, result.killedBy))) return result;
-    // The test also fails without the mutant, because an earlier mutant corrupted shared state.
+    // The test also fails without the mutant, so an earlier mutant has corrupted shared state. Reload the tests and try again.
     this.#mutated.delete(options.sandboxFileName);
     return this.#runWith(options);
   }
