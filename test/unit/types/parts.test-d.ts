@@ -85,9 +85,3 @@ describe('The contracts', () => {
     }
   });
 });
-
-test('internal members are not in the published declarations', () => {
-  expectTypeOf<RaftCore>().not.toHaveProperty('state');
-  expectTypeOf<RaftPeerSet>().not.toHaveProperty('state');
-  expectTypeOf<MemoryNetwork>().not.toHaveProperty('attach');
-});

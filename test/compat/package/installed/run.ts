@@ -25,6 +25,12 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL = ['install', '--no-audit', '--no-fund', '--silent'] as const;
 const TIMEOUT_MS = 300_000;
 
+/** Compiles only if the declarations leave out members that are marked as internal. */
+const INTERNAL_MEMBER = `import type { RaftCore } from 'raftbeat';
+// @ts-expect-error
+export type State = RaftCore['state'];
+`;
+
 const { exports, peerDependencies, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const entries = Object.keys(exports)
   .filter((name) => name !== './package.json')
@@ -125,7 +131,7 @@ async function checkAll(): Promise<void> {
   writeFileSync(join(folder, 'requires.cjs'), loaderProgram('require'));
   writeFileSync(
     join(folder, 'types.ts'),
-    entries.map((name, at) => `export * as e${at} from '${name}';\n`).join(''),
+    entries.map((name, at) => `export * as e${at} from '${name}';\n`).join('') + INTERNAL_MEMBER,
   );
   await check('node, import', () => run(process.execPath, ['imports.mjs']), 'imported');
   await check('node, require', () => run(process.execPath, ['--no-warnings', 'requires.cjs']), 'imported');
