@@ -97,6 +97,7 @@ test.each([
   ['RAFTBEAT_SECRETS', 'hunter2-hunter2-hunter2'],
   ['RAFTBEAT_SECRETS', '["hunter2"]'],
   ['RAFTBEAT_SECRETS', '[]'],
+  ['RAFTBEAT_SECRETS', '[12345678901234567890]'],
   ['RAFTBEAT_SECRET_FILE', 'no/such/file'],
 ])('rejects %s=%s without showing a secret', async (name, value) => {
   const error = await (async () => readSecrets({ [name]: value }))().catch((thrown) => thrown);

@@ -60,6 +60,7 @@ describe('under pm2, start()', () => {
     ['port', PORT_IN_USE],
   ])('retries while the %s is in use, and warns once', async (_, error) => {
     const worker = await startWorker(error, 2);
+    expect(worker.warnings.at(-1)?.code).toBe('START_DELAYED');
     expect([await worker.retryAt(100), await worker.retryAt(200)]).toEqual(['waiting', 'started']);
     const message = `^waiting up to 60 s .*${error.message}.*NODE_APP_INSTANCE \\(2\\).*its own RAFTBEAT_ADDRESS$`;
     expect(worker.warnings.filter(({ code }) => code === 'START_DELAYED')).toEqual([
