@@ -15,7 +15,7 @@ describe('scenarios', () => {
     const text = readFileSync(file, 'utf8');
     const happened = rerun(text);
     if (UPDATES) writeFileSync(file, happened);
-    else expect(happened).toBe(text);
+    expect(happened).toBe(readFileSync(file, 'utf8'));
   });
 
   test.each(names)('%s starts with a one-line description', (name) => {

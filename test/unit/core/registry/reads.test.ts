@@ -1,3 +1,4 @@
+import type { RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, CoreCluster, H, L, LEASE } from '../../../support/core/cluster.js';
 import { thrownBy } from '../../../support/core/helpers.js';
@@ -100,6 +101,7 @@ describe('a linearizable read', () => {
     cluster.write(first, { key: 'k', value: '1' });
     cluster.run(H);
     cluster.isolate(first);
+    const outcomes = new Set<string>();
     for (let ms = 0; ms < 4 * L; ms += 10) {
       cluster.run(10);
       const second = cluster.leaders.find((ip) => ip !== first);
@@ -110,11 +112,12 @@ describe('a linearizable read', () => {
       );
       try {
         const answer = formatResult(cluster.node(first).answers.get(cluster.read(first, 'k')));
-        if (answer.startsWith('read')) expect(answer.endsWith(`@${newest}`)).toBe(true);
+        if (answer.startsWith('read')) outcomes.add(answer.endsWith(`@${newest}`) ? 'current' : 'stale');
       } catch (error) {
-        expect(error).toMatchObject({ code: 'NOT_LEADER' });
+        outcomes.add((error as RaftError).code);
       }
     }
+    expect([...outcomes]).toEqual(['current', 'NOT_LEADER']);
     expect(cluster.leaders).not.toContain(first);
   });
 });
