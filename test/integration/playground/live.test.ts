@@ -177,18 +177,20 @@ describe('in the playground,', () => {
   });
 
   test('overlapping faults are cleared independently', async () => {
-    const { live } = await led();
+    const { live, leader } = await led();
+    const follower = leader === 'a' ? 'b' : 'a';
+    const link = `${leader}_${follower}`;
     for (const verb of ['cut', 'slow', 'lossy'] as const) {
-      await live.act(verb, 'a');
-      await live.act(verb, 'a_b');
+      await live.act(verb, leader);
+      await live.act(verb, link);
     }
-    await live.act('join', 'a');
-    await live.act('fast', 'a');
-    await live.act('clean', 'a_b');
+    await live.act('join', leader);
+    await live.act('fast', leader);
+    await live.act('clean', link);
     const { picture } = live;
     const has = (fault: 'cut' | 'slow' | 'lossy'): readonly boolean[] => [
-      picture.hasFault(fault, 'a', 'b'),
-      picture.hasFault(fault, 'b', 'a'),
+      picture.hasFault(fault, leader, follower),
+      picture.hasFault(fault, follower, leader),
     ];
     expect([has('cut'), has('slow'), has('lossy')]).toEqual([
       [true, false],
@@ -196,7 +198,10 @@ describe('in the playground,', () => {
       [true, true],
     ]);
     await live.goTo(live.now + 1_000);
-    const carried = live.picture.messages.filter(({ from, to }) => from === 'a' && to === 'b');
+    const carried = live.picture.messages.filter(
+      ({ from, to, sentAt }) => from === leader && to === follower && sentAt > picture.now,
+    );
+    expect(carried.length).toBeGreaterThan(0);
     expect(carried.every(({ lostAt }) => Number.isFinite(lostAt))).toBe(true);
   });
 
