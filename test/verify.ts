@@ -9,6 +9,8 @@ interface Part {
   readonly needs?: string;
   /** The approximate duration on two idle cores. */
   readonly minutes: number;
+  /** Whether the part only computes, so that it can run at low priority beside parts that wait for real time. */
+  readonly isDeterministic?: boolean;
   readonly commands: readonly string[];
 }
 
@@ -17,6 +19,13 @@ interface Outcome {
   readonly skipped: readonly string[];
   readonly violations: readonly string[];
 }
+
+interface PartResult extends Outcome {
+  readonly summary: string;
+}
+
+/** Windows has no `nice`. */
+const LOW_PRIORITY = process.platform === 'win32' ? '' : 'nice ';
 
 const tests = (...folders: readonly string[]): string =>
   `vitest run --config test/vitest.config.ts --project slow ${folders.map((folder) => `test/${folder}`).join(' ')}`;
@@ -124,6 +133,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   simulation: {
     about: 'deterministic fault simulation on virtual time',
     minutes: 1,
+    isDeterministic: true,
     commands: [tests('verification/simulation')],
   },
   traces: { about: 'replay of recorded Nacos traces', minutes: 1, commands: [tests('compat/traces')] },
@@ -135,6 +145,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   model: {
     about: 'bounded model checking of small clusters',
     minutes: 2,
+    isDeterministic: true,
     commands: [tests('verification/model')],
   },
   'seeded-bugs': {
@@ -186,35 +197,47 @@ function list(): void {
     );
 }
 
-/** @returns whether all of these parts passed */
+/** Runs the parts, prints a summary, and returns whether all of them passed. */
 async function verify(parts: readonly string[]): Promise<boolean> {
-  const lines: string[] = [];
-  const violations: string[] = [];
-  let isGood = (await run('npm run --silent build')).isGood;
-  if (!isGood) return false;
-  for (const name of parts) {
-    const start = performance.now();
-    const skipped = new Set<string>();
-    let result = 'passed';
-    for (const command of PARTS[name]?.commands ?? []) {
-      console.log(`\n== ${name}: ${command}`);
-      const outcome = await run(command);
-      for (const line of outcome.skipped) skipped.add(line);
-      violations.push(...outcome.violations);
-      if (!outcome.isGood) result = 'FAILED';
-    }
-    if (result === 'FAILED') isGood = false;
-    const seconds = Math.round((performance.now() - start) / 1_000);
-    lines.push(`${name.padEnd(12)}${seconds.toString().padStart(6)} s  ${result}`);
-    for (const line of skipped) lines.push(`  ${line}`);
-  }
-  console.log(`\n${[...lines, ...violations].join('\n')}`);
-  return isGood;
+  if (!(await run('npm run --silent build', false)).isGood) return false;
+  const foreground = parts.filter((name) => PARTS[name]?.isDeterministic !== true);
+  const background = parts.filter((name) => !foreground.includes(name));
+  const lanes = [runParts(foreground, false), runParts(background, foreground.length > 0)];
+  const results = (await Promise.all(lanes)).flat();
+  const lines = results.flatMap(({ summary, skipped }) => [summary, ...skipped.map((line) => `  ${line}`)]);
+  console.log(`\n${[...lines, ...results.flatMap(({ violations }) => violations)].join('\n')}`);
+  return results.every(({ isGood }) => isGood);
 }
 
-/** Streams a command's output, and collects its "skipped:" lines and the "violation:" lines of failed chaos runs. */
-async function run(command: string): Promise<Outcome> {
-  const child = spawn(command, { shell: true, stdio: ['ignore', 'pipe', 'pipe'] });
+async function runParts(parts: readonly string[], inBackground: boolean): Promise<readonly PartResult[]> {
+  const results: PartResult[] = [];
+  for (const name of parts) {
+    const start = performance.now();
+    const outcomes: Outcome[] = [];
+    for (const command of PARTS[name]?.commands ?? [])
+      outcomes.push(await run(command, inBackground, `\n== ${name}: ${command}\n`));
+    const isGood = outcomes.every((outcome) => outcome.isGood);
+    const seconds = Math.round((performance.now() - start) / 1_000);
+    results.push({
+      isGood,
+      summary: `${name.padEnd(12)}${seconds.toString().padStart(6)} s  ${isGood ? 'passed' : 'FAILED'}`,
+      skipped: [...new Set(outcomes.flatMap(({ skipped }) => skipped))],
+      violations: outcomes.flatMap(({ violations }) => violations),
+    });
+  }
+  return results;
+}
+
+/**
+ * Runs a command, and collects its "skipped:" lines and the "violation:" lines of failed chaos runs. Its output
+ * is streamed, or printed at the end if it runs in the background.
+ */
+async function run(command: string, inBackground: boolean, heading = ''): Promise<Outcome> {
+  if (!inBackground) process.stdout.write(heading);
+  const child = spawn(inBackground ? LOW_PRIORITY + command : command, {
+    shell: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let output = '';
   for (const [from, to] of [
     [child.stdout, process.stdout],
@@ -222,9 +245,10 @@ async function run(command: string): Promise<Outcome> {
   ] as const)
     from.setEncoding('utf8').on('data', (text: string) => {
       output += text;
-      to.write(text);
+      if (!inBackground) to.write(text);
     });
   const [code] = await once(child, 'close');
+  if (inBackground) process.stdout.write(heading + output);
   return {
     isGood: code === 0,
     skipped: output.match(/^skipped: .+$/gm) ?? [],
