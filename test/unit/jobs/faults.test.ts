@@ -1,0 +1,181 @@
+import { describe, expect, test } from 'vitest';
+import type { Task, TaskHooks } from '../../../src/runtime/jobs/types.js';
+import { A, B, L } from '../../support/constants.js';
+import { FakeOwner } from '../../support/jobs/fake-owner.js';
+import { forbidUnhandledRejections, gate, settle } from '../../support/promises.js';
+
+forbidUnhandledRejections();
+
+const failure = new Error('down');
+const fail = () => Promise.reject(failure);
+
+/** Returns a leader that has no peer to hand over to. */
+function loneLeader(handoverMs?: number): FakeOwner {
+  const owner = new FakeOwner(handoverMs);
+  owner.successors = [];
+  owner.elect();
+  return owner;
+}
+
+describe('the fault of a job that failed without retry', () => {
+  test("is cleared by aborting the job's signal", async () => {
+    const owner = loneLeader();
+    const controller = new AbortController();
+    await owner.runner.whileLeader(fail, { signal: controller.signal }).catch(() => {});
+    expect(owner.faults).toEqual(['failed']);
+    controller.abort();
+    expect(owner.faults).toEqual([]);
+  });
+
+  test('is cleared by a stop', async () => {
+    const owner = loneLeader();
+    await owner.runner.whileLeader(fail).catch(() => {});
+    owner.runner.onStopped();
+    expect(owner.faults).toEqual([]);
+  });
+
+  test('is the only one cleared when that job is registered again, even if another has the same source', async () => {
+    const owner = loneLeader();
+    const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
+    await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
+    expect(owner.errors.map(({ cause }) => String(cause))).toEqual(['Error: first', 'Error: second']);
+    owner.elect(B);
+    void owner.runner.whileLeader(second!);
+    expect(owner.runner.faults()).toMatchObject([{ message: expect.stringContaining('first') }]);
+  });
+
+  test('is cleared by a function with the same source and another name', async () => {
+    const owner = loneLeader();
+    const before = () => fail();
+    const after = () => fail();
+    await owner.runner.whileLeader(before).catch(() => {});
+    owner.elect(B);
+    void owner.runner.whileLeader(after);
+    expect(owner.faults).toEqual([]);
+  });
+});
+
+describe('the fault of a job with retry', () => {
+  test('lasts for ten backoffs on a follower, which meanwhile avoids leadership', async () => {
+    const owner = loneLeader();
+    void owner.runner.whileLeader(fail, { retry: true });
+    await settle();
+    owner.elect(B);
+    await owner.world.advance(20 * L - 1);
+    expect([owner.faults, owner.runner.shouldAvoidLeadership]).toEqual([['retrying'], true]);
+    await owner.world.advance(1);
+    expect([owner.faults, owner.runner.shouldAvoidLeadership]).toEqual([[], false]);
+  });
+
+  test('is not reported when the node is re-elected after the backoff', async () => {
+    const owner = loneLeader();
+    let runs = 0;
+    void owner.runner.whileLeader(() => (runs++ === 0 ? fail() : undefined), { retry: true });
+    await settle();
+    owner.elect(B);
+    await owner.world.advance(3 * L);
+    owner.warnings.length = 0;
+    owner.elect();
+    await settle();
+    expect([runs, owner.warnings]).toEqual([2, []]);
+  });
+});
+
+describe('a job with retry that fails again after a short run', () => {
+  async function failingAfter(ms: number) {
+    const owner = loneLeader();
+    const starts: number[] = [];
+    const job = async () => {
+      starts.push(owner.world.now / L);
+      await new Promise<void>((resolve) => void owner.options.clock.setTimer(resolve, ms));
+      throw failure;
+    };
+    void owner.runner.whileLeader(job, { retry: true });
+    await settle();
+    return { owner, starts };
+  }
+
+  test('keeps doubling its backoff', async () => {
+    const { owner, starts } = await failingAfter(L);
+    await owner.world.advance(17 * L);
+    expect(starts).toEqual([0, 3, 8, 17]);
+  });
+
+  test('is not handed to a peer on which it has already failed', async () => {
+    const { owner } = await failingAfter(L);
+    owner.successors = [B];
+    await owner.world.advance(L);
+    owner.elect(B);
+    owner.peersWithFailedJob.add(B);
+    owner.elect(A);
+    await owner.world.advance(10 * L);
+    expect(owner.transfers).toEqual([B]);
+  });
+});
+
+test('a healthy job with retry causes no failover', async () => {
+  const owner = new FakeOwner();
+  void owner.runner.whileLeader(() => gate().shut, { retry: true });
+  owner.elect();
+  await owner.world.advance(3 * L);
+  expect(owner.transfers).toEqual([]);
+});
+
+test("a failed attempt's signal is aborted with the job's error as the cause", async () => {
+  const owner = loneLeader();
+  const signals: AbortSignal[] = [];
+  void owner.runner.whileLeader(({ signal }) => signals.push(signal) && fail(), { retry: true });
+  await settle();
+  expect(signals[0]?.reason).toMatchObject({ code: 'JOB_FAILED', cause: failure });
+});
+
+test.each([
+  [3 * L, 3 * L],
+  [0, L],
+])('with a handoverMs of %i, a job that ignores its signal is hung after %i ms', async (handoverMs, ms) => {
+  const owner = loneLeader(handoverMs);
+  void owner.runner.whileLeader(() => gate().shut);
+  await settle();
+  owner.elect(B);
+  await owner.world.advance(ms - 1);
+  expect(owner.faults).toEqual([]);
+  await owner.world.advance(1);
+  expect(owner.faults).toEqual(['hung']);
+});
+
+describe('a task other than a job, such as a schedule', () => {
+  const LATE = { state: 'failed', message: 'late' } as const;
+
+  function addTask(owner: FakeOwner, overrides: Partial<Task> = {}) {
+    const done = gate();
+    let hooks!: TaskHooks;
+    const ended = owner.runner.runTask(undefined, (given) => {
+      hooks = given;
+      return { run: () => done.shut, update() {}, close: done.open, fault: () => null, ...overrides };
+    });
+    return { hooks, end: () => Promise.all([done.open(), ended]) };
+  }
+
+  test('shows a late run in health until it ends, without making the node avoid leadership', async () => {
+    const owner = loneLeader();
+    const task = addTask(owner, { runFault: () => LATE });
+    expect([owner.runner.faults(), owner.runner.shouldAvoidLeadership]).toEqual([[LATE], false]);
+    await task.end();
+    expect(owner.runner.faults()).toEqual([]);
+  });
+
+  test.each(['fault', 'runFault'])('adds at most 100 entries to health through %s', (method) => {
+    const owner = new FakeOwner();
+    for (let count = 0; count < 101; count++) addTask(owner, { [method]: () => LATE });
+    expect(owner.faults).toHaveLength(100);
+  });
+
+  test('can report a fault to its owner, and see whether the owner is running', () => {
+    const owner = new FakeOwner();
+    const { hooks } = addTask(owner);
+    hooks.onFault();
+    expect([owner.faultReports, hooks.isRunning()]).toEqual([1, true]);
+    owner.isRunning = false;
+    expect(hooks.isRunning()).toBe(false);
+  });
+});

@@ -1,0 +1,187 @@
+import { describe, expect, test } from 'vitest';
+import { Waiters } from '../../../src/runtime/waiters.js';
+import { B, H, L } from '../../support/constants.js';
+import { FakeOwner } from '../../support/jobs/fake-owner.js';
+import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
+
+forbidUnhandledRejections();
+
+/** Returns a leader with a job that ends when `step` is opened, and the job's fencing tokens. */
+async function leaderWithJob() {
+  const owner = new FakeOwner();
+  const step = gate();
+  const tokens: number[] = [];
+  void owner.runner.whileLeader(({ fencingToken }) => tokens.push(fencingToken) && step.shut);
+  owner.elect();
+  await settle();
+  return { owner, runner: owner.runner, step, tokens };
+}
+
+describe('a handover', () => {
+  const rejected = () => Promise.reject(new Error('unreachable'));
+
+  test('whose transfer fails steps down, and the job runs again at the next election', async () => {
+    const { owner, runner, step, tokens } = await leaderWithJob();
+    step.open();
+    await expect(runner.handOver(owner, rejected)).rejects.toThrow('unreachable');
+    expect([owner.stepDowns, runner.isHandingOver]).toEqual([1, false]);
+    owner.elect();
+    await settle();
+    expect(tokens).toEqual([1, 2]);
+  });
+
+  test('whose transfer fails leaves a concurrent transfer undisturbed', async () => {
+    const { owner, runner, step } = await leaderWithJob();
+    const reply = gate();
+    const failed = runner.handOver(owner, rejected).catch(() => {});
+    void runner.handOver(owner, () => reply.shut);
+    step.open();
+    await failed;
+    expect([owner.stepDowns, runner.isHandingOver]).toEqual([0, true]);
+  });
+
+  test('that is waiting for a job starts no other job if the node is re-elected', async () => {
+    const { owner, runner } = await leaderWithJob();
+    const tokens: number[] = [];
+    void runner.handOver(owner, () => owner.transfer());
+    void runner.whileLeader(({ fencingToken }) => tokens.push(fencingToken));
+    owner.elect();
+    await settle();
+    expect([tokens, runner.isHandingOver]).toEqual([[], true]);
+  });
+
+  test('is not ended by a late announcement of the term that it is transferring', async () => {
+    const { owner, runner, step, tokens } = await leaderWithJob();
+    step.open();
+    void runner.handOver(owner, () => gate().shut);
+    await settle();
+    owner.term--;
+    owner.elect();
+    await settle();
+    expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
+  });
+
+  test.each(['before', 'after'])('that begins %s a stop does not undo the stop', async (when) => {
+    const { owner, runner, step, tokens } = await leaderWithJob();
+    if (when === 'after') void runner.beginStop();
+    const handedOver = runner.handOver(owner, () => owner.transfer());
+    void runner.beginStop();
+    step.open();
+    await handedOver;
+    owner.elect();
+    await settle();
+    expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
+  });
+
+  test.each([
+    [0, H],
+    [H / 4, H],
+    [2 * H, 2 * H],
+  ])('with a handoverMs of %i waits %i ms for a schedule to save its state', async (handoverMs, ms) => {
+    const owner = new FakeOwner(handoverMs);
+    owner.elect();
+    void owner.runner.runTask(undefined, ({ running }) => {
+      running.hold();
+      return { run: () => gate().shut, update() {}, close() {}, fault: () => null };
+    });
+    void owner.runner.handOver(owner, () => owner.transfer());
+    await settle();
+    await owner.world.advance(ms - 1);
+    expect(owner.transfers).toHaveLength(0);
+    await owner.world.advance(1);
+    expect(owner.transfers).toHaveLength(1);
+  });
+
+  test('that gave up on a slow job warns only with SLOW_JOB when that job later calls stop()', async () => {
+    const owner = new FakeOwner();
+    const step = gate();
+    void owner.runner.whileLeader(async () => {
+      await step.shut;
+      await owner.runner.exemptCaller(Promise.resolve());
+      await gate().shut;
+    });
+    owner.elect();
+    await settle();
+    void owner.runner.handOver(owner, () => owner.transfer());
+    await owner.world.advance(3 * L);
+    step.open();
+    await owner.world.advance(1);
+    expect(owner.warnings).toEqual(['SLOW_JOB']);
+  });
+});
+
+describe('a stop', () => {
+  test('does not wait for a job on a follower', async () => {
+    const { owner, runner } = await leaderWithJob();
+    owner.elect(B);
+    expect(await outcome(runner.beginStop())).toBe('resolved');
+  });
+
+  test('waits for the jobs if a handover is in progress, even after the lease has expired', async () => {
+    const { owner, runner } = await leaderWithJob();
+    void runner.handOver(owner, () => owner.transfer());
+    owner.hasLease = false;
+    expect(runner.drainsOnStop).toBe(true);
+  });
+
+  test('is not undone by the start that it is waiting for', async () => {
+    const { runner } = await leaderWithJob();
+    void runner.beginStop();
+    runner.onStarted();
+    expect(runner.isHandingOver).toBe(true);
+  });
+
+  test('and a leave() each give the runner a generation that it never had before', () => {
+    const { runner } = new FakeOwner();
+    const generations = [runner.generation];
+    for (const end of [() => runner.cancelPending(), () => runner.beginStop()]) {
+      void end();
+      generations.push(runner.generation);
+    }
+    expect(new Set(generations).size).toBe(3);
+  });
+});
+
+describe('a call that is made while a start is pending', () => {
+  async function finishStart(owner: FakeOwner): Promise<void> {
+    const { start } = owner;
+    owner.start = null;
+    start?.resolveAll();
+    await settle();
+    owner.elect();
+    await settle();
+  }
+
+  test('to elect() survives the end of the previous run', async () => {
+    const owner = new FakeOwner();
+    owner.start = new Waiters();
+    const elected = owner.runner.elect();
+    owner.runner.onStopped();
+    await finishStart(owner);
+    expect((await elected).fencingToken).toBe(1);
+  });
+
+  test('to whileLeader() resolves without running its job if the group is left first', async () => {
+    const owner = new FakeOwner();
+    owner.start = new Waiters();
+    let runs = 0;
+    const ended = owner.runner.whileLeader(() => runs++);
+    owner.runner.cancelPending();
+    await finishStart(owner);
+    expect([runs, await outcome(ended)]).toEqual([0, 'resolved']);
+  });
+});
+
+test('whileLeader rejects with the error of a job only after the handover has finished', async () => {
+  const { runner, step } = await leaderWithJob();
+  const ended = runner.whileLeader(() => Promise.reject(new Error('down')));
+  expect(await outcome(ended)).toBe('pending');
+  step.open();
+  expect(await outcome(ended)).toBe('rejected');
+});
+
+test('throwIfAborted() does not throw while the lease is valid', async () => {
+  const { runner } = await leaderWithJob();
+  const { signal } = await runner.elect();
+  expect(() => signal.throwIfAborted()).not.toThrow();
+});
