@@ -1,3 +1,4 @@
+import { hostname } from 'node:os';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
@@ -11,4 +12,22 @@ test("a follower's resign() rejects with an error that names its label", async (
     ip: 'web $& 1',
     message: 'web $& 1 is not the leader',
   });
+});
+
+test("a follower's resign() keeps the term in its error", async () => {
+  const replica = new Replica({ record: new MemoryRecord(), clock: new World().host() });
+  await replica.start();
+  await expect(replica.resign()).rejects.toMatchObject({ term: 0 });
+});
+
+test("a stopped replica's resign() rejects without its label in the message", async () => {
+  const replica = new Replica({ record: new MemoryRecord(), label: 'web' });
+  await expect(replica.resign()).rejects.toMatchObject({
+    code: 'NOT_RUNNING',
+    message: expect.not.stringContaining('web'),
+  });
+});
+
+test('the default label is the host name and the process id', () => {
+  expect(new Replica({ record: new MemoryRecord() }).label).toBe(`${hostname()}/${process.pid}`);
 });

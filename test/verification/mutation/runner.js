@@ -18,7 +18,7 @@ const TESTS = {
   jobs: /^unit\/(jobs\/.*|schedule\/(attempts|stop-in-run))\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
-  replicas: /^unit\/replicas\/.*\.test\.ts$/,
+  replicas: /^unit\/(replicas\/.*|jobs\/every-elector)\.test\.ts$/,
   env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,
 };
 
