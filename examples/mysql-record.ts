@@ -1,5 +1,6 @@
 /**
- * A `SharedRecord` for MySQL and MariaDB, and a model for writing your own. Create the table, and copy this file into your project:
+ * A `SharedRecord` for MySQL and MariaDB, and a model for writing your own. Create the table, and copy this
+ * file into your project:
  *
  *     const raft = new Replica({ record: new MysqlRecord(process.env.DATABASE_URL, 'billing') });
  *
@@ -24,7 +25,10 @@ export class MysqlRecord implements SharedRecord {
   #socket: Socket | null = null;
   #connection: Promise<Connection> | null = null;
 
-  /** The record opens its own connection. A connection from the application's pool could be inside a transaction that later undoes a swap. */
+  /**
+   * The record opens its own connection. A connection from the application's pool could be inside a
+   * transaction that later undoes a swap.
+   */
   constructor(url: string, name: string) {
     if (Buffer.byteLength(name) > 255) throw new RangeError('the name must be at most 255 bytes long');
     this.#url = url;
@@ -45,18 +49,27 @@ export class MysqlRecord implements SharedRecord {
     return result.affectedRows === 1;
   }
 
-  /** A `Replica` calls this at each start, and closes the result when it stops. No other user of this record can then delay a renewal. */
+  /**
+   * A `Replica` calls this at each start, and closes the result when it stops. No other user of this record
+   * can then delay a renewal.
+   */
   dedicated(): MysqlRecord {
     return new MysqlRecord(this.#url, this.#name);
   }
 
-  /** Drops the connection without waiting for the server; a later call opens another. If you use a record for schedules, call this yourself. */
+  /**
+   * Drops the connection without waiting for the server; a later call opens another. If you use a record for
+   * schedules, call this yourself.
+   */
   close(): void {
     this.#socket?.destroy();
     this.#connection = null;
   }
 
-  /** Creates the row with a plain INSERT, because ON DUPLICATE KEY can report two winners, and INSERT IGNORE truncates values. */
+  /**
+   * Creates the row with a plain INSERT, because ON DUPLICATE KEY can report two winners, and INSERT IGNORE
+   * truncates values.
+   */
   async #insert(value: string, options: RecordCallOptions): Promise<boolean> {
     try {
       await this.#execute(
@@ -91,7 +104,8 @@ export class MysqlRecord implements SharedRecord {
     } catch (cause) {
       // Reconnect after an error, because after a failover only a new connection reaches the new primary.
       if (errnoOf(cause) !== DUPLICATE_ENTRY && !signal.aborted) this.close();
-      // A RaftError in the first read fails start(). After any other error, the replica warns and keeps retrying.
+      // A RaftError in the first read fails start(). After any other error, the replica warns and keeps
+      // retrying.
       if (!MISCONFIGURED.includes(errnoOf(cause))) throw cause;
       throw new RaftError('STORE_FAILED', (cause as Error).message, { cause });
     } finally {
@@ -100,7 +114,8 @@ export class MysqlRecord implements SharedRecord {
   }
 
   async #connect(): Promise<Connection> {
-    // Create the socket here, so that close() can destroy it. The driver's destroy() waits for the server, which keeps the process alive.
+    // Create the socket here, so that close() can destroy it. The driver's destroy() waits for the server,
+    // which keeps the process alive.
     const { hostname, port } = new URL(this.#url);
     this.#socket = connect({
       host: hostname.replace(/^\[|]$/g, ''),
@@ -112,7 +127,8 @@ export class MysqlRecord implements SharedRecord {
     connection.on('error', () => {});
     // Autocommit may be off by default, and a swap would then be undone when the connection closes.
     await connection.query('SET autocommit = 1');
-    // Limit lock waits. The server keeps waiting for a lock after the client disconnects, so aborted calls could exhaust its connections.
+    // Limit lock waits. The server keeps waiting for a lock after the client disconnects, so aborted calls
+    // could exhaust its connections.
     await connection.query('SET innodb_lock_wait_timeout = 1, lock_wait_timeout = 1');
     return connection;
   }

@@ -1,6 +1,6 @@
 /**
- * Replaces node-cron's `cron.schedule()`, which fires in every process, with a schedule that runs once across all of them.
- * Start it once for each address, then kill the leader:
+ * Replaces node-cron's `cron.schedule()`, which fires in every process, with a schedule that runs once across
+ * all of them. Start it once for each address, then kill the leader:
  *
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REPORT_CRON='* * * * * *'
  *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts

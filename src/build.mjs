@@ -1,10 +1,11 @@
 // Bundles the package's JavaScript into `dist`, next to the declarations from tsc.
 //
-// Node spends more time resolving and opening a hundred small files than running them, so the main entry is a few chunks.
-// The subpaths share those chunks, so no class is defined twice.
+// Node spends more time resolving and opening a hundred small files than running them, so the main entry is a
+// few chunks. The subpaths share those chunks, so no class is defined twice.
 //
-// `dist/cjs` is for loaders that cannot require an ES module, such as Jest. The conditions that precede `require` in package.json
-// give the ES modules to all others (`module` for bundlers, `module-sync` for Node), so that a process loads only one copy.
+// `dist/cjs` is for loaders that cannot require an ES module, such as Jest. The conditions that precede
+// `require` in package.json give the ES modules to all others (`module` for bundlers, `module-sync` for
+// Node), so that a process loads only one copy.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { build } from 'rolldown';
@@ -41,7 +42,8 @@ function bundle(names, format, dir, suffix) {
     external: (id) => id.startsWith('node:') || packages.includes(id),
     platform: 'neutral',
     preserveEntrySignatures: 'strict',
-    // package.json declares no side effects, but `before-debug.ts` and `before-ws.ts` have internal ones that must be kept.
+    // package.json declares no side effects, but `before-debug.ts` and `before-ws.ts` have internal ones that
+    // must be kept.
     treeshake: { moduleSideEffects: (file) => file.endsWith('.ts') },
     plugins: [{ name: 'status-page', load }],
     output: {

@@ -1,10 +1,10 @@
 /**
- * Embeddable leader election for Node.js. Run several instances of a service, and at most one is the leader at any
- * time.
+ * Embeddable leader election for Node.js. Run several instances of a service, and at most one is the leader
+ * at any time.
  *
- * Start with {@link RaftNode}, one node of the cluster: `whileLeader` runs a job on the leader, `isLeader` checks the
- * lease, and the `makeLeader` event announces each new leader on every node. `HttpTransport` from `raftbeat/http`
- * connects the nodes, and `FileStore` from `raftbeat/file` persists their votes.
+ * Start with {@link RaftNode}, one node of the cluster: `whileLeader` runs a job on the leader, `isLeader`
+ * checks the lease, and the `makeLeader` event announces each new leader on every node. `HttpTransport` from
+ * `raftbeat/http` connects the nodes, and `FileStore` from `raftbeat/file` persists their votes.
  *
  * | Category | Use it to |
  * |---|---|

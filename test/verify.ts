@@ -5,11 +5,15 @@ import { stripVTControlCharacters } from 'node:util';
 
 interface Part {
   readonly about: string;
-  /** Required programs. Tests are skipped without them, unless `CI` is set, which installs Debian packages. */
+  /**
+   * Required programs. Tests are skipped without them, unless `CI` is set, which installs Debian packages.
+   */
   readonly needs?: string;
   /** The approximate duration on two idle cores. */
   readonly minutes: number;
-  /** Whether the part only computes, so that it can run at low priority beside parts that wait for real time. */
+  /**
+   * Whether the part only computes, so that it can run at low priority beside parts that wait for real time.
+   */
   readonly isDeterministic?: boolean;
   readonly commands: readonly string[];
 }
@@ -229,8 +233,8 @@ async function runParts(parts: readonly string[], inBackground: boolean): Promis
 }
 
 /**
- * Runs a command, and collects its "skipped:" lines and the "violation:" lines of failed chaos runs. Its output
- * is streamed, or printed at the end if it runs in the background.
+ * Runs a command, and collects its "skipped:" lines and the "violation:" lines of failed chaos runs. Its
+ * output is streamed, or printed at the end if it runs in the background.
  */
 async function run(command: string, inBackground: boolean, heading = ''): Promise<Outcome> {
   if (!inBackground) process.stdout.write(heading);

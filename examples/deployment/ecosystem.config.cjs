@@ -14,8 +14,9 @@ module.exports = {
         RAFTBEAT_MEMBERS: '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003',
         RAFTBEAT_DATA_DIR: 'data',
       },
-      // During a reload, pm2 stops the old worker after this time, and the new worker waits in start() until then. The time is longer
-      // than the election timeout (5 s), so that the previously reloaded worker can vote again first.
+      // During a reload, pm2 stops the old worker after this time, and the new worker waits in start() until
+      // then. The time is longer than the election timeout (5 s), so that the previously reloaded worker can
+      // vote again first.
       listen_timeout: 7_000,
       // Longer than handoverMs (5 s), so the job can finish after SIGINT.
       kill_timeout: 10_000,

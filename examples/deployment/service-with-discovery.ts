@@ -1,6 +1,7 @@
 /**
- * The program that `raftbeat@.service` runs. Node ids are plain names, and `peers.json` maps them to addresses, so a machine can move
- * or be replaced without restarting the others. Set `REGISTRY=true` to enable the replicated key-value store.
+ * The program that `raftbeat@.service` runs. Node ids are plain names, and `peers.json` maps them to
+ * addresses, so a machine can move or be replaced without restarting the others. Set `REGISTRY=true` to
+ * enable the replicated key-value store.
  */
 import { byFile, Discovery } from 'raftbeat/discovery';
 import { fromEnv } from 'raftbeat/env';

@@ -1,6 +1,6 @@
 /**
- * The program that the Kubernetes StatefulSet, Compose and pm2 files in this folder run. They configure it with `RAFTBEAT_` variables.
- * Without any it runs as a single node:
+ * The program that the Kubernetes StatefulSet, Compose and pm2 files in this folder run. They configure it
+ * with `RAFTBEAT_` variables. Without any it runs as a single node:
  *
  *     node --import tsx examples/deployment/service.ts
  */
@@ -9,5 +9,6 @@ import { fromEnv } from 'raftbeat/env';
 const raft = fromEnv({ logger: console });
 await raft.start();
 
-// Rejects if the node fails, for example on a full disk. The process then exits with code 1, and its supervisor restarts it.
+// Rejects if the node fails, for example on a full disk. The process then exits with code 1, and its
+// supervisor restarts it.
 await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`));

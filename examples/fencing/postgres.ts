@@ -12,7 +12,8 @@ const READ = `SELECT token, value FROM reports WHERE name = $1 AND token > 0`;
 
 export async function inPostgres(url: string, name = 'report'): Promise<Guarded> {
   const pool = new pg.Pool({ connectionString: url });
-  // An idle connection fails when the database restarts. The pool replaces it, but an unhandled 'error' would crash the process.
+  // An idle connection fails when the database restarts. The pool replaces it, but an unhandled 'error' would
+  // crash the process.
   pool.on('error', (error) => console.error(`PostgreSQL: ${error.message}`));
   await pool.query(CREATE);
   await pool.query(BEGIN, [name]);

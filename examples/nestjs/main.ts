@@ -33,7 +33,8 @@ class ReportService implements OnApplicationBootstrap {
   /** Replaces `@Cron()`, which fires on every instance. */
   onApplicationBootstrap(): void {
     const options = { name: 'report', cron: this.config.reportCron, catchUp: 60 };
-    // Not awaited, because it resolves only at shutdown. A rejection (an invalid option or a failed node) ends the process.
+    // Not awaited, because it resolves only at shutdown. A rejection (an invalid option or a failed node)
+    // ends the process.
     void schedule(this.raft, options, (run) => this.send(run));
   }
 

@@ -16,7 +16,9 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
 
 function createNode(options: EnvOptions): RaftNode {
   const logger = new Logger('Raft');
-  // Test suites run in parallel, so each gets a single node with no files and no port. Tests are detected by the global `describe`, not by an environment variable: real instances that a test starts would inherit the variable, and each would become a leader.
+  // Test suites run in parallel, so each gets a single node with no files and no port. Tests are detected by
+  // the global `describe`, not by an environment variable: real instances that a test starts would inherit
+  // the variable, and each would become a leader.
   if ('describe' in globalThis)
     return new RaftNode({
       ip: 'test',
@@ -29,8 +31,8 @@ function createNode(options: EnvOptions): RaftNode {
 }
 
 /**
- * Provides a `RaftNode` through `forRoot` or `forRootAsync`. The node listens on its own port, so global prefixes, guards and body
- * parsers do not affect it.
+ * Provides a `RaftNode` through `forRoot` or `forRootAsync`. The node listens on its own port, so global
+ * prefixes, guards and body parsers do not affect it.
  */
 @Global()
 @Module({
@@ -44,7 +46,10 @@ export class RaftModule extends ConfigurableModuleClass implements OnModuleInit,
     return this.raft.start();
   }
 
-  /** Waits for running jobs. Close the connections that they use in `onApplicationShutdown`, which runs afterwards. */
+  /**
+   * Waits for running jobs. Close the connections that they use in `onApplicationShutdown`, which runs
+   * afterwards.
+   */
   beforeApplicationShutdown(): Promise<void> {
     return this.raft.stop();
   }

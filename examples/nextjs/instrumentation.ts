@@ -1,6 +1,6 @@
 /**
- * A Next.js server with a job that runs on only one instance. Copy the files in this folder into your project, under `src/` if it has
- * one. Then build it, and start it once for each address:
+ * A Next.js server with a job that runs on only one instance. Copy the files in this folder into your
+ * project, under `src/` if it has one. Then build it, and start it once for each address:
  *
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
  *     RAFTBEAT_ADDRESS=127.0.0.1:7001 PORT=3001 node_modules/.bin/next start

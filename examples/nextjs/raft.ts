@@ -22,14 +22,18 @@ export async function startRaft(): Promise<void> {
     globalThis.raft = raft;
     stopBeforeNext(raft);
     await raft.start();
-    // Not awaited, because it resolves only at shutdown. It rejects if the node fails, for example on a full disk.
+    // Not awaited, because it resolves only at shutdown. It rejects if the node fails, for example on a full
+    // disk.
     raft.whileLeader(job, { retry: true }).catch(exit);
   } catch (error) {
     exit(error);
   }
 }
 
-/** The signal handlers of Next.js wait for requests in progress and then exit. This makes them wait for the handover first. */
+/**
+ * The signal handlers of Next.js wait for requests in progress and then exit. This makes them wait for the
+ * handover first.
+ */
 function stopBeforeNext(raft: RaftNode): void {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     const handlers = process.listeners(signal);
@@ -41,7 +45,10 @@ function stopBeforeNext(raft: RaftNode): void {
   }
 }
 
-/** Exits, so that the supervisor restarts the process. Next.js would only log the error and keep serving without the node. */
+/**
+ * Exits, so that the supervisor restarts the process. Next.js would only log the error and keep serving
+ * without the node.
+ */
 function exit(error: unknown): never {
   console.error(error);
   process.exit(1);

@@ -111,7 +111,10 @@ export class Cluster {
     return undefined;
   }
 
-  /** Samples the nodes at fixed virtual times instead of once per frame. Calling `isLeader()` affects the run, so sampling per frame would make the run irreproducible. */
+  /**
+   * Samples the nodes at fixed virtual times instead of once per frame. Calling `isLeader()` affects the run,
+   * so sampling per frame would make the run irreproducible.
+   */
   #sampleRepeatedly(): void {
     this.#sample();
     this.sim.state.scheduler.after(SAMPLE_MS, () => this.#sampleRepeatedly());
@@ -147,7 +150,8 @@ export class Cluster {
     const promise = this.#promiseOf(ip, node?.term ?? 0);
     const boundMs = Math.max(0, (promise?.until ?? 0) - this.now);
     const isLeader = node?.isLeader() ?? false;
-    // After a node has won, keep showing its vote count from the election. A recount would be wrong, because every follower later reports the leader as its vote, even if it never voted.
+    // After a node has won, keep showing its vote count from the election. A recount would be wrong, because
+    // every follower later reports the leader as its vote, even if it never voted.
     const hasWon = node?.state === 'LEADER' && before?.term === node.term && before.mode !== 'candidate';
     const hasLed = hasWon && before.mode !== 'elected';
     return {

@@ -32,7 +32,10 @@ export function set(element: Element, attributes: Readonly<Record<string, string
   }
 }
 
-/** Sets an element's text only if it has changed. This preserves the user's text selection and avoids repeated screen reader announcements. */
+/**
+ * Sets an element's text only if it has changed. This preserves the user's text selection and avoids repeated
+ * screen reader announcements.
+ */
 export function write(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }

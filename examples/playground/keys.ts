@@ -1,7 +1,10 @@
 /** Handlers for the shortcuts that have no button. */
 export type KeyTable = Readonly<Record<string, () => void>>;
 
-/** Handles keyboard shortcuts, except for keys that the focused field needs. A key that is not in `table` clicks the button that has it as its shortcut. */
+/**
+ * Handles keyboard shortcuts, except for keys that the focused field needs. A key that is not in `table`
+ * clicks the button that has it as its shortcut.
+ */
 export function listenForKeys(table: KeyTable): void {
   document.addEventListener('keydown', (event) => {
     const { target, key } = event;

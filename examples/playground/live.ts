@@ -19,7 +19,9 @@ export class Live implements Show {
   #done = 0;
   /** The latest time that was reached, in ms. */
   #furthest: number;
-  /** Virtual time advances in steps of 0.1 ms. This is the remainder, which is carried over to the next frame. */
+  /**
+   * Virtual time advances in steps of 0.1 ms. This is the remainder, which is carried over to the next frame.
+   */
   #left = 0;
 
   constructor(run: Run) {

@@ -95,7 +95,11 @@ function openLink(): void {
   openRun(run ?? NEW_RUN);
 }
 
-/** Stores the run in the URL for reloading and sharing. The update is debounced, because browsers rate-limit history updates. It also waits for the player's current task, so that it never captures a half-finished one. */
+/**
+ * Stores the run in the URL for reloading and sharing. The update is debounced, because browsers rate-limit
+ * history updates. It also waits for the player's current task, so that it never captures a half-finished
+ * one.
+ */
 function keepLink(): void {
   clearTimeout(linkTimer);
   linkTimer = setTimeout(() => void player.do(async () => writeLink()), LINK_MS);

@@ -1,4 +1,7 @@
-/** A node's role. An `elected` node has won the election but has no lease yet. An `expired` node has lost its lease but has not stepped down yet. */
+/**
+ * A node's role. An `elected` node has won the election but has no lease yet. An `expired` node has lost its
+ * lease but has not stepped down yet.
+ */
 export type Mode = 'down' | 'follower' | 'candidate' | 'elected' | 'leads' | 'expired';
 
 /** A node's state as the simulator sees it. */

@@ -10,7 +10,9 @@ export class ScenarioPanel {
   #shown: ScenarioShow | null = null;
   #shownLines = -1;
 
-  /** @param open Called with the text of the chosen scenario, and with its name if it is a built-in scenario. */
+  /**
+   * @param open Called with the text of the chosen scenario, and with its name if it is a built-in scenario.
+   */
   constructor(open: (text: string, name: string | null) => void, goTo: (commands: number) => void) {
     this.#goTo = goTo;
     for (const name of SCENARIO_NAMES) this.#list.append(html('option', { value: name }, name));

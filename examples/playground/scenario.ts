@@ -130,7 +130,10 @@ function viewOf(ip: string, process: Process | undefined): PeerView {
   };
 }
 
-/** Converts a scenario's message for drawing. A message that the scenario holds back is drawn halfway along its link. */
+/**
+ * Converts a scenario's message for drawing. A message that the scenario holds back is drawn halfway along
+ * its link.
+ */
 function messageOf(
   { at, from, to, kind, isAnswer, text }: Mail,
   number: number,

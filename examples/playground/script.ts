@@ -9,7 +9,10 @@ export interface ScriptLine {
   readonly expected: readonly string[] | null;
 }
 
-/** Parses a scenario file, which consists of comments (`#`) and commands. The lines between `----` and the next empty line are the expected output. */
+/**
+ * Parses a scenario file, which consists of comments (`#`) and commands. The lines between `----` and the
+ * next empty line are the expected output.
+ */
 export function readScript(text: string): readonly ScriptLine[] {
   const lines: ScriptLine[] = [];
   let expected: string[] | null = null;

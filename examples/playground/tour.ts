@@ -2,7 +2,10 @@ import type { Live } from './live.js';
 import { leaderOf } from './picture.js';
 import type { Action } from './run.js';
 
-/** Returns the text of the current tour step. The tour keeps no state of its own, because a link or the slider can jump to any point in the run. */
+/**
+ * Returns the text of the current tour step. The tour keeps no state of its own, because a link or the slider
+ * can jump to any point in the run.
+ */
 export function tourText(live: Live): string {
   const { picture, run } = live;
   const stop = run.actions.findLast((action) => pausesLeader(action, live));

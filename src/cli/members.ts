@@ -103,7 +103,10 @@ async function change(
   await retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
 }
 
-/** Warns if a removal has left no voter that can become the leader. A failed query is ignored, because the removal is already committed. */
+/**
+ * Warns if a removal has left no voter that can become the leader. A failed query is ignored, because the
+ * removal is already committed.
+ */
 async function warnIfUnelectable(
   address: Address,
   clientOptions: ClientOptions,
@@ -135,7 +138,8 @@ async function retryUntil<T>(
 /** Whether the error is transient and the change was definitely not applied. */
 function isSafeToRetry(error: unknown): boolean {
   if (!(error instanceof RaftError)) return false;
-  // UNREACHABLE without an `ip` was sent by the contacted member, and means that it could not reach the node being added.
+  // UNREACHABLE without an `ip` was sent by the contacted member, and means that it could not reach the node
+  // being added.
   return RETRYABLE.has(error.code) || (error.code === 'UNREACHABLE' && error.ip === undefined);
 }
 

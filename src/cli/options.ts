@@ -64,8 +64,8 @@ export function readAdminOptions(values: Readonly<Record<string, unknown>>): Cli
 }
 
 /**
- * Reads the cluster's secrets from `--secret-file` or the environment. There is no flag for the secret itself, because other users of the
- * machine can see a process's arguments.
+ * Reads the cluster's secrets from `--secret-file` or the environment. There is no flag for the secret
+ * itself, because other users of the machine can see a process's arguments.
  *
  * @throws RaftError `BAD_OPTION`
  */

@@ -60,7 +60,10 @@ export interface Agreement {
   readonly leader: { readonly ip: string; readonly term: number } | null;
   /** Empty if the nodes agree. */
   readonly problems: readonly string[];
-  /** The cluster's health according to the leader or, without a leader, the first node with the newest data. Null if not reported. */
+  /**
+   * The cluster's health according to the leader or, without a leader, the first node with the newest data.
+   * Null if not reported.
+   */
   readonly health: ReportedHealth | null;
 }
 
@@ -76,7 +79,8 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   );
   const [only] = viewsWithLeader;
   const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
-  // Prefer the node with the newest data. A node with an outdated member list could advise recovering the wrong node.
+  // Prefer the node with the newest data. A node with an outdated member list could advise recovering the
+  // wrong node.
   const newestFirst = views.toSorted((a, b) =>
     compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION),
   );
@@ -89,7 +93,10 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   return { leader, problems, health: (leading ?? newestFirst[0])?.health ?? null };
 }
 
-/** Describes a node that has no leader. If the leader does not list that node, only the node's own health text can explain why, so it is used. */
+/**
+ * Describes a node that has no leader. If the leader does not list that node, only the node's own health text
+ * can explain why, so it is used.
+ */
 function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
   if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;
   const isUnlisted = leading?.members.every((member) => !isSameNodeId(member, ip));
@@ -112,8 +119,8 @@ function agreementOfVoters(findings: readonly Finding[]): Agreement {
 }
 
 /**
- * Whether every member responds to the leader. A voter that lost its disk counts as responding, because the runbook waits for plain
- * `state` to succeed before it readmits that voter.
+ * Whether every member responds to the leader. A voter that lost its disk counts as responding, because the
+ * runbook waits for plain `state` to succeed before it readmits that voter.
  */
 function allRespond(health: ReportedHealth | null): boolean {
   return health?.missing === undefined ? health?.ok !== false : health.missing.length === 0;
@@ -172,7 +179,8 @@ const HEAD = ['peer', 'role', 'term', 'leader', 'lease left', 'revision', 'reach
 function print(findings: readonly Finding[], { leader, problems, health }: Agreement): void {
   process.stdout.write(tableOf([HEAD, ...findings.map(rowOf)]));
   for (const problem of problems) console.error(sanitize(problem));
-  // Print the problems of observers too, because the leader cannot tell that an observer's data is no longer being updated.
+  // Print the problems of observers too, because the leader cannot tell that an observer's data is no longer
+  // being updated.
   for (const { view } of health?.ok ? findings : [])
     if (view?.leader && view.votes === false && view.health?.ok === false)
       console.error(sanitize(`${view.ip}: ${view.health.text}`));

@@ -1,7 +1,10 @@
 import { isSameNodeId } from '../core/node-id.js';
 import type { VotingStatus } from '../wire/voting-status.js';
 
-/** Returns the ids of all voters. Older versions do not report roles, so if only those replied, every member counts as a voter. */
+/**
+ * Returns the ids of all voters. Older versions do not report roles, so if only those replied, every member
+ * counts as a voter.
+ */
 export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
   const withRoles = statuses.flatMap(({ members }) => members ?? []);
   const ids =
@@ -12,9 +15,11 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
 }
 
 /**
- * Returns the reasons why any voter cannot vote yet. `raftbeat state --voters` succeeds only if there are none.
+ * Returns the reasons why any voter cannot vote yet. `raftbeat state --voters` succeeds only if there are
+ * none.
  *
- * Each voter must report that it can vote, because the leader takes an election timeout to notice a stopped voter. The leader must report the same, because a voter cannot tell whether its replies count.
+ * Each voter must report that it can vote, because the leader takes an election timeout to notice a stopped
+ * voter. The leader must report the same, because a voter cannot tell whether its replies count.
  */
 export function voterProblems(statuses: readonly VotingStatus[]): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];

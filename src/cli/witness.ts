@@ -80,7 +80,10 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
   },
 };
 
-/** Warns about empty secret variables, which usually come from a deployment template that refers to an unset variable. */
+/**
+ * Warns about empty secret variables, which usually come from a deployment template that refers to an unset
+ * variable.
+ */
 function warnOfEmptySecrets(hasSecret: boolean): void {
   const nonEmpty = secretVariables(process.env);
   const effect = hasSecret

@@ -14,9 +14,9 @@ import { isNewerMemberList, mayEverCampaign, pendingMemberEntries } from './voti
 /**
  * Rejects a sender that is not a member (D6), and every sender if this node is not a member.
  *
- * Member lists can differ during a membership change, so a sender is also admitted if its list is newer, or if an uncommitted
- * change could make it a member. For example, a newly added node replays older lists that omit it, and must keep accepting the
- * leader's messages.
+ * Member lists can differ during a membership change, so a sender is also admitted if its list is newer, or
+ * if an uncommitted change could make it a member. For example, a newly added node replays older lists that
+ * omit it, and must keep accepting the leader's messages.
  *
  * @returns whether the sender was admitted without being in the current list
  */
@@ -37,7 +37,10 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
   return isUnlisted && isAdmitted;
 }
 
-/** Whether this node is the only voter. Such a node has made every membership change itself, so a newer list must belong to another cluster. */
+/**
+ * Whether this node is the only voter. Such a node has made every membership change itself, so a newer list
+ * must belong to another cluster.
+ */
 function isSoleVoter(core: Core): boolean {
   return core.peers.isAlone && core.state.learner === undefined;
 }
@@ -47,15 +50,18 @@ function mayHaveNewerList(core: Core, membersRevision?: Revision): boolean {
   return !isSoleVoter(core) && isNewerMemberList(core, membersRevision);
 }
 
-/** Whether `ip` is an observer of this sole voter. An observer that claims to lead must be leading another cluster, and following it would overwrite this node's log. */
+/**
+ * Whether `ip` is an observer of this sole voter. An observer that claims to lead must be leading another
+ * cluster, and following it would overwrite this node's log.
+ */
 function isOwnObserver(core: Core, ip: string): boolean {
   if (!core.registry?.datums.members || !isSoleVoter(core)) return false;
   return pendingMemberEntries(core, ip).every(({ observer }) => observer);
 }
 
 /**
- * Like `checkSender`, but rejects an unlisted sender while a promise to the current leader lasts. That sender could be the
- * leader of another cluster that lists this node by mistake.
+ * Like `checkSender`, but rejects an unlisted sender while a promise to the current leader lasts. That sender
+ * could be the leader of another cluster that lists this node by mistake.
  */
 export function checkBeatSender(core: Core, ip: string, membersRevision?: Revision): void {
   const isAdmitted = checkSender(core, ip, membersRevision);
@@ -104,7 +110,10 @@ export function adoptTerm(core: Core, term: number): void {
   scheduleCampaign(core);
 }
 
-/** Whether a reply from `from` counts. If its term is higher, this node adopts that term and becomes a follower. */
+/**
+ * Whether a reply from `from` counts. If its term is higher, this node adopts that term and becomes a
+ * follower.
+ */
 export function admitReply(core: Core, from: string, reply: { readonly term: number }): boolean {
   if (!core.peers.contains(from) || core.state.rejoin !== null) return false;
   if (reply.term > core.self.term && !core.peers.isNacos) adoptTerm(core, reply.term);

@@ -7,8 +7,9 @@ import { save } from './persistence.js';
 import type { Core, PreVoteRound } from './state.js';
 import { replyCounts } from './voting-rights.js';
 
-// When its election timer fires, a follower first holds a pre-vote. Only if a quorum agrees does it increment its term and
-// request votes. Otherwise a node returning from a network partition would depose a healthy leader with its higher term.
+// When its election timer fires, a follower first holds a pre-vote. Only if a quorum agrees does it increment
+// its term and request votes. Otherwise a node returning from a network partition would depose a healthy
+// leader with its higher term.
 
 export function openRound(core: Core): void {
   core.state.roundNumber++;
@@ -27,7 +28,10 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
   send(core, core.peers.otherVoters, membersRevision === undefined ? vote : { ...vote, membersRevision });
 }
 
-/** Counts a vote or pre-vote reply. If a promise blocked the vote, this node retries no later than when that promise expires. */
+/**
+ * Counts a vote or pre-vote reply. If a promise blocked the vote, this node retries no later than when that
+ * promise expires.
+ */
 export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
   if (reply.granted && !replyCounts(core, from, reply)) return;
   if (reply.round !== undefined) countPreVote(core, from, reply);
@@ -49,7 +53,10 @@ function closeRoundIfWon(core: Core, round: PreVoteRound): void {
   if (round.grants.size >= core.peers.majorityCount()) campaign(core, false);
 }
 
-/** Starts an election in the next term. `transfer` means that the leader requested the election, so voters disregard their promises. */
+/**
+ * Starts an election in the next term. `transfer` means that the leader requested the election, so voters
+ * disregard their promises.
+ */
 export function campaign(core: Core, transfer: boolean): void {
   core.state.round = null;
   core.peers.campaign();

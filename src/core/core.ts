@@ -46,12 +46,13 @@ import { resolveTiming, type Timing } from './timing.js';
 import { applyMembers, votes } from './voting-rights.js';
 
 /**
- * One node's election protocol, as a pure state machine. A driver passes it messages and the time; it never reads a clock, sets
- * a timer or performs I/O.
+ * One node's election protocol, as a pure state machine. A driver passes it messages and the time; it never
+ * reads a clock, sets a timer or performs I/O.
  *
- * Each input takes `now`, in milliseconds on a monotonic clock, and runs to completion. It returns the reply or throws a
- * `RaftError` that rejects the request. It also queues outputs: take them after each input and execute them in order (see
- * `Output`). Call `tick` no later than `nextDeadline()`; calling it early is harmless.
+ * Each input takes `now`, in milliseconds on a monotonic clock, and runs to completion. It returns the reply
+ * or throws a `RaftError` that rejects the request. It also queues outputs: take them after each input and
+ * execute them in order (see `Output`). Call `tick` no later than `nextDeadline()`; calling it early is
+ * harmless.
  *
  * Node ids are accepted in any spelling and normalized here, before they reach the role modules.
  */
@@ -109,17 +110,26 @@ export class RaftCore {
     return joinPhase(this) === 'learner';
   }
 
-  /** @internal The voters that the first election is waiting for. The list is empty unless the cluster may be new. */
+  /**
+   * @internal The voters that the first election is waiting for. The list is empty unless the cluster may be
+   *   new.
+   */
   get awaitedVoters(): readonly AwaitedVoter[] {
     return awaitedVoters(this);
   }
 
-  /** @internal The leader that this node yielded to. It is set only if this node founded a second cluster after losing its store. */
+  /**
+   * @internal The leader that this node yielded to. It is set only if this node founded a second cluster
+   *   after losing its store.
+   */
   get supersededBy(): string | undefined {
     return this.registry?.founder.supersededBy;
   }
 
-  /** @internal The sole voter that this observer follows without taking its data, because that voter lost its store. */
+  /**
+   * @internal The sole voter that this observer follows without taking its data, because that voter lost its
+   *   store.
+   */
   get followsWithoutData(): string | undefined {
     const ip = this.registry?.founder.secondFounder;
     return ip === this.peers.leader?.ip ? ip : undefined;
@@ -135,28 +145,34 @@ export class RaftCore {
     return this.state.rejoin === null ? this.state.durable : null;
   }
 
-  /** Whether this node holds a valid lease at `now`. An expired lease stays expired for the rest of the term. */
+  /**
+   * Whether this node holds a valid lease at `now`. An expired lease stays expired for the rest of the term.
+   */
   isLeader(now: number): boolean {
     this.#checkQueryTime(now);
     return isLeader(this, now);
   }
 
   /**
-   * Milliseconds left on the lease at `now`, or 0 if this node is not the leader. Infinity if no lease is needed: for a sole
-   * voter, and under the Nacos rules.
+   * Milliseconds left on the lease at `now`, or 0 if this node is not the leader. Infinity if no lease is
+   * needed: for a sole voter, and under the Nacos rules.
    */
   leaseLeftMs(now: number): number {
     this.#checkQueryTime(now);
     return leaseLeftMs(this, now);
   }
 
-  /** The highest sequence number that `ip` is known to hold, and whether `ip` is a learner. Returns null on a follower or without a registry. */
+  /**
+   * The highest sequence number that `ip` is known to hold, and whether `ip` is a learner. Returns null on a
+   * follower or without a registry.
+   */
   progressOf(ip: string): { readonly seq: number; readonly isLearner: boolean } | null {
     return this.self.state === 'LEADER' ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
   }
 
   /**
-   * The time by which `tick` must be called, in milliseconds on the caller's clock; -Infinity before the first input.
+   * The time by which `tick` must be called, in milliseconds on the caller's clock; -Infinity before the
+   * first input.
    */
   nextDeadline(): number {
     if (this.state.now === -Infinity) return -Infinity;
@@ -164,8 +180,8 @@ export class RaftCore {
   }
 
   /**
-   * Reports that the wall clock advanced `ms` more than the monotonic clock, as after a system suspend. This shortens the
-   * lease, because the other nodes may have elected a new leader in the meantime.
+   * Reports that the wall clock advanced `ms` more than the monotonic clock, as after a system suspend. This
+   * shortens the lease, because the other nodes may have elected a new leader in the meantime.
    */
   wallClockGained(ms: number): void {
     assert(ms >= 0, 'wallClockGained requires ms >= 0');
@@ -195,14 +211,16 @@ export class RaftCore {
   }
 
   /**
-   * Accepts a leader's heartbeat and promises not to elect another node for one election timeout. Once the sender is admitted,
-   * the steps are those of `RaftCore.receivedBeat` in Nacos, in the same order.
+   * Accepts a leader's heartbeat and promises not to elect another node for one election timeout. Once the
+   * sender is admitted, the steps are those of `RaftCore.receivedBeat` in Nacos, in the same order.
    *
    * @returns the local peer, and which heartbeat it acknowledges
-   * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
+   * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`,
+   *   `REJOINING`
    */
   receivedBeat(beat: Beat, now: number): BeatReply {
-    // Take a shortcut for a repeated heartbeat that only moves the timers. The steps below would give the same result.
+    // Take a shortcut for a repeated heartbeat that only moves the timers. The steps below would give the
+    // same result.
     if (isSteady(this, beat)) return acceptSteady(this, beat, now);
 
     const heartbeat = this.peers.normalized(beat);
@@ -247,8 +265,8 @@ export class RaftCore {
   }
 
   /**
-   * Returns this node's state. A peer recovering from an empty store passes its recovery `id`, and its node id as
-   * `sender`.
+   * Returns this node's state. A peer recovering from an empty store passes its recovery `id`, and its node
+   * id as `sender`.
    */
   getPeer(now: number, id?: number, sender?: string): PeerReply {
     this.#checkQueryTime(now);
@@ -256,7 +274,10 @@ export class RaftCore {
     return peerReply(this, Math.max(now, this.state.now), id, sender);
   }
 
-  /** Handles a vote or pre-vote reply. The vote is attributed to `from`, even if the reply names another id (D6). */
+  /**
+   * Handles a vote or pre-vote reply. The vote is attributed to `from`, even if the reply names another id
+   * (D6).
+   */
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
     runInput(this, now, () => {
@@ -273,7 +294,9 @@ export class RaftCore {
   }
 
   /**
-   * Applies the acknowledgements that a host collected while this group was idle. Each acknowledgement must cover this group in its current term. This call queues no outputs, never grants a first lease, and never revives an expired lease.
+   * Applies the acknowledgements that a host collected while this group was idle. Each acknowledgement must
+   * cover this group in its current term. This call queues no outputs, never grants a first lease, and never
+   * revives an expired lease.
    *
    * @internal
    */
@@ -282,8 +305,8 @@ export class RaftCore {
   }
 
   /**
-   * Handles the reply to a `fetchPeer` output. The core queries former leaders after a leader change (D14), and queries all voters while
-   * this node recovers from an empty store or founds a cluster.
+   * Handles the reply to a `fetchPeer` output. The core queries former leaders after a leader change (D14),
+   * and queries all voters while this node recovers from an empty store or founds a cluster.
    */
   receivedPeer(from: string, reply: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
@@ -293,14 +316,18 @@ export class RaftCore {
     });
   }
 
-  /** Reports that `to` rejected `request` or did not reply. A rejection with a higher term makes a leader step down (D1). */
+  /**
+   * Reports that `to` rejected `request` or did not reply. A rejection with a higher term makes a leader step
+   * down (D1).
+   */
   requestFailed(to: string, request: RaftRequest, error: RaftError, now: number): void {
     const target = this.peers.spelled(to);
     runInput(this, now, () => {
       if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
       if (request.type === 'peer') this.peers.fetchFailed(target);
       else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
-      // Ignore the term of a peer that does not know this node. That peer may belong to another cluster, whose terms are unrelated.
+      // Ignore the term of a peer that does not know this node. That peer may belong to another cluster,
+      // whose terms are unrelated.
       if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
         admission.admitReply(this, target, { term: error.term });
     });
@@ -312,14 +339,16 @@ export class RaftCore {
       markDurable(this, state);
       if (data !== undefined) this.registry?.saved(data);
       if (this.self.state === 'LEADER') leader.commit(this);
-      // A candidate's own vote counts only once it is durable (D4). In any other role, `decide` has no effect.
+      // A candidate's own vote counts only once it is durable (D4). In any other role, `decide` has no
+      // effect.
       if (state.term === this.self.term) candidate.decide(this, this.self);
     });
   }
 
   /**
-   * Reports a lost connection to or from `ip`. With `releaseOnDisconnect` (D17), a follower drops its promise to that leader
-   * and may vote immediately, and a leader discards that follower's acknowledgements. Without that option, this call has no effect.
+   * Reports a lost connection to or from `ip`. With `releaseOnDisconnect` (D17), a follower drops its promise
+   * to that leader and may vote immediately, and a leader discards that follower's acknowledgements. Without
+   * that option, this call has no effect.
    */
   disconnected(ip: string, now: number): void {
     const peer = this.peers.spelled(ip);
@@ -331,9 +360,10 @@ export class RaftCore {
   }
 
   /**
-   * Writes to the registry on the leader, in one batch if possible. Each result is an `answer` output with the write's id: a
-   * `WriteReply` once committed, or a RaftError. `NO_LEADER`, `NOT_LEADER` (forwarded to the leader of another term), `BUSY`,
-   * `TOO_LARGE` and `CONFLICT` mean nothing was written. After `OUTCOME_UNKNOWN` the write may still commit.
+   * Writes to the registry on the leader, in one batch if possible. Each result is an `answer` output with
+   * the write's id: a `WriteReply` once committed, or a RaftError. `NO_LEADER`, `NOT_LEADER` (forwarded to
+   * the leader of another term), `BUSY`, `TOO_LARGE` and `CONFLICT` mean nothing was written. After
+   * `OUTCOME_UNKNOWN` the write may still commit.
    *
    * @throws RaftError `UNSUPPORTED` without a registry
    */
@@ -348,12 +378,13 @@ export class RaftCore {
   }
 
   /**
-   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. The change takes effect once a
-   * quorum of the new member list has acknowledged a heartbeat, and an `answer` output follows when it is committed.
+   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. The
+   * change takes effect once a quorum of the new member list has acknowledged a heartbeat, and an `answer`
+   * output follows when it is committed.
    *
-   * Some rejections arrive as an `answer` instead of being thrown: `BUSY` if no such quorum responds within one election timeout,
-   * any rejection of a forwarded change, and `BAD_TARGET` with `releaseOnDisconnect`, where the leader first confirms its
-   * leadership with a heartbeat round.
+   * Some rejections arrive as an `answer` instead of being thrown: `BUSY` if no such quorum responds within
+   * one election timeout, any rejection of a forwarded change, and `BAD_TARGET` with `releaseOnDisconnect`,
+   * where the leader first confirms its leadership with a heartbeat round.
    *
    * @throws RaftError `NOT_LEADER`, `BUSY`, `BAD_TARGET`, `UNSUPPORTED`; nothing was changed
    */
@@ -372,10 +403,11 @@ export class RaftCore {
   }
 
   /**
-   * Performs a linearizable read on the leader: the result reflects every write committed before the call. It arrives as an
-   * `answer` output with `id`, holding a `ReadReply` or a RaftError `NO_LEADER`.
+   * Performs a linearizable read on the leader: the result reflects every write committed before the call. It
+   * arrives as an `answer` output with `id`, holding a `ReadReply` or a RaftError `NO_LEADER`.
    *
-   * Normally the lease proves that there is no other leader. With `releaseOnDisconnect` the lease cannot prove that, so the read waits for a heartbeat round.
+   * Normally the lease proves that there is no other leader. With `releaseOnDisconnect` the lease cannot
+   * prove that, so the read waits for a heartbeat round.
    *
    * @throws RaftError `NOT_LEADER`, `UNSUPPORTED`
    */
@@ -391,7 +423,10 @@ export class RaftCore {
     return this.registry?.datums ?? null;
   }
 
-  /** Whether heartbeats omit data, like the Nacos switch of the same name. Always true for a core that stores no data. */
+  /**
+   * Whether heartbeats omit data, like the Nacos switch of the same name. Always true for a core that stores
+   * no data.
+   */
   get sendBeatOnly(): boolean {
     return (this.registry ?? this.nacosDatums)?.sendBeatOnly ?? true;
   }
@@ -456,12 +491,18 @@ export class RaftCore {
     return leader.successor(this, to === undefined ? undefined : this.peers.spelled(to));
   }
 
-  /** @internal The voters that could take over from this leader and have acknowledged a recent heartbeat, best first. */
+  /**
+   * @internal The voters that could take over from this leader and have acknowledged a recent heartbeat, best
+   *   first.
+   */
   liveSuccessors(): readonly string[] {
     return leader.liveSuccessors(this);
   }
 
-  /** Steps down, transferring leadership if possible, and backs off: for `ms`, this node neither campaigns nor accepts a transfer. */
+  /**
+   * Steps down, transferring leadership if possible, and backs off: for `ms`, this node neither campaigns nor
+   * accepts a transfer.
+   */
   standBack(ms: number, now: number): void {
     runInput(this, now, () => {
       if (this.self.state === 'LEADER') leader.retire(this);
@@ -474,7 +515,10 @@ export class RaftCore {
     return this.peers.takeOutputs();
   }
 
-  /** Reports a missing `now` once, as an `error` event, because queries never throw. Without `now`, a query cannot see that a lease has expired. */
+  /**
+   * Reports a missing `now` once, as an `error` event, because queries never throw. Without `now`, a query
+   * cannot see that a lease has expired.
+   */
   #checkQueryTime(now: number): void {
     if (typeof now === 'number' || this.#hasReportedTime) return;
     this.#hasReportedTime = true;

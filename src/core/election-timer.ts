@@ -1,7 +1,11 @@
 import type { Core } from './state.js';
-// Every change to the election timer goes through this file. `ElectionTimeouts` adds this node's rank and the jitter.
+// Every change to the election timer goes through this file. `ElectionTimeouts` adds this node's rank and the
+// jitter.
 
-/** Schedules a campaign after `base`, delayed according to this node's rank. `leader` ranks last, and defaults to the last known leader. */
+/**
+ * Schedules a campaign after `base`, delayed according to this node's rank. `leader` ranks last, and defaults
+ * to the last known leader.
+ */
 export function campaignAfter(core: Core, base: number, leader?: string): void {
   core.state.electionDue = core.timeouts.after(base, leader);
 }

@@ -1,7 +1,10 @@
 import { EventEmitter } from 'eventemitter3';
 import { RaftError, textOf } from './errors.js';
 
-/** How eventemitter3 stores a listener. `Emitter` reads these records directly, because the public `listeners()` omits the context and the inherited `emit` stops at the first listener that throws. */
+/**
+ * How eventemitter3 stores a listener. `Emitter` reads these records directly, because the public
+ * `listeners()` omits the context and the inherited `emit` stops at the first listener that throws.
+ */
 interface Registration {
   readonly fn: (...args: unknown[]) => unknown;
   readonly context: unknown;
@@ -12,11 +15,14 @@ interface Registrations {
   readonly _events: Record<PropertyKey, Registration | Registration[] | undefined>;
 }
 
-/** An emitter that isolates its listeners: if one throws or rejects, the others still run and an `error` event reports it. */
+/**
+ * An emitter that isolates its listeners: if one throws or rejects, the others still run and an `error` event
+ * reports it.
+ */
 export class Emitter<Events extends { error: (error: RaftError) => void }> extends EventEmitter<Events> {
   /**
-   * Calls each listener with `this` set to the context it was registered with, or to the emitter. If a listener fails, emits
-   * `error` with the code `LISTENER_FAILED`.
+   * Calls each listener with `this` set to the context it was registered with, or to the emitter. If a
+   * listener fails, emits `error` with the code `LISTENER_FAILED`.
    */
   override emit<Name extends EventEmitter.EventNames<Events>>(
     name: Name,

@@ -63,7 +63,9 @@ export type RaftErrorCode =
 
 /** Details of a `RaftError`. */
 export interface RaftErrorDetails {
-  /** The term of the node that raised the error. A leader steps down if this term is higher than its own (D1). */
+  /**
+   * The term of the node that raised the error. A leader steps down if this term is higher than its own (D1).
+   */
   readonly term?: number | undefined;
   /** The id of the node concerned. */
   readonly ip?: string | undefined;

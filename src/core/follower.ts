@@ -10,7 +10,8 @@ import type { Core } from './state.js';
 import { castUnusedVote } from './term.js';
 import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
 
-// A follower accepts heartbeats (AppendEntries in the Raft paper), renews its promise with each one, and campaigns when the heartbeats stop.
+// A follower accepts heartbeats (AppendEntries in the Raft paper), renews its promise with each one, and
+// campaigns when the heartbeats stop.
 
 export function tickFollower(core: Core): void {
   if (core.state.now >= core.state.promise.until) core.peers.loseLeader();
@@ -29,8 +30,8 @@ export function nextDue(core: Core): number {
 }
 
 /**
- * Follows the sender of a heartbeat in its term, and promises not to elect another node (section 3, promise). A new term or a
- * longer promise is saved before the reply is sent.
+ * Follows the sender of a heartbeat in its term, and promises not to elect another node (section 3, promise).
+ * A new term or a longer promise is saved before the reply is sent.
  */
 export function becomeFollower(core: Core, beat: Beat): void {
   const { peer } = beat;
@@ -52,7 +53,8 @@ export function resetTimers(core: Core, beat: Beat): void {
 }
 
 /**
- * Brings the local data in line with the leader's. Under the Nacos rules, a follower with `sendBeatOnly` skips this step. With a registry, a leader with `sendBeatOnly` omits `data` instead.
+ * Brings the local data in line with the leader's. Under the Nacos rules, a follower with `sendBeatOnly`
+ * skips this step. With a registry, a leader with `sendBeatOnly` omits `data` instead.
  *
  * @returns the replication progress to report, if the heartbeat carried registry data
  */
@@ -65,7 +67,10 @@ export function syncData(core: Core, beat: Beat): BeatDataReply | undefined {
   return progress;
 }
 
-/** Builds the reply to a heartbeat. It holds the local peer's state, as in Nacos, and identifies the heartbeat that it acknowledges. */
+/**
+ * Builds the reply to a heartbeat. It holds the local peer's state, as in Nacos, and identifies the heartbeat
+ * that it acknowledges.
+ */
 export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply | undefined): BeatReply {
   const { ip, voteFor, term, state } = core.self;
   const { now, electionDue, heartbeatDue } = core.state;
@@ -83,7 +88,9 @@ export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply |
   return core.registry === null ? reply : Object.assign(reply, storeIdentity(core));
 }
 
-/** Ends the promise early because the leader disconnected. This node may now vote, or campaign in rank order. */
+/**
+ * Ends the promise early because the leader disconnected. This node may now vote, or campaign in rank order.
+ */
 export function releasePromise(core: Core): void {
   endPromise(core);
   core.peers.loseLeader();

@@ -1,13 +1,16 @@
 import type { PeerState, RaftPeer } from './peer.js';
 import type { PeerTable } from './peer-table.js';
 
-// After a leader change, the previous leader is still recorded as LEADER, so this node fetches its state, as Nacos does (D14).
-// Other messages may overtake the reply and make it stale.
+// After a leader change, the previous leader is still recorded as LEADER, so this node fetches its state, as
+// Nacos does (D14). Other messages may overtake the reply and make it stale.
 
 export interface FormerLeaders {
   /** How many peers are recorded as LEADER. This saves scanning all members on every heartbeat. */
   leaderCount: number;
-  /** Fetches in flight, by node id. A fetch is stale once newer state has arrived, and its reply is then ignored. */
+  /**
+   * Fetches in flight, by node id. A fetch is stale once newer state has arrived, and its reply is then
+   * ignored.
+   */
   fetching: Map<string, 'current' | 'stale'> | null;
 }
 
@@ -17,7 +20,10 @@ export function setPeerState(former: FormerLeaders, peer: RaftPeer, state: PeerS
   peer.state = state;
 }
 
-/** Starts a fetch for each peer other than `leader` that is recorded as LEADER and has no fetch in flight. Returns the ids of those peers. */
+/**
+ * Starts a fetch for each peer other than `leader` that is recorded as LEADER and has no fetch in flight.
+ * Returns the ids of those peers.
+ */
 export function startFetches(former: FormerLeaders, table: PeerTable, leader: string): readonly string[] {
   former.fetching ??= new Map();
   const ips: string[] = [];

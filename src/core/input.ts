@@ -5,8 +5,8 @@ import { assertOwnVoteSaved, save, saveForReply } from './persistence.js';
 import type { Registry } from './registry/registry.js';
 import type { Core } from './state.js';
 
-// These steps surround every input: advance the clock, step down if the lease has expired, and save changes before they are
-// visible.
+// These steps surround every input: advance the clock, step down if the lease has expired, and save changes
+// before they are visible.
 
 /** Runs `act` as one input. */
 export function runInput<T>(core: Core, now: number, act: () => T): T {
@@ -27,7 +27,9 @@ export function runRequest<T>(core: Core, now: number, act: () => T): T {
   }
 }
 
-/** Starts an input. A leader with an expired lease steps down first, so that it never replies as the leader. */
+/**
+ * Starts an input. A leader with an expired lease steps down first, so that it never replies as the leader.
+ */
 function beginInput(core: Core, now: number): void {
   advance(core, now);
   core.peers.hold();
@@ -58,7 +60,10 @@ function saveData(core: Core, registry: Registry): void {
   for (const output of registry.takeAfterSave()) core.peers.output(output);
 }
 
-/** Creates the error for an invalid `now`. A driver with a broken clock must stop, so the code is `INTERNAL`: drivers treat every other code as a rejected request. */
+/**
+ * Creates the error for an invalid `now`. A driver with a broken clock must stop, so the code is `INTERNAL`:
+ * drivers treat every other code as a rejected request.
+ */
 export function invalidTime(now: unknown): RaftError {
   const message = `now must be the current time in milliseconds, such as performance.now(), got ${shortText(now)}`;
   return new RaftError('INTERNAL', message);

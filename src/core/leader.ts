@@ -41,8 +41,8 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
 }
 
 /**
- * Sends followers the data they are missing; with `isBeat`, every follower gets a message. This need not wait for the local
- * save, because the leader counts towards the quorum only once that completes.
+ * Sends followers the data they are missing; with `isBeat`, every follower gets a message. This need not wait
+ * for the local save, because the leader counts towards the quorum only once that completes.
  */
 export function sendData(core: Core, isBeat: boolean): void {
   if (core.registry === null || core.self.state !== 'LEADER') return;
@@ -101,7 +101,10 @@ export function requestChange(core: Core, registry: Registry, write: MembersWrit
   startReadRound(core);
 }
 
-/** Activates and replicates a new member list. It checks the lease again, because the acknowledgements so far may not form a quorum of the new list. */
+/**
+ * Activates and replicates a new member list. It checks the lease again, because the acknowledgements so far
+ * may not form a quorum of the new list.
+ */
 function activateMembers(core: Core): void {
   applyMembers(core);
   checkLease(core);
@@ -120,7 +123,10 @@ export function lostFollower(core: Core, ip: string): void {
   checkLease(core);
 }
 
-/** Commits what a quorum holds, and brings the next heartbeat forward so that watchers on followers see the change promptly. */
+/**
+ * Commits what a quorum holds, and brings the next heartbeat forward so that watchers on followers see the
+ * change promptly.
+ */
 export function commit(core: Core): void {
   const voters = core.peers.voters.map(({ ip }) => ip);
   if (core.registry?.commit(voters, core.self.ip) !== true) return;
@@ -131,7 +137,10 @@ export function commit(core: Core): void {
   );
 }
 
-/** Announces leadership with the first lease (D8). Before that, it is possible that no other node knows the election result. */
+/**
+ * Announces leadership with the first lease (D8). Before that, it is possible that no other node knows the
+ * election result.
+ */
 function leadOnceLeased(core: Core): void {
   if (!core.state.lease.tryAcquire(core.state.now)) return;
   core.timeouts.succeeded();
@@ -142,7 +151,10 @@ export function checkLease(core: Core): void {
   if (core.self.state === 'LEADER' && core.state.now >= core.state.lease.stepDownDue) leaseEnded(core);
 }
 
-/** Steps down. A leader that never gained a lease also backs off for two election timeouts, so that another node can win. */
+/**
+ * Steps down. A leader that never gained a lease also backs off for two election timeouts, so that another
+ * node can win.
+ */
 function leaseEnded(core: Core): void {
   if (!core.state.lease.isGained) backOff(core);
   stepDown(core);
@@ -194,7 +206,9 @@ export function liveSuccessors(core: Core): readonly string[] {
     .filter((ip) => lease.sentAt(ip) > since);
 }
 
-/** The transfer target: `to`, or by default the most up-to-date voter. Undefined if there is no eligible one. */
+/**
+ * The transfer target: `to`, or by default the most up-to-date voter. Undefined if there is no eligible one.
+ */
 function bestTarget(core: Core, to?: string): string | undefined {
   const upToDate = rankSuccessors(core);
   return to === undefined ? upToDate[0]?.ip : upToDate.find(({ ip }) => ip === to)?.ip;

@@ -1,8 +1,9 @@
 import { leaseMs, type Timing } from './timing.js';
 
 /**
- * A follower's promise to vote only for `holder` before `until` (section 3, promise). At start-up `holder` is null, and the
- * node waits out any promise it made before. A promise survives a new term, the loss of the leader and stepping down.
+ * A follower's promise to vote only for `holder` before `until` (section 3, promise). At start-up `holder` is
+ * null, and the node waits out any promise it made before. A promise survives a new term, the loss of the
+ * leader and stepping down.
  */
 export interface LeaderPromise {
   holder: string | null;
@@ -30,10 +31,11 @@ export interface LeaseState {
 }
 
 /**
- * The leader's lease. While it is valid, a quorum has promised not to elect another node, so there is no second leader.
+ * The leader's lease. While it is valid, a quorum has promised not to elect another node, so there is no
+ * second leader.
  *
- * It is measured from when a heartbeat was *sent*. Each follower's promise starts later, and so outlasts it. An expired lease
- * stays expired for the term, regardless of late replies or clock changes.
+ * It is measured from when a heartbeat was *sent*. Each follower's promise starts later, and so outlasts it.
+ * An expired lease stays expired for the term, regardless of late replies or clock changes.
  */
 export class Lease {
   readonly #timing: Timing;
@@ -88,7 +90,10 @@ export class Lease {
     this.#count();
   }
 
-  /** Converts `now` to lease time, which follows whichever of the monotonic and wall clocks advanced further. Heartbeats carry it. */
+  /**
+   * Converts `now` to lease time, which follows whichever of the monotonic and wall clocks advanced further.
+   * Heartbeats carry it.
+   */
   timeOf(now: number): number {
     return now + this.state.aheadMs;
   }
@@ -98,7 +103,10 @@ export class Lease {
     this.state.aheadMs += ms;
   }
 
-  /** Counts an acknowledgement of the heartbeat sent at `sentAt`. Ignores unknown peers and send times in the future. */
+  /**
+   * Counts an acknowledgement of the heartbeat sent at `sentAt`. Ignores unknown peers and send times in the
+   * future.
+   */
   acknowledged(ip: string, sentAt: number, now: number): void {
     const at = this.state.others.indexOf(ip);
     if (at < 0 || sentAt > this.timeOf(now)) return;
@@ -107,7 +115,9 @@ export class Lease {
     this.#count();
   }
 
-  /** Counts the acknowledgements recorded in `other`, which uses the same lease time and has validated them. */
+  /**
+   * Counts the acknowledgements recorded in `other`, which uses the same lease time and has validated them.
+   */
   merge(other: Lease): void {
     for (const ip of this.state.others) this.acknowledged(ip, other.sentAt(ip), Infinity);
   }
@@ -160,7 +170,10 @@ export class Lease {
     return this.state.end - this.state.aheadMs;
   }
 
-  /** When the leader must step down: at expiry, or one election timeout after winning if it never gained a lease. */
+  /**
+   * When the leader must step down: at expiry, or one election timeout after winning if it never gained a
+   * lease.
+   */
   get stepDownDue(): number {
     if (this.state.isOver) return -Infinity;
     return this.state.isGained ? this.expiresAt : this.state.electedAt + this.#timing.leaderTimeoutMs;

@@ -4,16 +4,20 @@ import { nodeIdKey } from './node-id.js';
 /** One member of the cluster. */
 export interface Member {
   /**
-   * The node id: an address or name that the transport can reach, usually `host:port`. 1 to 300 characters, without
-   * whitespace.
+   * The node id: an address or name that the transport can reach, usually `host:port`. 1 to 300 characters,
+   * without whitespace.
    */
   readonly ip: string;
   /**
-   * Election priority, an integer from 0 to 1000. Higher priorities campaign first; a node with 0 votes but never
-   * leads. @default 1
+   * Election priority, an integer from 0 to 1000. Higher priorities campaign first; a node with 0 votes but
+   * never leads.
+   * @default 1
    */
   readonly priority?: number;
-  /** Whether this is a non-voting member, which receives heartbeats and events but never leads. @default false */
+  /**
+   * Whether this is a non-voting member, which receives heartbeats and events but never leads.
+   * @default false
+   */
   readonly observer?: boolean;
 }
 

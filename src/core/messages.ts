@@ -44,7 +44,10 @@ export interface Beat {
   readonly datums: readonly DatumKey[];
   /** The leader's election timeout in milliseconds. The follower's promise lasts at least this long. */
   readonly leaderTimeoutMs?: number;
-  /** The send time in milliseconds on the leader's clock. The reply echoes it, and the lease is measured from it. */
+  /**
+   * The send time in milliseconds on the leader's clock. The reply echoes it, and the lease is measured from
+   * it.
+   */
   readonly sentAt?: number;
   /** Replication data. Omitted without a registry, and from idle heartbeats with `sendBeatOnly`. */
   readonly data?: BeatData;
@@ -75,7 +78,10 @@ export interface BeatReply extends PeerSnapshot, StoreIdentity {
   readonly sentAt?: number;
   /** Replication progress, if the heartbeat carried `data`. */
   readonly data?: BeatDataReply;
-  /** Set if a job with `retry` has failed on the follower, and has not run successfully there since. The core ignores it. */
+  /**
+   * Set if a job with `retry` has failed on the follower, and has not run successfully there since. The core
+   * ignores it.
+   */
   readonly jobFailed?: boolean;
 }
 
@@ -93,11 +99,17 @@ export interface LedGroup {
   readonly term: number;
 }
 
-/** A coalesced heartbeat for all the groups that a host leads. The group list is versioned and sent as a delta. */
+/**
+ * A coalesced heartbeat for all the groups that a host leads. The group list is versioned and sent as a
+ * delta.
+ */
 export interface Beats {
   /** The sending host. */
   readonly ip: string;
-  /** The id of the sender's group list. Each process has its own list and may start a new one. Each list counts its versions from 0. */
+  /**
+   * The id of the sender's group list. Each process has its own list and may start a new one. Each list
+   * counts its versions from 0.
+   */
   readonly process: number;
   /** The sender's election timeout in milliseconds. */
   readonly leaderTimeoutMs: number;
@@ -125,14 +137,19 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
   /** The id of the request, if it had one. */
   readonly id?: number;
   /**
-   * Whether the responder is recovering from an empty store. In a reply to a co-founder, this stays true until the first election.
+   * Whether the responder is recovering from an empty store. In a reply to a co-founder, this stays true
+   * until the first election.
    */
   readonly empty?: boolean;
   /** The responder's own recovery id, while it is recovering. */
   readonly rejoinId?: number;
-  /** Whether the responder and the requesting process founded the cluster together, or are still founding it. */
+  /**
+   * Whether the responder and the requesting process founded the cluster together, or are still founding it.
+   */
   readonly founder?: boolean;
-  /** Whether the responder's registry has never held any data. A learner omits it, and so does version 0.3.0. */
+  /**
+   * Whether the responder's registry has never held any data. A learner omits it, and so does version 0.3.0.
+   */
   readonly blank?: boolean;
   /** The role of the request's `sender` in the responder's member list. Version 0.2.0 omits it. */
   readonly senderRole?: 'voter' | 'observer' | 'unlisted';

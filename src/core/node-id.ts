@@ -1,6 +1,7 @@
-// One node id has several spellings: host names may differ in case and in a trailing dot, `é` may be one code point or two, and
-// an IPv6 address may have brackets. Ids are normalized where they enter (options, public methods, messages and the store), to
-// the spelling that this node was configured with: see `RaftPeerSet.spelled`. Past that point, compare them with `===`.
+// One node id has several spellings: host names may differ in case and in a trailing dot, `é` may be one code
+// point or two, and an IPv6 address may have brackets. Ids are normalized where they enter (options, public
+// methods, messages and the store), to the spelling that this node was configured with: see
+// `RaftPeerSet.spelled`. Past that point, compare them with `===`.
 //
 // The functions here are for that boundary, and for code that has no peer set, such as transports and stores.
 
@@ -18,7 +19,10 @@ export function isSameNodeId(a: string, b: string): boolean {
   return a === b || nodeIdKey(a) === nodeIdKey(b);
 }
 
-/** Finds a node in a list that is not normalized, such as a replicated member list, which must be identical on all nodes. */
+/**
+ * Finds a node in a list that is not normalized, such as a replicated member list, which must be identical on
+ * all nodes.
+ */
 export function findMember<Entry extends { readonly ip: string }>(
   members: readonly Entry[],
   ip: string,

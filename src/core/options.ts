@@ -20,38 +20,39 @@ export interface RaftCoreOptions {
   /** Overrides for the default timing. */
   readonly timing?: Partial<Timing>;
   /**
-   * The state loaded from the store. Pass null for an empty store, so that the node recovers its term from its peers
-   * before voting.
+   * The state loaded from the store. Pass null for an empty store, so that the node recovers its term from
+   * its peers before voting.
    *
    * @default an intact store of term 0
    */
   readonly stored?: StoredState | null;
   /**
-   * Lets a quorum of nodes with empty stores start a cluster, unless a peer reports existing state. Enable it only for
-   * the first start.
+   * Lets a quorum of nodes with empty stores start a cluster, unless a peer reports existing state. Enable it
+   * only for the first start.
    *
    * @default false
    */
   readonly bootstrap?: boolean;
   /**
-   * Which peers must reply before a node with an empty store recovers: enough to overlap every quorum (`majority`), or
-   * all of them (`strict`).
+   * Which peers must reply before a node with an empty store recovers: enough to overlap every quorum
+   * (`majority`), or all of them (`strict`).
    *
    * @default 'majority'
    */
   readonly rejoin?: 'majority' | 'strict';
   /**
-   * Starts failover as soon as followers lose their connection to the leader, without waiting for the election timeout
-   * (D17).
+   * Starts failover as soon as followers lose their connection to the leader, without waiting for the
+   * election timeout (D17).
    *
-   * If a quorum disconnects from a live leader, split brain can last for up to one lease. Protect your data with
-   * fencing tokens.
+   * If a quorum disconnects from a live leader, split brain can last for up to one lease. Protect your data
+   * with fencing tokens.
    *
    * @default false
    */
   readonly releaseOnDisconnect?: boolean;
   /**
-   * The group name, when a host runs many cores. The name varies the campaign order, which spreads leaders across hosts. A core with a group name leaves periodic heartbeats to its host.
+   * The group name, when a host runs many cores. The name varies the campaign order, which spreads leaders
+   * across hosts. A core with a group name leaves periodic heartbeats to its host.
    *
    * @default none
    */
@@ -63,15 +64,15 @@ export interface RaftCoreOptions {
    */
   readonly revision?: Revision;
   /**
-   * Enables the registry, a replicated key-value store: `(host) => new Registry(host)`. Using a factory keeps the
-   * registry out of bundles that only need elections.
+   * Enables the registry, a replicated key-value store: `(host) => new Registry(host)`. Using a factory keeps
+   * the registry out of bundles that only need elections.
    *
    * @default none: this peer keeps no data
    */
   readonly registry?: ((host: RegistryHost) => Registry) | undefined;
   /**
-   * Creates the Nacos data store: `(host) => new NacosDatums(host)`. The Nacos rules require it, because followers
-   * delete every key that a heartbeat omits. The default rules do not allow it.
+   * Creates the Nacos data store: `(host) => new NacosDatums(host)`. The Nacos rules require it, because
+   * followers delete every key that a heartbeat omits. The default rules do not allow it.
    */
   readonly nacosDatums?: ((host: NacosHost) => NacosDatums) | undefined;
 }

@@ -10,10 +10,14 @@ export interface StoredState {
   readonly term: number;
   readonly voteFor: string | null;
   /**
-   * The longest promise this node has made, in milliseconds. After a restart it waits at least this long before voting.
+   * The longest promise this node has made, in milliseconds. After a restart it waits at least this long
+   * before voting.
    */
   readonly promisedMs: number;
-  /** A random store id, set while this node is a learner because it lost its store in a cluster that holds data. */
+  /**
+   * A random store id, set while this node is a learner because it lost its store in a cluster that holds
+   * data.
+   */
   readonly learner?: number;
 }
 
@@ -38,11 +42,17 @@ export interface SendOutput {
 export interface FetchPeerOutput {
   readonly type: 'fetchPeer';
   readonly from: string;
-  /** Set while this node recovers from an empty store or founds a cluster. Pass it to the peer's `getPeer`, with this node's id as `sender`. */
+  /**
+   * Set while this node recovers from an empty store or founds a cluster. Pass it to the peer's `getPeer`,
+   * with this node's id as `sender`.
+   */
   readonly id?: number;
 }
 
-/** The store may compact the committed batches up to `seq` into its snapshot. Later outputs need not wait for this. */
+/**
+ * The store may compact the committed batches up to `seq` into its snapshot. Later outputs need not wait for
+ * this.
+ */
 export interface FoldOutput {
   readonly type: 'fold';
   readonly seq: number;
@@ -61,7 +71,10 @@ export interface ChangesOutput {
   readonly changes: readonly DatumChange[];
 }
 
-/** Nacos rules only: notify listeners that `key` was set or removed (null), and persist the change if `isStored`. */
+/**
+ * Nacos rules only: notify listeners that `key` was set or removed (null), and persist the change if
+ * `isStored`.
+ */
 export interface NacosDatumOutput {
   readonly type: 'nacosDatum';
   readonly key: string;
@@ -83,12 +96,15 @@ export interface NacosLacksOutput {
 }
 
 /**
- * A side effect that the driver performs for the core. Execute outputs in order, even when they come from different inputs.
+ * A side effect that the driver performs for the core. Execute outputs in order, even when they come from
+ * different inputs.
  *
- * A `save` must be durable before you execute later outputs or send the input's reply or rejection. Otherwise a node
- * that crashes can vote twice in one term (D4). If a save fails, discard the remaining outputs and stop the node.
+ * A `save` must be durable before you execute later outputs or send the input's reply or rejection. Otherwise
+ * a node that crashes can vote twice in one term (D4). If a save fails, discard the remaining outputs and
+ * stop the node.
  *
- * While a save is pending, every input that produces a reply queues another save, so that its reply also waits until the state is durable.
+ * While a save is pending, every input that produces a reply queues another save, so that its reply also
+ * waits until the state is durable.
  */
 export type Output =
   | SaveOutput

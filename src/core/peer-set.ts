@@ -17,7 +17,10 @@ export interface RaftPeerSetOptions {
   readonly members: Membership | readonly (string | Member)[];
   /** The protocol rules. Use `nacos` in a cluster that includes Nacos servers. @default 'raftbeat' */
   readonly rules?: RulesName;
-  /** Supplies the timer values shown for a member that has not reported yet, as Nacos does. @default both are 0 */
+  /**
+   * Supplies the timer values shown for a member that has not reported yet, as Nacos does.
+   * @default both are 0
+   */
   readonly freshDues?: () => Dues;
 }
 
@@ -25,23 +28,26 @@ export interface RaftPeerSetOptions {
 export interface LeaderState extends FormerLeaders {
   leader: PeerSnapshot | null;
   /**
-   * Whether the leader's entry has not been updated since it became leader. Until then, Nacos uses one object for both the
-   * leader and its member entry, so changing one changes the other.
+   * Whether the leader's entry has not been updated since it became leader. Until then, Nacos uses one object
+   * for both the leader and its member entry, so changing one changes the other.
    */
   isLeaderFresh: boolean;
   /** The leader named in the latest `makeLeader` event; null after `leaderLost`. */
   announced: PeerSnapshot | null;
   lastLeader: PeerSnapshot | null;
-  /** The voters that have voted for this candidate in its current term. This is a set, so that a duplicate reply counts once (D2). */
+  /**
+   * The voters that have voted for this candidate in its current term. This is a set, so that a duplicate
+   * reply counts once (D2).
+   */
   votes: Set<string> | null;
 }
 
 /**
- * One node's view of the cluster: the members, the leader and the votes received. `RaftCore` drives it, but it also works on
- * its own. It never sends or stores anything.
+ * One node's view of the cluster: the members, the leader and the votes received. `RaftCore` drives it, but
+ * it also works on its own. It never sends or stores anything.
  *
- * Emits `RaftEvents`. A listener that throws only causes an `error` event. Listeners may call back into the set: they see a
- * consistent state, and any events they cause are emitted after those already queued.
+ * Emits `RaftEvents`. A listener that throws only causes an `error` event. Listeners may call back into the
+ * set: they see a consistent state, and any events they cause are emitted after those already queued.
  */
 export class RaftPeerSet extends OutputBuffer {
   /** The local node, whether or not it is a member. */
@@ -89,14 +95,17 @@ export class RaftPeerSet extends OutputBuffer {
     throw new RaftError('UNKNOWN_PEER', message);
   }
 
-  /** The leader's state at the time it became leader, or null. An election winner appears here even before its first lease. */
+  /**
+   * The leader's state at the time it became leader, or null. An election winner appears here even before its
+   * first lease.
+   */
   get leader(): PeerSnapshot | null {
     return this.state.leader;
   }
 
   /**
-   * The leader, if it is a remote node whose entry has not been updated since it became leader; otherwise null. Its term
-   * reflects `noteLeaderTerm`.
+   * The leader, if it is a remote node whose entry has not been updated since it became leader; otherwise
+   * null. Its term reflects `noteLeaderTerm`.
    */
   get freshLeader(): PeerSnapshot | null {
     return this.state.isLeaderFresh && this.state.leader !== this.self ? this.state.leader : null;
@@ -117,7 +126,9 @@ export class RaftPeerSet extends OutputBuffer {
     return this.#table.find(ip) ?? null;
   }
 
-  /** Whether messages from `ip` are accepted: it is a member, or was admitted ahead of a membership change. */
+  /**
+   * Whether messages from `ip` are accepted: it is a member, or was admitted ahead of a membership change.
+   */
   contains(ip: string): boolean {
     return this.#table.contains(ip);
   }
@@ -184,8 +195,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Replaces the member list; remaining members keep their state. Allowed only before the core starts, because nodes with
-   * different lists could each elect a leader.
+   * Replaces the member list; remaining members keep their state. Allowed only before the core starts,
+   * because nodes with different lists could each elect a leader.
    *
    * @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` after the start; the list is then unchanged
    */
@@ -197,8 +208,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Applies a member list from the registry (section 4, members). A removed leader keeps leading until its removal is
-   * committed.
+   * Applies a member list from the registry (section 4, members). A removed leader keeps leading until its
+   * removal is committed.
    *
    * @internal
    */
@@ -208,7 +219,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Accepts messages from `ip`, which has a newer member list, even though the local list omits `ip` or this node.
+   * Accepts messages from `ip`, which has a newer member list, even though the local list omits `ip` or this
+   * node.
    *
    * @internal
    */
@@ -217,7 +229,9 @@ export class RaftPeerSet extends OutputBuffer {
     this.#isMember = true;
   }
 
-  /** Normalizes a node id to the spelling under which this node knows it. An unknown id is returned unchanged. */
+  /**
+   * Normalizes a node id to the spelling under which this node knows it. An unknown id is returned unchanged.
+   */
   spelled(ip: string): string {
     return this.#table.idOf(ip) ?? (isSameNodeId(ip, this.self.ip) ? this.self.ip : ip);
   }
@@ -229,7 +243,10 @@ export class RaftPeerSet extends OutputBuffer {
     return ip === peer.ip ? message : { ...message, peer: { ...peer, ip } };
   }
 
-  /** Replaces the member list. A known node keeps the spelling of its id, because the leader, the vote and the promise refer to it by that string. */
+  /**
+   * Replaces the member list. A known node keeps the spelling of its id, because the leader, the vote and the
+   * promise refer to it by that string.
+   */
   #setMembers(given: Membership): void {
     const self = this.self;
     const isKnown = given.ips.every((ip) => this.spelled(ip) === ip);
@@ -264,7 +281,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Sets the leader and emits `makeLeader` if its id or term is new (D8), fetches the state of former leaders, and updates the leader's entry. These are the steps of `RaftPeerSet.makeLeader` in Nacos.
+   * Sets the leader and emits `makeLeader` if its id or term is new (D8), fetches the state of former
+   * leaders, and updates the leader's entry. These are the steps of `RaftPeerSet.makeLeader` in Nacos.
    *
    * @throws RaftError `UNKNOWN_PEER`; nothing changes
    */
@@ -294,7 +312,9 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Counts a vote reply. On reaching a quorum, this node becomes the leader and emits `leaderElectFinished`. Only a candidate counts votes, and only votes for itself in its current term. Each voter counts once, including the candidate (D2).
+   * Counts a vote reply. On reaching a quorum, this node becomes the leader and emits `leaderElectFinished`.
+   * Only a candidate counts votes, and only votes for itself in its current term. Each voter counts once,
+   * including the candidate (D2).
    *
    * @returns the leader, or null
    * @throws RaftError `UNKNOWN_PEER`
@@ -351,7 +371,10 @@ export class RaftPeerSet extends OutputBuffer {
     this.queue(() => this.emit('stateChange', event));
   }
 
-  /** Emits `makeLeader` for the current leader. For the winner of an election, call this when it gains its first lease (D8). */
+  /**
+   * Emits `makeLeader` for the current leader. For the winner of an election, call this when it gains its
+   * first lease (D8).
+   */
   announceLeader(): void {
     const { leader: known } = this.state;
     if (known === null) return;
@@ -369,7 +392,10 @@ export class RaftPeerSet extends OutputBuffer {
     this.queue(() => this.emit('leaderLost', new LeaderLostEvent(leader, this.self.snapshot())));
   }
 
-  /** Records the leader's new term, which every write raises under the Nacos rules. Returns false if there is no leader. */
+  /**
+   * Records the leader's new term, which every write raises under the Nacos rules. Returns false if there is
+   * no leader.
+   */
   noteLeaderTerm(term: number): boolean {
     const leader = this.state.leader;
     if (leader === null) return false;
@@ -384,7 +410,10 @@ export class RaftPeerSet extends OutputBuffer {
     if (endFetch(this.state, this.spelled(from))) this.update(reportedBy(from, peer));
   }
 
-  /** Marks an unresponsive former leader as a follower, so that it is not fetched again on every heartbeat (D14). */
+  /**
+   * Marks an unresponsive former leader as a follower, so that it is not fetched again on every heartbeat
+   * (D14).
+   */
   fetchFailed(from: string): void {
     const peer = this.#table.find(from);
     if (endFetch(this.state, this.spelled(from)) && peer !== undefined)

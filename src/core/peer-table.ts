@@ -2,7 +2,10 @@ import { Membership } from './membership.js';
 import { nodeIdKey } from './node-id.js';
 import { type PeerSnapshot, RaftPeer } from './peer.js';
 
-/** The limit on admitted peers that are not in the local member list. It is far higher than the number of nodes that ever join at once. */
+/**
+ * The limit on admitted peers that are not in the local member list. It is far higher than the number of
+ * nodes that ever join at once.
+ */
 const MAX_UNLISTED = 1_000;
 
 /** Milliseconds until a peer's next election and next heartbeat. */
@@ -67,7 +70,10 @@ export class PeerTable {
     this.membership = membership;
   }
 
-  /** Returns the recorded state of `ip`, or null. With `freshDues`, it creates missing state at once, so that random numbers are drawn in a deterministic order. */
+  /**
+   * Returns the recorded state of `ip`, or null. With `freshDues`, it creates missing state at once, so that
+   * random numbers are drawn in a deterministic order.
+   */
   #lastKnown(ip: string): RaftPeer | null {
     const place = this.membership.placeOf(ip);
     const known = place === undefined ? this.#unlisted?.get(nodeIdKey(ip)) : this.#members[place];

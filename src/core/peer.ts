@@ -62,7 +62,10 @@ export class RaftPeer implements PeerSnapshot {
   }
 }
 
-/** Returns the peer fields of `reply`, attributed to the node that was asked even if the reply names another id (D6). */
+/**
+ * Returns the peer fields of `reply`, attributed to the node that was asked even if the reply names another
+ * id (D6).
+ */
 export function reportedBy(ip: string, reply: PeerSnapshot): PeerSnapshot {
   const { voteFor, term, leaderDueMs, heartbeatDueMs, state } = reply;
   return { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state };

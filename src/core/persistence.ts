@@ -5,8 +5,8 @@ import type { Core } from './state.js';
 // This file decides what must be on disk before a message may leave this node.
 
 /**
- * Queues a save if anything changed. Call it before queueing a message that depends on the change: otherwise a peer that
- * crashes can forget its vote and vote twice in one term (D4).
+ * Queues a save if anything changed. Call it before queueing a message that depends on the change: otherwise
+ * a peer that crashes can forget its vote and vote twice in one term (D4).
  */
 export function save(core: Core, promisedMs: number = core.state.saving.promisedMs): void {
   const { term, voteFor } = core.self;
@@ -35,8 +35,9 @@ function queueSave(core: Core, data: DataChanges | null): void {
 }
 
 /**
- * Queues another save if one is pending, so that the reply waits for it. Counterexample: b votes for a, a retries while b is
- * saving, and b replies immediately. Then b crashes, forgets its vote and votes for c, so the term has two leaders.
+ * Queues another save if one is pending, so that the reply waits for it. Counterexample: b votes for a, a
+ * retries while b is saving, and b replies immediately. Then b crashes, forgets its vote and votes for c, so
+ * the term has two leaders.
  */
 export function saveForReply(core: Core): void {
   if (core.state.openSaves > 0 && !core.peers.hasSaveQueued()) queueSave(core, null);

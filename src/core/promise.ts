@@ -4,13 +4,18 @@ import type { Core } from './state.js';
 import type { Timing } from './timing.js';
 // Every change to a node's promise goes through this file (section 3, promise).
 
-/** Starts the startup wait, because a promise made before the restart may still back a leader's lease (D15). */
+/**
+ * Starts the startup wait, because a promise made before the restart may still back a leader's lease (D15).
+ */
 export function beginStartupWait(core: Core): void {
   const { now, promise, durable } = core.state;
   if (!core.peers.isAlone) promise.until = now + Math.max(core.timing.leaderTimeoutMs, durable.promisedMs);
 }
 
-/** Promises the sender of a heartbeat not to elect another node, replacing any earlier promise. Returns the duration. */
+/**
+ * Promises the sender of a heartbeat not to elect another node, replacing any earlier promise. Returns the
+ * duration.
+ */
 export function makePromise(core: Core, beat: Beat): number {
   const ms = promiseMs(core.timing, beat);
   core.state.promise.holder = beat.peer.ip;
@@ -33,12 +38,14 @@ export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'l
 }
 
 /**
- * Returns how many more milliseconds a promise, a lease or the startup wait blocks a vote or pre-vote for `ip`, or 0 if nothing blocks it. `ip` may be this node itself.
+ * Returns how many more milliseconds a promise, a lease or the startup wait blocks a vote or pre-vote for
+ * `ip`, or 0 if nothing blocks it. `ip` may be this node itself.
  *
- * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a flapping node and
- * depose itself.
+ * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a
+ * flapping node and depose itself.
  *
- * @param transfer whether the leader requested the election. That leader gave up its lease first, so promises to it no longer apply
+ * @param transfer whether the leader requested the election. That leader gave up its lease first, so promises
+ *   to it no longer apply
  */
 export function promisedForMs(core: Core, ip: string, transfer: boolean): number {
   const { holder, until } = core.state.promise;

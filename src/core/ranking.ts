@@ -8,11 +8,12 @@ export interface Ranked {
 }
 
 /**
- * The zero-based position of `ip` in the campaign order. Nodes that agree on the term and the last leader compute the same
- * order, which avoids split votes (section 3, ranked timeouts). Higher priorities go first, a hash of term and id breaks ties,
- * and the last leader goes last. Nodes with priority 0 are not ranked.
+ * The zero-based position of `ip` in the campaign order. Nodes that agree on the term and the last leader
+ * compute the same order, which avoids split votes (section 3, ranked timeouts). Higher priorities go first,
+ * a hash of term and id breaks ties, and the last leader goes last. Nodes with priority 0 are not ranked.
  *
- * @param group the name of the group. It changes the hash, so that the leaders of many groups are spread over all peers
+ * @param group the name of the group. It changes the hash, so that the leaders of many groups are spread over
+ *   all peers
  * @returns a position below the number of voters; 0 for an `ip` that is not among them
  */
 export function rankOf(
@@ -51,14 +52,20 @@ export class ElectionTimeouts {
     this.#group = group;
   }
 
-  /** Returns the time at which this node campaigns, given that no node may campaign before `base`. `leader` ranks last; it defaults to the last known leader. */
+  /**
+   * Returns the time at which this node campaigns, given that no node may campaign before `base`. `leader`
+   * ranks last; it defaults to the last known leader.
+   */
   after(base: number, leader?: string): number {
     if (this.#peers.isNacos) return base + this.random() * this.#timing.randomMs;
     if (this.#peers.isAlone) return base;
     return base + (this.#currentRank(leader) + this.random() / 4) * this.#timing.staggerMs;
   }
 
-  /** Returns the time at which this node campaigns after the leader disconnected at `now` (D17). The first node in rank campaigns immediately. */
+  /**
+   * Returns the time at which this node campaigns after the leader disconnected at `now` (D17). The first
+   * node in rank campaigns immediately.
+   */
   afterRelease(now: number): number {
     return now + this.#currentRank() * this.#timing.staggerMs;
   }
@@ -69,9 +76,9 @@ export class ElectionTimeouts {
   }
 
   /**
-   * Returns the time at which to retry an election that starts at `now`: after a round trip plus jitter. After a few attempts the wait doubles each
-   * time, up to half the election timeout. Otherwise replies on a slow machine could always arrive too late, and retries would
-   * add to its load.
+   * Returns the time at which to retry an election that starts at `now`: after a round trip plus jitter.
+   * After a few attempts the wait doubles each time, up to half the election timeout. Otherwise replies on a
+   * slow machine could always arrive too late, and retries would add to its load.
    */
   retryAfter(now: number): number {
     const { requestTimeoutMs, leaderTimeoutMs, randomMs } = this.#timing;
@@ -82,7 +89,10 @@ export class ElectionTimeouts {
     return now + tripMs + this.random() * Math.max(randomMs, tripMs);
   }
 
-  /** Returns this node's rank. The rank is cached, because every heartbeat needs it and computing it hashes all voters. */
+  /**
+   * Returns this node's rank. The rank is cached, because every heartbeat needs it and computing it hashes
+   * all voters.
+   */
   #currentRank(leaderIp: string | null = this.#peers.lastLeader?.ip ?? null): number {
     const { self, voters } = this.#peers;
     if (this.#term === self.term && this.#lastLeader === leaderIp && this.#voters === voters)
@@ -103,7 +113,10 @@ function comesBefore(a: Ranked, b: Ranked, lastLeader: string | null, election: 
   return byHash === 0 ? a.ip < b.ip : byHash < 0;
 }
 
-/** FNV-1a with a final mix. Without the mix, ids that differ in one digit would be in the same order in every term. */
+/**
+ * FNV-1a with a final mix. Without the mix, ids that differ in one digit would be in the same order in every
+ * term.
+ */
 export function hash(text: string): number {
   let value = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) value = Math.imul(value ^ text.charCodeAt(at), 0x01000193);

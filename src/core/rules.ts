@@ -1,6 +1,6 @@
 /**
- * The protocol fixes that must all be disabled in a cluster that includes Nacos 1.x servers (section 5 of the specification). Rule ids refer to
- * section 2. D2, D4, D6, D9, D14 and D18 always apply.
+ * The protocol fixes that must all be disabled in a cluster that includes Nacos 1.x servers (section 5 of the
+ * specification). Rule ids refer to section 2. D2, D4, D6, D9, D14 and D18 always apply.
  *
  * The flags only describe a rule set. raftbeat does not read them, so changing one has no effect.
  */
@@ -18,7 +18,8 @@ export interface Rules {
   /** D10, D15: pre-votes, promises, the start-up wait and empty-store recovery. */
   readonly promises: boolean;
   /**
-   * D11 to D13: revisions track data freshness. Otherwise heartbeats list every key, and every write raises the term.
+   * D11 to D13: revisions track data freshness. Otherwise heartbeats list every key, and every write raises
+   * the term.
    */
   readonly revisions: boolean;
   /** D16: followers campaign in rank order instead of at random. */
@@ -26,8 +27,8 @@ export interface Rules {
 }
 
 /**
- * `raftbeat` guarantees at most one leader at a time. `nacos` interoperates with Nacos servers, and allows split brain
- * as they do.
+ * `raftbeat` guarantees at most one leader at a time. `nacos` interoperates with Nacos servers, and allows
+ * split brain as they do.
  */
 export type RulesName = 'raftbeat' | 'nacos';
 

@@ -3,10 +3,11 @@ import type { RaftPeerSet } from './peer-set.js';
 import type { Timing } from './timing.js';
 
 /**
- * The lease earned by a host's coalesced heartbeats (section 3, groups). The host records each acknowledgement here once, and
- * its idle groups catch up later through `RaftCore.extendLease`.
+ * The lease earned by a host's coalesced heartbeats (section 3, groups). The host records each
+ * acknowledgement here once, and its idle groups catch up later through `RaftCore.extendLease`.
  *
- * The shared lease belongs to no term, so unlike a group's own lease it can expire and then resume. It records when it last resumed, so that a core can detect the gap.
+ * The shared lease belongs to no term, so unlike a group's own lease it can expire and then resume. It
+ * records when it last resumed, so that a core can detect the gap.
  */
 export class SharedLease {
   readonly #lease: Lease;
@@ -23,7 +24,10 @@ export class SharedLease {
     return this.#lease.expiresAt;
   }
 
-  /** The sum of all `wallClockGained` calls. Report this amount to each new core, so that it uses the same lease time. */
+  /**
+   * The sum of all `wallClockGained` calls. Report this amount to each new core, so that it uses the same
+   * lease time.
+   */
   get aheadMs(): number {
     return this.#lease.state.aheadMs;
   }

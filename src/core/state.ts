@@ -10,10 +10,12 @@ import type { Registry } from './registry/registry.js';
 import type { Revision } from './revision.js';
 import { resolveTiming, type Timing } from './timing.js';
 
-// The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain objects, so that
-// the model checker can load any state and apply one input.
+// The state that a node keeps between inputs, grouped as in Figure 2 of the Raft paper. It consists of plain
+// objects, so that the model checker can load any state and apply one input.
 //
-// Some fields are assigned in only one place: the term and vote in `term.ts`, the election timer in `election-timer.ts`, the promise in `promise.ts`, the saved state in `persistence.ts`, and the joining state in `joining/`.
+// Some fields are assigned in only one place: the term and vote in `term.ts`, the election timer in
+// `election-timer.ts`, the promise in `promise.ts`, the saved state in `persistence.ts`, and the joining
+// state in `joining/`.
 
 /** The state of a `RaftCore`, except for its role, term and vote, which are in `peers.self`. */
 export interface CoreState {
@@ -24,7 +26,10 @@ export interface CoreState {
   /** The state that is known to be on disk. */
   durable: StoredState;
   openSaves: number;
-  /** Set while this node is a learner: a random id, generated when it found its store empty in a cluster that holds data. */
+  /**
+   * Set while this node is a learner: a random id, generated when it found its store empty in a cluster that
+   * holds data.
+   */
   learner: number | undefined;
 
   // ---- Volatile
@@ -46,16 +51,25 @@ export interface CoreState {
   founding: Founding | null;
   /** The recovery ids of the processes that founded the cluster with this one. */
   bootstrapPeerIds: readonly number[];
-  /** The term in which the cluster was founded. It is 0, unless the founders had seen a term from nodes that have since lost their stores. */
+  /**
+   * The term in which the cluster was founded. It is 0, unless the founders had seen a term from nodes that
+   * have since lost their stores.
+   */
   bootstrapTerm: number;
   /** The current member list, as encoded in the registry. */
   membersValue: string | null;
 
   // ---- Volatile, leader only
 
-  /** The lease of the latest term that this node won. Before its first win, this is the shared and immutable `NO_LEASE`. */
+  /**
+   * The lease of the latest term that this node won. Before its first win, this is the shared and immutable
+   * `NO_LEASE`.
+   */
   lease: Lease;
-  /** How far lease time is ahead of the monotonic clock, in milliseconds. It grows when the machine is suspended. */
+  /**
+   * How far lease time is ahead of the monotonic clock, in milliseconds. It grows when the machine is
+   * suspended.
+   */
   aheadMs: number;
   /** When the latest heartbeat was sent, in lease time. */
   lastSentAt: number;
@@ -129,7 +143,8 @@ export interface NacosStore {
 }
 
 /**
- * The steps that differ between the default rules (`elections.ts`) and those of Nacos (`nacos/elections.ts`). `NacosDatums` supplies the Nacos steps, so that programs without it do not bundle them.
+ * The steps that differ between the default rules (`elections.ts`) and those of Nacos (`nacos/elections.ts`).
+ * `NacosDatums` supplies the Nacos steps, so that programs without it do not bundle them.
  */
 export interface Elections {
   /** Sets the timers on the first input. */

@@ -1,6 +1,6 @@
 import type { RaftPeer } from './peer.js';
-// Every change to a node's term or vote goes through this file. `persistence.ts` saves them, and asserts that the term never
-// decreases and that a vote never changes within its term.
+// Every change to a node's term or vote goes through this file. `persistence.ts` saves them, and asserts that
+// the term never decreases and that a vote never changes within its term.
 
 /** Loads the term and vote from the store. */
 export function restoreTerm(self: RaftPeer, { term, voteFor }: Pick<RaftPeer, 'term' | 'voteFor'>): void {
@@ -14,7 +14,9 @@ export function enterTerm(self: RaftPeer, term: number): void {
   self.voteFor = null;
 }
 
-/** Enters `term` with the vote marked as used, because this node may have voted in that term and forgotten it. */
+/**
+ * Enters `term` with the vote marked as used, because this node may have voted in that term and forgotten it.
+ */
 export function enterTermWithUsedVote(self: RaftPeer, term: number): void {
   self.term = term;
   self.voteFor = self.ip;

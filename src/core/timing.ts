@@ -3,34 +3,39 @@ import { checkOption } from './errors.js';
 /** The protocol's timing parameters (section 3, times). */
 export interface Timing {
   /**
-   * The heartbeat interval in milliseconds. Must be positive, and two intervals plus `requestTimeoutMs` must fit within
-   * the lease. @default leaderTimeoutMs / 5
+   * The heartbeat interval in milliseconds. Must be positive, and two intervals plus `requestTimeoutMs` must
+   * fit within the lease.
+   * @default leaderTimeoutMs / 5
    */
   readonly heartbeatMs: number;
   /**
-   * The election timeout: how many milliseconds a follower waits without a heartbeat before failover can start. At
-   * least 10. @default 500
+   * The election timeout: how many milliseconds a follower waits without a heartbeat before failover can
+   * start. At least 10.
+   * @default 500
    */
   readonly leaderTimeoutMs: number;
-  /** The maximum jitter added before retrying an election, in milliseconds. At least 0. @default leaderTimeoutMs / 5 */
+  /**
+   * The maximum jitter added before retrying an election, in milliseconds. At least 0.
+   * @default leaderTimeoutMs / 5
+   */
   readonly randomMs: number;
   /**
-   * The delay between successive followers' campaigns, in milliseconds. At least 0; allow a few round trips to avoid
-   * split votes.
+   * The delay between successive followers' campaigns, in milliseconds. At least 0; allow a few round trips
+   * to avoid split votes.
    *
    * @default requestTimeoutMs
    */
   readonly staggerMs: number;
   /**
-   * The longest expected round trip, in milliseconds. It paces retries and is not a deadline: requests time out after
-   * one lease duration. Must be positive and at most a tenth of `leaderTimeoutMs`.
+   * The longest expected round trip, in milliseconds. It paces retries and is not a deadline: requests time
+   * out after one lease duration. Must be positive and at most a tenth of `leaderTimeoutMs`.
    *
    * @default leaderTimeoutMs / 10
    */
   readonly requestTimeoutMs: number;
   /**
-   * The maximum error in any node's clock rate, as a fraction from 0 to 0.499. A clock that drifts more than this can
-   * cause split brain.
+   * The maximum error in any node's clock rate, as a fraction from 0 to 0.499. A clock that drifts more than
+   * this can cause split brain.
    *
    * @default 0.05
    */
@@ -41,7 +46,8 @@ export interface Timing {
 const DEFAULT_LEADER_TIMEOUT_MS = 500;
 
 /**
- * Applies defaults and validates the timing. The result is frozen, and resolving it again returns the same object.
+ * Applies defaults and validates the timing. The result is frozen, and resolving it again returns the same
+ * object.
  *
  * @throws RaftError `BAD_OPTION` naming the invalid option
  */
@@ -64,8 +70,9 @@ export function resolveTiming(given: Partial<Timing> = {}): Timing {
 }
 
 /**
- * The lease duration in milliseconds, measured from when an acknowledged heartbeat was sent. It is the election timeout
- * reduced for `clockDrift`, so a slow leader's lease still expires before a fast follower's promise.
+ * The lease duration in milliseconds, measured from when an acknowledged heartbeat was sent. It is the
+ * election timeout reduced for `clockDrift`, so a slow leader's lease still expires before a fast follower's
+ * promise.
  */
 export function leaseMs(timing: Timing): number {
   return (timing.leaderTimeoutMs * (1 - timing.clockDrift)) / (1 + timing.clockDrift);

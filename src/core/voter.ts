@@ -16,8 +16,8 @@ import { mayVote, storeIdentity } from './voting-rights.js';
 export function answerVote(core: Core, vote: Vote): VoteReply {
   const { peer, transfer = false, revision = NO_REVISION } = vote;
   if (!mayVote(core, vote)) return voteReply(core, false);
-  // Check the promise before the term: a follower of a healthy leader must not even adopt a candidate's higher term. Otherwise
-  // one node with a flaky connection could depose the leader repeatedly.
+  // Check the promise before the term: a follower of a healthy leader must not even adopt a candidate's
+  // higher term. Otherwise one node with a flaky connection could depose the leader repeatedly.
   const promisedMs = promisedForMs(core, peer.ip, transfer);
   if (promisedMs > 0) return voteReply(core, false, promisedMs);
   if (peer.term < core.self.term) return voteReply(core, false);
@@ -29,7 +29,9 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
   return voteReply(core, true);
 }
 
-/** Reports whether the vote would be granted, without saving anything, resetting a timer or adopting the term. */
+/**
+ * Reports whether the vote would be granted, without saving anything, resetting a timer or adopting the term.
+ */
 export function answerPreVote(core: Core, vote: Vote): VoteReply {
   const { peer, round = 0, revision = NO_REVISION } = vote;
   const waitMs = Math.max(promisedForMs(core, peer.ip, false), foundingDelayMs(core, peer.term));

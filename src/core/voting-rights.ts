@@ -35,8 +35,8 @@ export function pendingMemberEntries(core: Core, ip: string): readonly StoredMem
 }
 
 /**
- * This node's voter entry from before its pending removal. This node may be the only one with the full log, so it can still
- * campaign, although its own vote does not count.
+ * This node's voter entry from before its pending removal. This node may be the only one with the full log,
+ * so it can still campaign, although its own vote does not count.
  */
 function formerVoterEntry(core: Core): StoredMember | undefined {
   if (core.state.learner !== undefined) return undefined;
@@ -44,8 +44,8 @@ function formerVoterEntry(core: Core): StoredMember | undefined {
 }
 
 /**
- * Whether this node may vote. It trusts a candidate with a newer member list, because a promoted node may be needed for a quorum
- * before it has learned of its promotion.
+ * Whether this node may vote. It trusts a candidate with a newer member list, because a promoted node may be
+ * needed for a quorum before it has learned of its promotion.
  */
 export function mayVote(core: Core, { membersRevision }: Vote): boolean {
   if (core.state.learner !== undefined) return false;
@@ -66,8 +66,8 @@ export function isRemoved(core: Core): boolean {
 }
 
 /**
- * How many other voters must acknowledge a heartbeat for the lease. A leader that is removing itself does not count
- * toward the quorum. The result is 0 under the Nacos rules, which have no lease.
+ * How many other voters must acknowledge a heartbeat for the lease. A leader that is removing itself does not
+ * count toward the quorum. The result is 0 under the Nacos rules, which have no lease.
  */
 export function requiredAcks(core: Core): number {
   if (core.peers.isNacos) return 0;

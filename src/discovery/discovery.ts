@@ -23,25 +23,32 @@ export interface DiscoveryOptions {
   /** The lookup function: {@link byAddress}, {@link bySrv}, {@link byFile}, or your own. */
   readonly find: Find;
   /**
-   * The interval between lookups in ms, an integer of at least 10. Sources that watch for changes, such as {@link byFile}, also
-   * trigger a lookup on each change.
+   * The interval between lookups in ms, an integer of at least 10. Sources that watch for changes, such as
+   * {@link byFile}, also trigger a lookup on each change.
    *
    * @default 5_000
    */
   readonly refreshMs?: number;
 }
 
-/** Events of {@link Discovery}. Errors and warnings without a listener are printed to stderr, once per cause. */
+/**
+ * Events of {@link Discovery}. Errors and warnings without a listener are printed to stderr, once per cause.
+ */
 export interface DiscoveryEvents {
   /** The peers or their addresses have changed. */
   found: (peers: readonly FoundPeer[]) => void;
   /** A lookup failed. The previous result remains in use. */
   error: (error: RaftError) => void;
-  /** `DISCOVERY_STALLED`: all peers have disappeared, or a lookup or `members()` has been pending for 30 s. */
+  /**
+   * `DISCOVERY_STALLED`: all peers have disappeared, or a lookup or `members()` has been pending for 30 s.
+   */
   warning: (warning: RaftWarning) => void;
 }
 
-/** Periodically looks up the ids and addresses of a cluster's nodes. A failed or empty lookup leaves the previous result in use. */
+/**
+ * Periodically looks up the ids and addresses of a cluster's nodes. A failed or empty lookup leaves the
+ * previous result in use.
+ */
 export class Discovery extends Emitter<DiscoveryEvents> {
   readonly #find: Find;
   readonly #refreshMs: number;
@@ -74,14 +81,14 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   }
 
   /**
-   * Returns the current address of `ip`, or an empty string if it is unknown. The function is bound, so you can pass it directly
-   * as a transport's `address` option.
+   * Returns the current address of `ip`, or an empty string if it is unknown. The function is bound, so you
+   * can pass it directly as a transport's `address` option.
    */
   readonly address = (ip: string): string => findMember(this.#peers, ip)?.address ?? '';
 
   /**
-   * Resolves with the node ids once a lookup finds exactly `count` peers. Use it for the `members` option of a new cluster,
-   * where every node must start with the same list.
+   * Resolves with the node ids once a lookup finds exactly `count` peers. Use it for the `members` option of
+   * a new cluster, where every node must start with the same list.
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the discovery is closed
    */
@@ -179,7 +186,9 @@ export class Discovery extends Emitter<DiscoveryEvents> {
     if (!this.#isClosed) this.emit(event, problem as never);
   }
 
-  /** Emits an event, and prints problems that have no listener, including the failure of a `found` listener. */
+  /**
+   * Emits an event, and prints problems that have no listener, including the failure of a `found` listener.
+   */
   override emit<Name extends keyof DiscoveryEvents>(
     name: Name,
     ...args: Parameters<EventEmitter.EventListener<DiscoveryEvents, Name>>

@@ -20,7 +20,10 @@ export interface FoundPeer {
 /** Looks up all current peers. A plain string serves as both node id and address. */
 export interface Find {
   (): Promise<readonly (string | FoundPeer)[]>;
-  /** Subscribes to changes; calling `changed` triggers an early lookup. Returns an unsubscribe function. @default none */
+  /**
+   * Subscribes to changes; calling `changed` triggers an early lookup. Returns an unsubscribe function.
+   * @default none
+   */
   readonly watch?: (changed: () => void) => () => void;
 }
 
@@ -41,14 +44,17 @@ export interface DnsOptions {
   readonly resolver?: DnsResolver;
 }
 
-/** Creates the resolver for one lookup. It is not reused, because a resolver reads the system configuration only when it is created. */
+/**
+ * Creates the resolver for one lookup. It is not reused, because a resolver reads the system configuration
+ * only when it is created.
+ */
 function newResolver(): DnsResolver {
   return new Resolver({ timeout: 1_000, tries: 3 });
 }
 
 /**
- * Finds one peer per `A` or `AAAA` record of `name`. The address and `port` also form the node id, so use this only where
- * addresses are stable. For Kubernetes pods, use {@link bySrv}.
+ * Finds one peer per `A` or `AAAA` record of `name`. The address and `port` also form the node id, so use
+ * this only where addresses are stable. For Kubernetes pods, use {@link bySrv}.
  *
  * @throws RaftError `BAD_OPTION` unless `port` is an integer from 1 to 65535
  */
@@ -56,8 +62,8 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
   const isPort = Number.isInteger(port) && port > 0 && port < 65_536;
   checkOption('port', isPort, 'an integer from 1 to 65535', port);
   /**
-   * Whether an `A` query and an `AAAA` query have ever been answered. Some DNS servers always ignore one of the two types, so a failed
-   * query is tolerated if its type has never been answered.
+   * Whether an `A` query and an `AAAA` query have ever been answered. Some DNS servers always ignore one of
+   * the two types, so a failed query is tolerated if its type has never been answered.
    */
   const wasEverAnswered = [false, false];
   return () =>
@@ -80,9 +86,9 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
 }
 
 /**
- * Finds one peer per `SRV` record of `name`. The node id is the first label of the target, and the target is resolved for each
- * new connection. With the headless service of a Kubernetes StatefulSet, `_raft._tcp.billing.default.svc.cluster.local` yields
- * `billing-0`, `billing-1` and so on.
+ * Finds one peer per `SRV` record of `name`. The node id is the first label of the target, and the target is
+ * resolved for each new connection. With the headless service of a Kubernetes StatefulSet,
+ * `_raft._tcp.billing.default.svc.cluster.local` yields `billing-0`, `billing-1` and so on.
  */
 export function bySrv(name: string, { resolver }: DnsOptions = {}): Find {
   return () =>
@@ -150,8 +156,8 @@ function isNoRecords(error: unknown): boolean {
 }
 
 /**
- * Queries `name` in each of the system's search domains until one has records. In a pod, for example, `billing` resolves to the
- * service in the same namespace.
+ * Queries `name` in each of the system's search domains until one has records. In a pod, for example,
+ * `billing` resolves to the service in the same namespace.
  */
 async function search<T>(
   name: string,
@@ -171,7 +177,10 @@ async function search<T>(
   return [];
 }
 
-/** Returns the full names to query, in order. As in resolv.conf(5), a name with fewer than `ndots` dots is tried in the search domains first. */
+/**
+ * Returns the full names to query, in order. As in resolv.conf(5), a name with fewer than `ndots` dots is
+ * tried in the search domains first.
+ */
 async function candidatesOf(name: string): Promise<readonly string[]> {
   if (name.endsWith('.')) return [name];
   const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
@@ -185,8 +194,8 @@ async function candidatesOf(name: string): Promise<readonly string[]> {
 const VOLUME_DATA = '..data';
 
 /**
- * Calls `changed` when the file may have been modified or replaced, and returns an unsubscribe function. Watching is best
- * effort: periodic lookups cover file systems that do not support it.
+ * Calls `changed` when the file may have been modified or replaced, and returns an unsubscribe function.
+ * Watching is best effort: periodic lookups cover file systems that do not support it.
  */
 function watchFile(path: string, changed: () => void): () => void {
   const names: readonly (string | null)[] = [basename(path), VOLUME_DATA, null];

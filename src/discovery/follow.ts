@@ -13,8 +13,8 @@ const debug = createDebug('raftbeat:discovery');
 /** Options for {@link follow}. */
 export interface FollowOptions extends WaitOptions {
   /**
-   * Removes a member once lookups have not returned it for this many ms; must be positive. A restarting node may disappear from
-   * lookups too, so choose a value well above your longest restart.
+   * Removes a member once lookups have not returned it for this many ms; must be positive. A restarting node
+   * may disappear from lookups too, so choose a value well above your longest restart.
    *
    * @default members are never removed
    */
@@ -22,11 +22,12 @@ export interface FollowOptions extends WaitOptions {
 }
 
 /**
- * Keeps the membership in sync with `discovery` until the node stops or `signal` is aborted. Requires the registry. One change
- * at a time, the leader adds new peers, promotes them once they have caught up, and removes members according to
- * `removeAfterMs`. Start new nodes with `members: []`.
+ * Keeps the membership in sync with `discovery` until the node stops or `signal` is aborted. Requires the
+ * registry. One change at a time, the leader adds new peers, promotes them once they have caught up, and
+ * removes members according to `removeAfterMs`. Start new nodes with `members: []`.
  *
- * A failed change is retried after each lookup. If it still fails after 30 s, the node emits a `DISCOVERY_STALLED` warning.
+ * A failed change is retried after each lookup. If it still fails after 30 s, the node emits a
+ * `DISCOVERY_STALLED` warning.
  *
  * @throws RaftError `BAD_OPTION`; `NOT_RUNNING` if the discovery is closed while this node is the leader
  */
@@ -55,7 +56,9 @@ export async function follow(
 /** A membership change; `action` is the `RaftNode` method to call. */
 type Change = Pick<MembersRequest, 'action' | 'ip'>;
 
-/** Returns the pending changes, most urgent first. A new leader starts every member's removal timer from zero. */
+/**
+ * Returns the pending changes, most urgent first. A new leader starts every member's removal timer from zero.
+ */
 function pendingChanges(
   { ip: self, members }: RaftNode,
   discovery: Discovery,
@@ -78,7 +81,10 @@ function pendingChanges(
   ];
 }
 
-/** Promotes an observer. If the observer has lost its store since it was added, it is removed and added again, and promoted later. */
+/**
+ * Promotes an observer. If the observer has lost its store since it was added, it is removed and added again,
+ * and promoted later.
+ */
 async function promote(raft: RaftNode, ip: string): Promise<void> {
   try {
     await raft.promote(ip);

@@ -13,17 +13,19 @@ export function withoutScheme(address: string): string {
 
 /** @throws RaftError `BAD_OPTION` naming `name` */
 export function toEndpoint(name: string, address: string): Endpoint {
-  // Reject `$` and `=`. An unexpanded $VARIABLE or etcd's name=host:port syntax would otherwise pass as a host that never resolves.
+  // Reject `$` and `=`. An unexpanded $VARIABLE or etcd's name=host:port syntax would otherwise pass as a
+  // host that never resolves.
   const endpoint = /[$=]/.test(address) ? null : parseEndpoint(address);
   checkOption(name, endpoint !== null, 'host:port, such as billing-0:7001', address);
   return endpoint as Endpoint;
 }
 
 /**
- * Finds this process among the members: by `address` if given, otherwise by the machine's host name or IP addresses. If several
- * members run on this machine, pm2's `NODE_APP_INSTANCE` selects one of them.
+ * Finds this process among the members: by `address` if given, otherwise by the machine's host name or IP
+ * addresses. If several members run on this machine, pm2's `NODE_APP_INSTANCE` selects one of them.
  *
- * @throws RaftError `BAD_OPTION` unless exactly one member fits. A wrong guess would give two processes the same node id.
+ * @throws RaftError `BAD_OPTION` unless exactly one member fits. A wrong guess would give two processes the
+ *   same node id.
  */
 export function findOwnAddress(
   members: readonly string[],
@@ -60,7 +62,10 @@ function onThisMachine(members: readonly string[], env: Environment): readonly s
   return members.filter((member) => isLoopback(hostOf(member)) || ips.includes(hostOf(member)));
 }
 
-/** Returns the members on the host `name`. Either `name` or a member's host may be fully qualified: the pod `billing-1` is the member `billing-1.billing:7001`, but not `billing-10:7001`. */
+/**
+ * Returns the members on the host `name`. Either `name` or a member's host may be fully qualified: the pod
+ * `billing-1` is the member `billing-1.billing:7001`, but not `billing-10:7001`.
+ */
 function onHost(members: readonly string[], name: string): readonly string[] {
   const own = `${nodeIdKey(name)}.`;
   return members.filter((member) => {
@@ -74,8 +79,9 @@ function hostOf(member: string): string {
 }
 
 /**
- * Returns where to listen, given `RAFTBEAT_BIND` as a host, a port or both. A member that is addressed by name listens on all
- * interfaces by default, because its own name may not resolve yet, or may resolve to a loopback address.
+ * Returns where to listen, given `RAFTBEAT_BIND` as a host, a port or both. A member that is addressed by
+ * name listens on all interfaces by default, because its own name may not resolve yet, or may resolve to a
+ * loopback address.
  */
 export function resolveBind(own: Endpoint, bind: string | undefined): Endpoint {
   const host = isIP(own.host) !== 0 || isLoopback(own.host) ? own.host : '::';

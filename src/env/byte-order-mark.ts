@@ -1,10 +1,16 @@
 // `node --env-file` makes a file's byte order mark part of the first variable's name.
 import type { Environment } from './parse.js';
 
-/** Matches a variable name that starts with a byte order mark. On Node 20, the name also includes any comments and blank lines that precede the variable. */
+/**
+ * Matches a variable name that starts with a byte order mark. On Node 20, the name also includes any comments
+ * and blank lines that precede the variable.
+ */
 const MARKED_NAME = /^\uFEFF(?:.*\n)?\s*(?:export\s+)?(\w+)$/s;
 
-/** Returns the variables whose names start with a byte order mark, by their intended names. A variable that is also set under its intended name is left out. */
+/**
+ * Returns the variables whose names start with a byte order mark, by their intended names. A variable that is
+ * also set under its intended name is left out.
+ */
 export function markedVariables(env: Environment): ReadonlyMap<string, string | undefined> {
   const marked = new Map<string, string | undefined>();
   for (const [key, value] of Object.entries(env)) {

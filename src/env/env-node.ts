@@ -14,7 +14,9 @@ interface Wait {
   readonly instance: string;
 }
 
-/** A node that reports configuration warnings when it starts, and can wait for the process that it replaces. */
+/**
+ * A node that reports configuration warnings when it starts, and can wait for the process that it replaces.
+ */
 export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
   readonly #clock: Clock;

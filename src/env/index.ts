@@ -13,19 +13,23 @@ export type { EnvOptions } from './options.js';
 const PM2_RELOAD_MS = 60_000;
 
 /**
- * Creates a node from environment variables. It uses HTTP, a file store, `preset: 'service'` and `stopOnSignals`.
+ * Creates a node from environment variables. It uses HTTP, a file store, `preset: 'service'` and
+ * `stopOnSignals`.
  *
- * - `RAFTBEAT_MEMBERS`: every node's `host:port`. If unset, the node runs alone; with `NODE_ENV=production` that is an error.
- * - `RAFTBEAT_ADDRESS`: this node's entry in that list. By default it is found by host name, IP address and `NODE_APP_INSTANCE`.
+ * - `RAFTBEAT_MEMBERS`: every node's `host:port`. If unset, the node runs alone; with `NODE_ENV=production`
+ *   that is an error.
+ * - `RAFTBEAT_ADDRESS`: this node's entry in that list. By default it is found by host name, IP address and
+ *   `NODE_APP_INSTANCE`.
  * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): required beyond loopback.
  * - `RAFTBEAT_DATA_DIR`: a directory that survives restarts. The default is `.raftbeat`.
  * - `RAFTBEAT_BIND`: the host, port or both to listen on, if they differ from the address.
  * - `RAFTBEAT_TIMEOUT_MS`: the election timeout. The default is 5000.
  *
- * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the port and the store.
+ * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the
+ * port and the store.
  *
- * @param options node options, which override the environment, and `http` for transport options. If you pass a `transport` instead, give
- *   it the secret yourself.
+ * @param options node options, which override the environment, and `http` for transport options. If you pass
+ *   a `transport` instead, give it the secret yourself.
  * @throws RaftError `BAD_OPTION` naming the variable or option
  */
 export function fromEnv(options: EnvOptions = {}): RaftNode {
@@ -39,7 +43,8 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
     return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, wait);
   } catch (error) {
     if (!(error instanceof RaftError) || ignored.length === 0) throw error;
-    // Add the warnings to the error, because an ignored variable is the likely cause and there is no node to emit them.
+    // Add the warnings to the error, because an ignored variable is the likely cause and there is no node to
+    // emit them.
     const notes = ignored.map(({ message }) => message).join('; ');
     throw new RaftError(error.code, `${error.message}. Note: ${notes}`, { cause: error.cause });
   }

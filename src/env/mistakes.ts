@@ -1,5 +1,6 @@
-// Detects common mistakes in env files, such as leftover quotes and unexpanded variables. The values are still used as written: correcting a secret
-// would split a cluster during its upgrade, and correcting a path would orphan the store.
+// Detects common mistakes in env files, such as leftover quotes and unexpanded variables. The values are
+// still used as written: correcting a secret would split a cluster during its upgrade, and correcting a path
+// would orphan the store.
 import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 
@@ -49,7 +50,8 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
   const path = resolve(directory);
   const cause = findMistake(PATH_MISTAKES, directory);
-  // The standalone server of Next.js changes its working directory to `.next`, so a relative path ends up in the build output.
+  // The standalone server of Next.js changes its working directory to `.next`, so a relative path ends up in
+  // the build output.
   if (cause === undefined && !path.split(sep).includes('.next')) return [];
   const problem =
     cause === undefined

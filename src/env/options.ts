@@ -6,9 +6,9 @@ import type { HttpTransportOptions } from '../transports/http/options.js';
 /** Options for `fromEnv`. They override the environment. */
 export interface EnvOptions extends WithAnyLogger<Partial<RaftNodeOptions>> {
   /**
-   * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. Omit `secret`: it overrides the
-   * environment, so a rotation through `RAFTBEAT_SECRETS` would have no effect. With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS`
-   * hold node ids instead of addresses.
+   * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. Omit
+   * `secret`: it overrides the environment, so a rotation through `RAFTBEAT_SECRETS` would have no effect.
+   * With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of addresses.
    *
    * @default none
    */
@@ -25,7 +25,10 @@ const HTTP_KEYS: readonly (keyof HttpTransportOptions)[] = [
   'ui',
 ];
 
-/** Validates the options that `RaftNode` and `HttpTransport` cannot validate themselves. @throws RaftError `BAD_OPTION` */
+/**
+ * Validates the options that `RaftNode` and `HttpTransport` cannot validate themselves.
+ * @throws RaftError `BAD_OPTION`
+ */
 export function checkEnvOptions(options: EnvOptions): void {
   checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
   const misplaced = HTTP_KEYS.find((key) => key in options);

@@ -17,7 +17,8 @@ export function unquote(text: string): string {
 }
 
 /**
- * Parses members separated by commas, semicolons or whitespace, or a JSON array, whose entries may be `Member` objects.
+ * Parses members separated by commas, semicolons or whitespace, or a JSON array, whose entries may be
+ * `Member` objects.
  *
  * @param name the variable or flag to name in an error
  * @throws RaftError `BAD_OPTION`
@@ -25,7 +26,8 @@ export function unquote(text: string): string {
 export function parseMembers(name: string, text: string): readonly (string | Member)[] {
   // Treat a literal \n, \r or \t as a separator, because most env files do not interpret escapes.
   const list = unquote(text).replace(/\\[nrt]/g, ' ');
-  // Strip the brackets of an array. An IPv6 address also starts with a bracket, but does not match because it ends with its port.
+  // Strip the brackets of an array. An IPv6 address also starts with a bracket, but does not match because it
+  // ends with its port.
   if (!list.includes('{')) return list.replace(/^\[(.*)\],?$/s, '$1').match(/[^\s,;"'“”‘’\\]+/g) ?? [];
   const members = parseJson(list.replace(/,(?=\s*(?:[\]}]|$))/g, ''));
   const expected = 'a comma-separated list or a JSON array';
@@ -66,8 +68,9 @@ export function parseDuration(name: string, text: string, minMs: number): number
 export const SECRET_VARIABLES = ['RAFTBEAT_SECRETS', 'RAFTBEAT_SECRET', 'RAFTBEAT_SECRET_FILE'] as const;
 
 /**
- * Reads the cluster's secrets from the first of `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and `RAFTBEAT_SECRET_FILE` that is
- * not empty. Secrets are verbatim, except for a trailing newline. Returns undefined if there is none.
+ * Reads the cluster's secrets from the first of `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and
+ * `RAFTBEAT_SECRET_FILE` that is not empty. Secrets are verbatim, except for a trailing newline. Returns
+ * undefined if there is none.
  *
  * @throws RaftError `BAD_OPTION` naming the variable, never its value
  */
@@ -107,7 +110,10 @@ function checkSecret(name: string, value: unknown): string {
   return secret;
 }
 
-/** Returns undefined for invalid JSON. The parser's own error is dropped because it quotes the input, which may be a secret. */
+/**
+ * Returns undefined for invalid JSON. The parser's own error is dropped because it quotes the input, which
+ * may be a secret.
+ */
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);

@@ -31,7 +31,10 @@ const SINGLE_NODE: RaftWarning = {
   message: 'RAFTBEAT_MEMBERS is not set; running as a single node, which is always the leader',
 };
 
-/** Combines the environment with the options. A variable is not read if an option overrides it. @throws RaftError `BAD_OPTION` naming the variable */
+/**
+ * Combines the environment with the options. A variable is not read if an option overrides it.
+ * @throws RaftError `BAD_OPTION` naming the variable
+ */
 export function readSettings(env: Environment, envOptions: EnvOptions): Settings {
   const { http, ...given } = envOptions;
   const members = given.members ?? readMembers(env, Boolean(given.registry));
@@ -63,7 +66,10 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
   return { options, warnings };
 }
 
-/** Returns undefined for a single node. With a registry, an explicit `[]` means that the node will join a running cluster. */
+/**
+ * Returns undefined for a single node. With a registry, an explicit `[]` means that the node will join a
+ * running cluster.
+ */
 function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   const text = readVariable(env, 'RAFTBEAT_MEMBERS') ?? '';
   const members = parseMembers('RAFTBEAT_MEMBERS', text).map((member) =>
@@ -94,7 +100,10 @@ function readDataDirectory(env: Environment): string {
   return readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir()) ?? '.raftbeat';
 }
 
-/** The file is named after the node, so that pm2 workers can share a directory. Changing the name would orphan existing stores. */
+/**
+ * The file is named after the node, so that pm2 workers can share a directory. Changing the name would orphan
+ * existing stores.
+ */
 function newStore(directory: string, ip: string): FileStore {
   return new FileStore(join(directory, `raft-${nodeIdKey(ip).replace(/[^\p{L}\d.-]/gu, '_')}`));
 }

@@ -71,7 +71,10 @@ function requireAuthentication(
   );
 }
 
-/** Warns if `RAFTBEAT_SECRETS` is set although the application created its own transport, which would probably miss the secret rotation. */
+/**
+ * Warns if `RAFTBEAT_SECRETS` is set although the application created its own transport, which would probably
+ * miss the secret rotation.
+ */
 export function ownTransportWarnings(env: Environment): readonly RaftWarning[] {
   if (!secretVariables(env).includes('RAFTBEAT_SECRETS')) return [];
   const message =

@@ -16,17 +16,23 @@ const NAMES = [
 ] as const;
 const VARIABLES: readonly string[] = NAMES.map((name) => PREFIX + name);
 
-/** Returns a variable without surrounding whitespace and quotes or a trailing comma. An empty variable counts as unset. */
+/**
+ * Returns a variable without surrounding whitespace and quotes or a trailing comma. An empty variable counts
+ * as unset.
+ */
 export function readVariable(
   env: Environment,
   name: `RAFTBEAT_${(typeof NAMES)[number]}`,
 ): string | undefined {
-  // Only RAFTBEAT_MEMBERS is read despite a byte order mark, because every node would be a leader without it. Doing so for other variables could move the store or change the secret.
+  // Only RAFTBEAT_MEMBERS is read despite a byte order mark, because every node would be a leader without it.
+  // Doing so for other variables could move the store or change the secret.
   const marked = name === 'RAFTBEAT_MEMBERS' ? markedVariables(env).get(name) : undefined;
   return unquote((marked ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
 }
 
-/** Returns a warning for each unknown `RAFTBEAT_` variable, and for a variable that a byte order mark hides. */
+/**
+ * Returns a warning for each unknown `RAFTBEAT_` variable, and for a variable that a byte order mark hides.
+ */
 export function ignoredVariables(env: Environment): readonly RaftWarning[] {
   const unknown = Object.keys(env).filter(
     (name) => name.toUpperCase().startsWith(PREFIX) && !VARIABLES.includes(name) && !isServiceLink(name, env),
@@ -60,7 +66,10 @@ function suggest(variable: string): string {
   return intended ? `did you mean ${PREFIX}${intended}?` : `valid variables are ${VARIABLES.join(', ')}`;
 }
 
-/** Kubernetes sets variables such as `RAFTBEAT_PORT` and `RAFTBEAT_SERVICE_HOST` for a Service whose name starts with raftbeat. */
+/**
+ * Kubernetes sets variables such as `RAFTBEAT_PORT` and `RAFTBEAT_SERVICE_HOST` for a Service whose name
+ * starts with raftbeat.
+ */
 function isServiceLink(name: string, env: Environment): boolean {
   return `${name.replace(/_(?:SERVICE_HOST|SERVICE_PORT|PORT).*$/, '')}_SERVICE_HOST` in env;
 }

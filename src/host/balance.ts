@@ -21,9 +21,9 @@ export interface Leaderships {
 }
 
 /**
- * Plans this host's transfers so that groups are spread evenly over the reachable hosts with the highest priority.
- * Every host derives the same overall plan and executes only its own part, so concurrent transfers do not overload one
- * receiver.
+ * Plans this host's transfers so that groups are spread evenly over the reachable hosts with the highest
+ * priority. Every host derives the same overall plan and executes only its own part, so concurrent transfers
+ * do not overload one receiver.
  */
 export function planTransfers({ ip, able, steady, counts, led }: Leaderships): readonly PlannedTransfer[] {
   const followers = new Map(steady.map((host) => [host.ip, host]));
@@ -37,7 +37,8 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
   const shareOf = (at: number): number => Math.floor(total / equals) + (at < total % equals ? 1 : 0);
   const surplus = hosts.map(({ count }, at) => count - (at < equals ? shareOf(at) : 0));
 
-  // Each host gets one slot for each group that it is short of. The hosts that lead too many groups fill consecutive ranges of these slots.
+  // Each host gets one slot for each group that it is short of. The hosts that lead too many groups fill
+  // consecutive ranges of these slots.
   const lacking = hosts.flatMap((host, at) => Array<string>(Math.max(0, -(surplus[at] ?? 0))).fill(host.ip));
   const own = hosts.findIndex((host) => host.ip === ip);
   const from = surplus.slice(0, own).reduce((sum, above) => sum + Math.max(0, above), 0);

@@ -51,7 +51,10 @@ export class DeadlineHeap<Item extends HeapItem> {
     this.#put(item, due, gap);
   }
 
-  /** Returns the gap's next index: its parent if that is due later than `due`, else its earliest child if that is due sooner, else its own. */
+  /**
+   * Returns the gap's next index: its parent if that is due later than `due`, else its earliest child if that
+   * is due sooner, else its own.
+   */
   #towards(due: number, heapIndex: number): number {
     const dues = this.#dues;
     const parent = (heapIndex - 1) >> 1;

@@ -3,7 +3,10 @@ import type { JobFault } from '../wire/metrics-reply.js';
 import type { BeatsReply } from '../wire/replies.js';
 import type { HostedGroup } from './hosted-group.js';
 
-/** The groups of a host that have a job fault, tracked so that no heartbeat has to scan thousands of healthy groups. */
+/**
+ * The groups of a host that have a job fault, tracked so that no heartbeat has to scan thousands of healthy
+ * groups.
+ */
 export class FaultyGroups {
   readonly #groups = new Set<HostedGroup>();
 

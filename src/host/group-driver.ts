@@ -12,7 +12,10 @@ import type { RemoteLeader } from './heartbeats/remote-leader.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import type { SaveBatcher } from './save-batcher.js';
 
-/** A group's peer set. It passes events directly to the group driver, so that thousands of groups need no listeners. */
+/**
+ * A group's peer set. It passes events directly to the group driver, so that thousands of groups need no
+ * listeners.
+ */
 export class GroupPeers extends RaftPeerSet {
   groupDriver: GroupDriver | null = null;
 
@@ -21,7 +24,10 @@ export class GroupPeers extends RaftPeerSet {
     return true;
   }
 
-  /** Does not query a former leader that is known to be down. Otherwise thousands of groups would query it after a crash. */
+  /**
+   * Does not query a former leader that is known to be down. Otherwise thousands of groups would query it
+   * after a crash.
+   */
   override output(output: Output): void {
     const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
     if (isForFormerLeader && this.groupDriver?.isDown(output.from) === true) this.fetchFailed(output.from);
@@ -142,7 +148,10 @@ export class GroupDriver extends Mailbox implements HeapItem {
     this.deferEvent(() => this.#group.dispatch(name, event), name === 'leaderLost');
   }
 
-  /** Stops accepting input and rejects pending requests. Of the queued events, only `leaderLost` is still emitted. */
+  /**
+   * Stops accepting input and rejects pending requests. Of the queued events, only `leaderLost` is still
+   * emitted.
+   */
   stop(): void {
     this.close();
     this.emitFinalEvents();

@@ -11,13 +11,15 @@ export interface GroupStore {
    *
    * @param lost call this if the store detects that another process has taken it over; the host then stops
    * @returns the saved states by group name, in a map that the caller may modify; empty for a new store
-   * @throws RaftError `STORE_CORRUPT`, `STORE_IN_USE`, `STORE_MISMATCH` (it belongs to another host), `STORE_FAILED`
+   * @throws RaftError `STORE_CORRUPT`, `STORE_IN_USE`, `STORE_MISMATCH` (it belongs to another host),
+   *   `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<ReadonlyMap<string, StoredState>>;
 
   /**
-   * Replaces the states of the given groups, atomically even across a failure or crash. It must not resolve until they
-   * are durable: a lost vote can cause split brain. Concurrent saves must be applied in call order.
+   * Replaces the states of the given groups, atomically even across a failure or crash. It must not resolve
+   * until they are durable: a lost vote can cause split brain. Concurrent saves must be applied in call
+   * order.
    *
    * @param states keyed by group name, which is any string of 1 to 256 characters without control characters
    * @throws RaftError `STORE_FAILED`

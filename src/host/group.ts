@@ -22,7 +22,10 @@ export interface GroupBackend {
   deliverEvent(name: keyof RaftEvents, event: unknown, callListeners: () => boolean): boolean;
 }
 
-/** One election group on a `RaftHost`. At most one host leads it at a time, with the same guarantees as `RaftNode`. */
+/**
+ * One election group on a `RaftHost`. At most one host leads it at a time, with the same guarantees as
+ * `RaftNode`.
+ */
 export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   /** The name that identifies this group on every host. */
   readonly name: string;
@@ -37,8 +40,8 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   }
 
   /**
-   * This host's Raft state in the group; `FOLLOWER` while the host is stopped. `LEADER` does not imply a valid lease,
-   * so guard leader-only work with `isLeader()`.
+   * This host's Raft state in the group; `FOLLOWER` while the host is stopped. `LEADER` does not imply a
+   * valid lease, so guard leader-only work with `isLeader()`.
    */
   get state(): PeerState {
     return this.#backend.driver?.core.peers.self.state ?? 'FOLLOWER';
@@ -78,23 +81,29 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   }
 
   /**
-   * Transfers leadership to another voter: `to`, or the one that acknowledged the latest heartbeat. The jobs' signals are aborted at
-   * once, and the transfer begins when the jobs have ended, or after `handoverMs`.
+   * Transfers leadership to another voter: `to`, or the one that acknowledged the latest heartbeat. The jobs'
+   * signals are aborted at once, and the transfer begins when the jobs have ended, or after `handoverMs`.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
+   * step.
    *
    * @returns the id of the host that accepted
-   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, or `BAD_TARGET` if the target is not another voter with priority > 0: nothing has
-   * changed. After any other code, such as `UNREACHABLE`, this host has stepped down and an election follows
+   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, or `BAD_TARGET` if the target is not another voter with
+   *   priority > 0: nothing has changed. After any other code, such as `UNREACHABLE`, this host has stepped
+   *   down and an election follows
    */
   async resign(to?: string): Promise<string> {
     return this.#backend.resign(to);
   }
 
   /**
-   * Hands over leadership and leaves the group on this host. The store keeps the group's state, so `RaftHost.group` can rejoin it. If you call `RaftHost.group` while the host is still leaving, the host rejoins as soon as it has left. That does not apply when the group's own jobs or listeners call it only to look up the group. Idempotent.
+   * Hands over leadership and leaves the group on this host. The store keeps the group's state, so
+   * `RaftHost.group` can rejoin it. If you call `RaftHost.group` while the host is still leaving, the host
+   * rejoins as soon as it has left. That does not apply when the group's own jobs or listeners call it only
+   * to look up the group. Idempotent.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
+   * step.
    */
   leave(): Promise<void> {
     return this.#backend.leave();

@@ -38,7 +38,10 @@ const MAX_AT_ONCE = 250;
 
 type GroupReply = GroupReplies['replies'][number];
 
-/** Drives all groups of a host with one timer, one store and one outbox per peer. `RaftHost` creates a new driver on each start. */
+/**
+ * Drives all groups of a host with one timer, one store and one outbox per peer. `RaftHost` creates a new
+ * driver on each start.
+ */
 export class HostDriver implements RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
@@ -56,7 +59,10 @@ export class HostDriver implements RunningHost {
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
-  /** The deadlines of the groups that this host leads. They have their own heap, because expired leases must be handled before any reply. */
+  /**
+   * The deadlines of the groups that this host leads. They have their own heap, because expired leases must
+   * be handled before any reply.
+   */
   readonly #leases = new DeadlineHeap<GroupDriver>();
   readonly #elections = new DeadlineHeap<GroupDriver>();
   readonly #idleGroups: IdleGroups;
@@ -113,7 +119,8 @@ export class HostDriver implements RunningHost {
     const core = new RaftCore({ peers, random, timing, stored, bootstrap, rejoin, group: name });
     const groupDriver = new GroupDriver(core, this, group);
     peers.groupDriver = groupDriver;
-    // Apply past clock jumps to the new core. All groups must use the same lease time as the host's heartbeats.
+    // Apply past clock jumps to the new core. All groups must use the same lease time as the host's
+    // heartbeats.
     core.wallClockGained(this.lease.aheadMs);
     this.groupDrivers.set(name, groupDriver);
     this.monitor.setLeaderless(true, name);
@@ -141,8 +148,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Transfers all led groups before a shutdown, and resolves once every transfer is accepted or rejected. Groups stop
-   * campaigning, because unanswered requests could otherwise delay the shutdown indefinitely.
+   * Transfers all led groups before a shutdown, and resolves once every transfer is accepted or rejected.
+   * Groups stop campaigning, because unanswered requests could otherwise delay the shutdown indefinitely.
    */
   async resignAll(): Promise<void> {
     this.#isStopping = true;
@@ -199,7 +206,10 @@ export class HostDriver implements RunningHost {
     groupDriver.stop();
   }
 
-  /** Handles a jump of the wall clock, which probably means that the machine was suspended. The acknowledgements from before the jump are applied first, and then the leases are shortened. */
+  /**
+   * Handles a jump of the wall clock, which probably means that the machine was suspended. The
+   * acknowledgements from before the jump are applied first, and then the leases are shortened.
+   */
   #onClockJump(ms: number): void {
     for (const groupDriver of this.groupDrivers.values()) {
       if (!groupDriver.isSaving) this.heartbeats.sync(groupDriver);
@@ -264,7 +274,10 @@ export class HostDriver implements RunningHost {
     this.#processDue(this.#leases, now);
   }
 
-  /** How many more groups may campaign, given the outbox capacity towards a quorum of hosts. Zero during shutdown. */
+  /**
+   * How many more groups may campaign, given the outbox capacity towards a quorum of hosts. Zero during
+   * shutdown.
+   */
   #electionCapacity(now: number): number {
     if (this.#isStopping) return 0;
     const { voters } = this.options.members;
@@ -276,7 +289,10 @@ export class HostDriver implements RunningHost {
     return capacities.sort((a, b) => b - a)[needed - 1] ?? Infinity;
   }
 
-  /** Sends a core's requests. A new leader's first heartbeat is not sent by itself, but adds the group to the led list. */
+  /**
+   * Sends a core's requests. A new leader's first heartbeat is not sent by itself, but adds the group to the
+   * led list.
+   */
   send(groupDriver: GroupDriver, output: Output): void {
     if (output.type === 'fetchPeer') {
       const { from, id } = output;
@@ -306,7 +322,8 @@ export class HostDriver implements RunningHost {
   }
 
   changed(groupDriver: GroupDriver): void {
-    // A group normally joins the led list with its first heartbeat. A lone host sends none, so add the group here.
+    // A group normally joins the led list with its first heartbeat. A lone host sends none, so add the group
+    // here.
     if (this.heartbeats.followers.length === 0) this.heartbeats.addLed(groupDriver);
     this.heartbeats.changed(groupDriver);
     this.#schedule(groupDriver);
@@ -324,7 +341,10 @@ export class HostDriver implements RunningHost {
     else deadlines.set(groupDriver, due + this.#replyGraceMs(groupDriver));
   }
 
-  /** How long a group whose deadline has passed still waits for outstanding replies. The wait is bounded, because a host that is down never replies. */
+  /**
+   * How long a group whose deadline has passed still waits for outstanding replies. The wait is bounded,
+   * because a host that is down never replies.
+   */
   #replyGraceMs(groupDriver: GroupDriver): number {
     const waits = groupDriver.pendingRequests > 0 && groupDriver.deadlines === this.#elections;
     return waits ? this.options.timing.leaderTimeoutMs : 0;
@@ -338,7 +358,10 @@ export class HostDriver implements RunningHost {
     this.#timer.set(Math.min(due, this.#idleGroups.due));
   }
 
-  /** Returns when the next election is due. While the outboxes are full, elections wait for a reply or the next heartbeat. */
+  /**
+   * Returns when the next election is due. While the outboxes are full, elections wait for a reply or the
+   * next heartbeat.
+   */
   #electionDue(): number {
     const due = this.#elections.first;
     return due < this.#timer.at && this.#electionCapacity(this.now()) > 0 ? due : Infinity;
@@ -369,7 +392,10 @@ export class HostDriver implements RunningHost {
     return deadlines.first <= now;
   }
 
-  /** Handles a group's deadline. Skipped heartbeats and replies are applied first, because they may postpone it. */
+  /**
+   * Handles a group's deadline. Skipped heartbeats and replies are applied first, because they may postpone
+   * it.
+   */
   #processGroup(groupDriver: GroupDriver, now: number): void {
     this.heartbeats.sync(groupDriver);
     if (!groupDriver.isSaving && groupDriver.core.nextDeadline() <= now) groupDriver.deliver(tick);
@@ -408,7 +434,10 @@ export class HostDriver implements RunningHost {
     return counts;
   }
 
-  /** Whether the number of groups with a leader is unchanged since the last check. While it changes, elections are in progress. */
+  /**
+   * Whether the number of groups with a leader is unchanged since the last check. While it changes, elections
+   * are in progress.
+   */
   #isSettled(counts: ReadonlyMap<string, number>): boolean {
     const before = this.#ledBefore;
     this.#ledBefore = [...counts.values()].reduce((sum, count) => sum + count, 0);

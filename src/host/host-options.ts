@@ -13,11 +13,15 @@ import { type GroupStore, MemoryGroupStore } from './group-store.js';
 
 /** Options of a `RaftHost`. `ip` and `members` identify the hosts and apply to every group. */
 export interface RaftHostOptions extends RuntimeOptions {
-  /** Stores the terms and votes of all groups. @default a new MemoryGroupStore, which is empty after each restart */
+  /**
+   * Stores the terms and votes of all groups.
+   * @default a new MemoryGroupStore, which is empty after each restart
+   */
   readonly store?: GroupStore;
   /**
-   * Sets the election timeout and the timing derived from it. `service` (5 s) suits a process that also serves requests, `lan` (500 ms)
-   * a mostly idle one, and `wan` (5 s) a slow network. @default 'lan'
+   * Sets the election timeout and the timing derived from it. `service` (5 s) suits a process that also
+   * serves requests, `lan` (500 ms) a mostly idle one, and `wan` (5 s) a slow network.
+   * @default 'lan'
    */
   readonly preset?: 'lan' | 'service' | 'wan';
   /** Spreads group leadership evenly over the reachable hosts with the highest priority. @default true */
@@ -44,7 +48,8 @@ export function resolveHostOptions(options: WithAnyLogger<RaftHostOptions>): Res
   checkOption('balance', typeof balance === 'boolean', 'true or false', balance);
   checkOption('store', hasMethods(store, 'open', 'save', 'close'), 'a GroupStore, with open, save and close');
   const shared = resolveRuntimeOptions(options);
-  // Elections are slower when thousands run at once. Wait longer before retrying or letting the next candidate start, so that a slow election can finish.
+  // Elections are slower when thousands run at once. Wait longer before retrying or letting the next
+  // candidate start, so that a slow election can finish.
   const { leaderTimeoutMs } = shared.timing;
   const { staggerMs = leaderTimeoutMs, randomMs = leaderTimeoutMs } = options;
   const timing = resolveTiming({ ...shared.timing, staggerMs, randomMs });

@@ -45,7 +45,10 @@ export interface RaftHostEvents {
 /** A `leave()` in progress. */
 interface Departure {
   readonly left: Waiters<void>;
-  /** Set if the group was opened again meanwhile. Calls on the group then wait here until the host has rejoined. */
+  /**
+   * Set if the group was opened again meanwhile. Calls on the group then wait here until the host has
+   * rejoined.
+   */
   rejoined: Waiters<void> | null;
   /** Whether `group()` has returned the group since the last `leave()`. */
   wasLookedUp: boolean;
@@ -62,9 +65,9 @@ export interface GroupOptions {
 }
 
 /**
- * Runs many independent elections in one process, such as one group per shard, tenant or job. The groups share a
- * transport, a timer and a store. Heartbeats between two hosts are coalesced into one message, so idle groups use
- * almost no CPU.
+ * Runs many independent elections in one process, such as one group per shard, tenant or job. The groups
+ * share a transport, a timer and a store. Heartbeats between two hosts are coalesced into one message, so
+ * idle groups use almost no CPU.
  */
 export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #options: ResolvedHostOptions;
@@ -125,8 +128,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * Opens the group `name` and joins its elections, as soon as the host is running. Repeated calls return the same
-   * object until the host leaves the group.
+   * Opens the group `name` and joins its elections, as soon as the host is running. Repeated calls return the
+   * same object until the host leaves the group.
    *
    * @param name 1 to 256 characters, without control characters; use the same name on every host
    * @throws RaftError `BAD_OPTION`
@@ -159,13 +162,14 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * Shuts down gracefully. The host aborts its jobs' signals, waits up to `handoverMs` for the jobs to end, and
-   * transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport
-   * and store are closed.
+   * Shuts down gracefully. The host aborts its jobs' signals, waits up to `handoverMs` for the jobs to end,
+   * and transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and
+   * the transport and store are closed.
    *
    * Idempotent, and safe to call before `start`. A `start` during the shutdown waits for it to finish.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
+   * step.
    *
    * @throws the first error from closing the transport and the store; both are always attempted
    */
@@ -179,7 +183,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     return this.stop();
   }
 
-  /** Returns a JSON-serializable snapshot of this host's state, health and counters, aggregated over all groups. */
+  /**
+   * Returns a JSON-serializable snapshot of this host's state, health and counters, aggregated over all
+   * groups.
+   */
   metrics(): HostMetrics {
     return { ...hostMetricsOf(this.#state), ...this.#groupHost.schedules.metrics() };
   }
@@ -241,7 +248,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #depart(group: HostedGroup, departure: Departure): Promise<void> {
     this.#departures.set(group, departure);
-    // Check after each wait that the departure is still pending, because a shutdown completes all departures itself.
+    // Check after each wait that the departure is still pending, because a shutdown completes all departures
+    // itself.
     const isPending = (): boolean => this.#departures.get(group) === departure;
     await group.beginStop();
     if (!isPending()) return;
@@ -259,7 +267,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#driver?.faultyGroups.delete(group);
     if (rejoined === null) this.#groups.delete(group.name);
     else if (this.#driver !== null) this.#open(this.#driver, group);
-    // A graceful stop rejects the calls that wait for the rejoin. After a failure they continue, and then get the error that stopped the host.
+    // A graceful stop rejects the calls that wait for the rejoin. After a failure they continue, and then get
+    // the error that stopped the host.
     if (this.#isStopping) rejoined?.rejectAll(notRunning('host'));
     else rejoined?.resolveAll();
     left.resolveAll();
@@ -324,7 +333,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been called.
+    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been
+    // called.
     void this.#stopJobs();
     await started?.catch(() => {});
     // Stop the jobs again, because the start that has just finished may have started some.
@@ -335,7 +345,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #stopJobs(): Promise<void> {
     this.#isStopping = true;
-    // If any group waits for its jobs, all groups do. During that wait, the host could win a group whose job from an earlier term is still running.
+    // If any group waits for its jobs, all groups do. During that wait, the host could win a group whose job
+    // from an earlier term is still running.
     const groups = [...this.#groups.values()];
     const drains = groups.some((group) => group.drainsOnStop);
     await Promise.all(groups.map((group) => group.beginStop(drains)));
@@ -366,7 +377,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     );
   }
 
-  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (protocol rule D4). */
+  /**
+   * Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain
+   * (protocol rule D4).
+   */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
     this.emit('error', error);

@@ -32,8 +32,8 @@ export interface GroupHost {
 }
 
 /**
- * The host's side of one open group: its driver, its jobs and its leader. It lasts across restarts of the host.
- * The application gets only `facade`.
+ * The host's side of one open group: its driver, its jobs and its leader. It lasts across restarts of the
+ * host. The application gets only `facade`.
  */
 export class HostedGroup implements GroupBackend, GroupCallbacks {
   readonly name: string;
@@ -170,7 +170,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
     if (this.view.isLeader()) this.facade.resign(to).catch(() => {});
   }
 
-  /** Emits an event of the core. The driver calls this once everything that the event depends on is saved and sent. */
+  /**
+   * Emits an event of the core. The driver calls this once everything that the event depends on is saved and
+   * sent.
+   */
   dispatch(name: keyof RaftEvents, event: unknown): void {
     this.view.onEvent(name, event);
     (this.facade.emit as (name: string, event: unknown) => boolean).call(this.facade, name, event);

@@ -69,7 +69,10 @@ export function hostStateReplyOf({
   };
 }
 
-/** Finds the group that has been without a leader for longest, and returns the voters that its first election is waiting for. */
+/**
+ * Finds the group that has been without a leader for longest, and returns the voters that its first election
+ * is waiting for.
+ */
 export function awaitedVotersOf({ groupDrivers, monitor }: DriverState): readonly AwaitedVoter[] {
   return groupDrivers.get(monitor.leaderlessGroups[0] ?? '')?.core.awaitedVoters ?? [];
 }

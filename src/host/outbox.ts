@@ -9,7 +9,10 @@ import type { GroupDriver, RunningHost } from './group-driver.js';
 interface QueuedRequest {
   readonly groupDriver: GroupDriver;
   readonly request: GroupRequest;
-  /** Whether the request counts toward the group's `pendingRequests`. Pending requests delay the group's next election step. */
+  /**
+   * Whether the request counts toward the group's `pendingRequests`. Pending requests delay the group's next
+   * election step.
+   */
   readonly isAwaited: boolean;
   /** Called with null after a successful reply, and otherwise with the error. */
   readonly onSettled?: ((error: RaftError | null) => void) | undefined;
@@ -22,13 +25,15 @@ const MAX_BATCH_SIZE = 200;
 const MAX_WINDOW = 1_000;
 const MIN_WINDOW = 50;
 /**
- * The window during a failover. It is larger so that this host can campaign within one election timeout in every group where it ranks first. Otherwise the next host in rank would also campaign and split the vote.
+ * The window during a failover. It is larger so that this host can campaign within one election timeout in
+ * every group where it ranks first. Otherwise the next host in rank would also campaign and split the vote.
  */
 const FAILOVER_WINDOW = 2_500;
 
 /**
- * With this many messages in flight, requests are held until a reply or the next heartbeat. Over HTTP each message needs its
- * own connection, and a busy Node.js process accepts only one new connection per event-loop turn.
+ * With this many messages in flight, requests are held until a reply or the next heartbeat. Over HTTP each
+ * message needs its own connection, and a busy Node.js process accepts only one new connection per event-loop
+ * turn.
  */
 const MAX_MESSAGES = 2;
 
@@ -37,8 +42,8 @@ const TOO_MANY = new RaftError('BUSY', 'too many group requests are in flight');
 /**
  * Batches the requests of all groups to one host, and routes the replies back to their cores.
  *
- * A window limits the load to what that host can answer in time. Excess requests fail immediately and are retried later.
- * Otherwise thousands of simultaneous elections would make each other time out.
+ * A window limits the load to what that host can answer in time. Excess requests fail immediately and are
+ * retried later. Otherwise thousands of simultaneous elections would make each other time out.
  */
 export class Outbox {
   #hasFailed = false;
@@ -52,7 +57,10 @@ export class Outbox {
   /** Requests from groups recovering from an empty store. They are not urgent and use only spare capacity. */
   readonly #rejoinRequests = new Map<GroupDriver, QueuedRequest>();
   #isFlushing = false;
-  /** How many messages sent since the last heartbeat are in flight, and whether the host was unreachable. Older messages are not counted, so that they cannot block new ones. */
+  /**
+   * How many messages sent since the last heartbeat are in flight, and whether the host was unreachable.
+   * Older messages are not counted, so that they cannot block new ones.
+   */
   #recent = { messages: 0, isUnreachable: false };
   /** Requests in flight, and their current limit. */
   #inFlight = 0;
@@ -65,12 +73,18 @@ export class Outbox {
     this.#host = host;
   }
 
-  /** Whether the host is responding. It is false from a failed message until the next reply, and while heartbeats to the host are failing. */
+  /**
+   * Whether the host is responding. It is false from a failed message until the next reply, and while
+   * heartbeats to the host are failing.
+   */
   get isResponsive(): boolean {
     return !this.#hasFailed && !this.#host.heartbeats.isDown(this.#to);
   }
 
-  /** Whether nothing is queued or in flight. Recovery requests waiting for capacity do not count, because they may wait forever. */
+  /**
+   * Whether nothing is queued or in flight. Recovery requests waiting for capacity do not count, because they
+   * may wait forever.
+   */
   get isEmpty(): boolean {
     return this.#inFlight === 0 && this.#waiting.length === 0;
   }
@@ -84,15 +98,18 @@ export class Outbox {
 
   /** Queues a group's request for the end of this turn, or for the next message allowed. */
   put(groupDriver: GroupDriver, request: GroupRequest, onSettled?: QueuedRequest['onSettled']): void {
-    // Silently drop a vote request to a host that is down. The candidate times out anyway, and reporting failures would cost thousands of inputs after a crash.
+    // Silently drop a vote request to a host that is down. The candidate times out anyway, and reporting
+    // failures would cost thousands of inputs after a crash.
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
     const isQuery = request.type === 'peer' && request.id !== undefined;
-    // With `bootstrap`, do not wait for a host that has never replied. The group can start without it, and the query could take a whole timeout to fail.
+    // With `bootstrap`, do not wait for a host that has never replied. The group can start without it, and
+    // the query could take a whole timeout to fail.
     const isAwaited = !(isQuery && groupDriver.bootstrap && !this.#hasReplied);
     const entry = { groupDriver, request, isAwaited, onSettled };
     if (isQuery) {
-      // Keep only one query per group, because a group with an empty store repeats its query until it gets a reply.
+      // Keep only one query per group, because a group with an empty store repeats its query until it gets a
+      // reply.
       if (this.#rejoinRequests.has(groupDriver)) return;
       this.#rejoinRequests.set(groupDriver, entry);
     } else {
@@ -132,7 +149,8 @@ export class Outbox {
     this.#waiting = [];
     const opening = entries.filter(isOpening);
     const now = this.#host.now();
-    // Time in the queue counts toward the deadline. A node with an empty store assumes that no vote request is older than one election timeout.
+    // Time in the queue counts toward the deadline. A node with an empty store assumes that no vote request
+    // is older than one election timeout.
     const leftMs = Math.floor(leaseMs(this.#host.options.timing) - (now - (this.#heldSince ?? now)));
     this.#heldSince = null;
     const capacity = Math.floor(this.capacityAt(now));

@@ -8,7 +8,10 @@ interface Write {
   readonly done: Promise<void>;
 }
 
-/** Batches the saves of many groups. One write runs at a time, and states that arrive during it share the next one. */
+/**
+ * Batches the saves of many groups. One write runs at a time, and states that arrive during it share the next
+ * one.
+ */
 export class SaveBatcher {
   readonly #store: Pick<GroupStore, 'save'>;
   #next: Write | null = null;

@@ -27,7 +27,10 @@ import type { RaftMetrics } from '../wire/metrics-reply.js';
 import type { HoldReply, LeaderReply, MembersReply, RaftReply, StateReply } from '../wire/replies.js';
 import { type NacosRegistry, nacosDatums } from './nacos/registry.js';
 
-/** Handlers for requests that complete asynchronously, for example on a commit, a disconnect or a leadership transfer. */
+/**
+ * Handlers for requests that complete asynchronously, for example on a commit, a disconnect or a leadership
+ * transfer.
+ */
 export interface LateCalls {
   readonly write: (writes: readonly Omit<Write, 'id'>[]) => readonly Promise<WriteReply>[];
   readonly read: (key: string) => Promise<ReadReply>;
@@ -253,7 +256,9 @@ export class RaftController {
 }
 
 /**
- * Wraps `receive` to reject admin commands. This is a wrapper and not a flag, because an application's own wrapper could drop a flag and so allow the commands. Requests without a valid type pass through, and `receive` rejects them.
+ * Wraps `receive` to reject admin commands. This is a wrapper and not a flag, because an application's own
+ * wrapper could drop a flag and so allow the commands. Requests without a valid type pass through, and
+ * `receive` rejects them.
  */
 export function withoutAdminCommands(receive: Receive): Receive {
   return (raw, from, gone) =>

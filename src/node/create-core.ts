@@ -18,7 +18,8 @@ export function createPeers({ ip, members, rules, random, timing }: ResolvedOpti
 }
 
 /**
- * Builds a node's core from the contents of its store, with a registry or Nacos data if the options ask for them.
+ * Builds a node's core from the contents of its store, with a registry or Nacos data if the options ask for
+ * them.
  *
  * @param opened null if the store is empty
  * @returns the core, and the stored state without the registry data

@@ -17,9 +17,9 @@ export interface DisconnectWatchOptions {
 const HELD: HoldReply = { held: true };
 
 /**
- * Detects a crash from a closed connection (section 3, release on disconnect; D17). Each follower keeps a long-poll
- * request open, which the leader answers only when it stops. If the connection drops, each side assumes that the other
- * has died.
+ * Detects a crash from a closed connection (section 3, release on disconnect; D17). Each follower keeps a
+ * long-poll request open, which the leader answers only when it stops. If the connection drops, each side
+ * assumes that the other has died.
  */
 export class DisconnectWatch {
   readonly #options: DisconnectWatchOptions;
@@ -42,7 +42,8 @@ export class DisconnectWatch {
    * Holds a follower's request open. Without `wait`, the request is a probe and returns immediately.
    *
    * @param gone aborted when the follower disconnects
-   * @throws RaftError `UNSUPPORTED` if the transport provides no `gone` signal, `NOT_RUNNING` when this node stops
+   * @throws RaftError `UNSUPPORTED` if the transport provides no `gone` signal, `NOT_RUNNING` when this node
+   *   stops
    */
   async received({ ip, wait }: HoldRequest, gone: AbortSignal | undefined): Promise<HoldReply> {
     if (gone === undefined) throw new RaftError('UNSUPPORTED', 'this transport cannot detect disconnects');
@@ -70,7 +71,10 @@ export class DisconnectWatch {
     for (const end of [...this.#held.values()]) end(error);
   }
 
-  /** Keeps a request open to the leader. It sends a probe first, so that a failure to connect is not mistaken for a dropped connection. */
+  /**
+   * Keeps a request open to the leader. It sends a probe first, so that a failure to connect is not mistaken
+   * for a dropped connection.
+   */
   async #hold(leader: string, generation: number): Promise<void> {
     const { ask, ip, lost, clock, heartbeatMs } = this.#options;
     const isStale = (): boolean => generation !== this.#generation;

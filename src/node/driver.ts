@@ -93,8 +93,8 @@ export class NodeDriver extends Mailbox {
         this.deliver((core, now) => core.disconnected(ip, now));
       },
     });
-    // Do not queue a tick behind a save: after a pause it would run ahead of unread heartbeats. The timer is re-armed
-    // when the save completes.
+    // Do not queue a tick behind a save: after a pause it would run ahead of unread heartbeats. The timer is
+    // re-armed when the save completes.
     this.#timer = new DeadlineTimer(clock, this.now, () => {
       if (!this.isSaving) this.deliver(tick);
     });
@@ -119,19 +119,28 @@ export class NodeDriver extends Mailbox {
     return select(this.core, this.now());
   }
 
-  /** Returns the field that a call forwarded to `leader` must carry, so that a leader of another cluster rejects it. */
+  /**
+   * Returns the field that a call forwarded to `leader` must carry, so that a leader of another cluster
+   * rejects it.
+   */
   founderField(leader: string): { readonly founder?: Founder } {
     const founder = this.core.registry?.founder.expectedOf(leader);
     return founder === undefined ? {} : { founder };
   }
 
-  /** @throws RaftError `NOT_LEADER` if a forwarded call was meant for the cluster that this node led before it lost its store */
+  /**
+   * @throws RaftError `NOT_LEADER` if a forwarded call was meant for the cluster that this node led before it
+   *   lost its store
+   */
   checkFounder(founder: Founder): void {
     if (this.core.registry?.founder.isOriginalCluster(founder))
       throw new RaftError('NOT_LEADER', `${this.options.ip} lost its store and founded a second cluster`);
   }
 
-  /** Whether a peer has reported a failed job. Nacos servers cannot report that, so under the Nacos rules this is always true, and each peer gets only one turn. */
+  /**
+   * Whether a peer has reported a failed job. Nacos servers cannot report that, so under the Nacos rules this
+   * is always true, and each peer gets only one turn.
+   */
   peerHasFailedJob(ip: string): boolean {
     return this.core.peers.isNacos || this.#dispatcher.peersWithFailedJob.has(ip);
   }
@@ -152,8 +161,8 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * Changes the membership. This node must be the leader in the requested term. If it removes itself, it waits for its
-   * jobs first and then transfers leadership.
+   * Changes the membership. This node must be the leader in the requested term. If it removes itself, it
+   * waits for its jobs first and then transfers leadership.
    *
    * @throws RaftError like `PendingCalls.changeMembers`
    */
@@ -169,7 +178,8 @@ export class NodeDriver extends Mailbox {
     if (asked.term !== core.peers.self.term || !core.mayChangeMembers(asked.change))
       await this.calls.changeMembers({ ...asked, isDryRun: true });
     return new Promise((resolve, reject) => {
-      // The caller is answered at the commit. The handover lasts until the transfer has settled, so that `stop()` waits for it.
+      // The caller is answered at the commit. The handover lasts until the transfer has settled, so that
+      // `stop()` waits for it.
       const transfer = async (): Promise<void> => {
         resolve(await this.calls.changeMembers(asked));
         await this.transferSettled();
@@ -195,8 +205,8 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * Sends a request without involving the core, and resolves with the unvalidated reply. The deadline is two election
-   * timeouts plus `longerMs`.
+   * Sends a request without involving the core, and resolves with the unvalidated reply. The deadline is two
+   * election timeouts plus `longerMs`.
    *
    * @throws RaftError like `RpcClient.ask`
    */
@@ -208,8 +218,8 @@ export class NodeDriver extends Mailbox {
   /**
    * Waits for the jobs to end, transfers leadership, and resolves with the successor's id.
    *
-   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, in which case the node has still
-   *   stepped down
+   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, in which case the node
+   *   has still stepped down
    */
   async resign(to?: string): Promise<string> {
     this.core.successor(to);
@@ -217,8 +227,8 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * Stops accepting input and aborts pending work. Queued `leaderLost` events and committed changes are still emitted.
-   * Idempotent.
+   * Stops accepting input and aborts pending work. Queued `leaderLost` events and committed changes are still
+   * emitted. Idempotent.
    */
   stop(): void {
     const error = this.notRunning();

@@ -58,8 +58,8 @@ export interface RaftNodeEvents extends RaftEvents {
 /**
  * A cluster node that runs inside your service.
  *
- * `isLeader()` is never true on two nodes at once, provided that every clock runs within `clockDrift` of real time
- * (protocol, section 3, lease).
+ * `isLeader()` is never true on two nodes at once, provided that every clock runs within `clockDrift` of real
+ * time (protocol, section 3, lease).
  */
 export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /** The data shared with Nacos servers. Requires `rules: 'nacos'`. */
@@ -166,14 +166,15 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Shuts down gracefully. A leader aborts its jobs' signals, waits up to `handoverMs` for the jobs to end, and
-   * transfers leadership. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport and store are
-   * closed.
+   * Shuts down gracefully. A leader aborts its jobs' signals, waits up to `handoverMs` for the jobs to end,
+   * and transfers leadership. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport
+   * and store are closed.
    *
-   * Idempotent, and safe to call before `start` or from inside a job. A `start` during the shutdown waits for it to
-   * finish.
+   * Idempotent, and safe to call before `start` or from inside a job. A `start` during the shutdown waits for
+   * it to finish.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
+   * step.
    *
    * @throws the first error from closing the transport and the store; both are always attempted
    */
@@ -196,15 +197,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Transfers leadership to `to`, or by default to the voter with the newest data. The jobs' signals are aborted
-   * immediately, and the transfer begins when the jobs have ended, or after `handoverMs`.
+   * Transfers leadership to `to`, or by default to the voter with the newest data. The jobs' signals are
+   * aborted immediately, and the transfer begins when the jobs have ended, or after `handoverMs`.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last step.
+   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
+   * step.
    *
    * @returns the id of the successor, which becomes the leader about two round trips later
-   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED` (Nacos rules), or `BAD_TARGET` if the target is not
-   *   another voter with priority > 0: nothing has changed. After any other code, this node has stepped down and an
-   *   election follows
+   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED` (Nacos rules), or `BAD_TARGET` if the target
+   *   is not another voter with priority > 0: nothing has changed. After any other code, this node has
+   *   stepped down and an election follows
    */
   async resign(to?: string): Promise<string> {
     if (this.#driver === null) throw notRunning('node');
@@ -212,13 +214,13 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Writes `value` to the registry under `key`, and resolves once a quorum has stored it. A follower forwards the write
-   * to the leader. Use `ifTimestamp` to make retries safe.
+   * Writes `value` to the registry under `key`, and resolves once a quorum has stored it. A follower forwards
+   * the write to the leader. Use `ifTimestamp` to make retries safe.
    *
    * @param value any JSON-serializable value
-   * @throws RaftError `OUTCOME_UNKNOWN` if the write may have been committed, or may still be. Nothing was written
-   *   after `NO_LEADER`, `NOT_LEADER`, `BUSY`, `TOO_LARGE`, `CONFLICT` (`ifTimestamp` did not match), `BAD_REQUEST`,
-   *   `NOT_RUNNING` or `UNSUPPORTED` (no registry)
+   * @throws RaftError `OUTCOME_UNKNOWN` if the write may have been committed, or may still be. Nothing was
+   *   written after `NO_LEADER`, `NOT_LEADER`, `BUSY`, `TOO_LARGE`, `CONFLICT` (`ifTimestamp` did not match),
+   *   `BAD_REQUEST`, `NOT_RUNNING` or `UNSUPPORTED` (no registry)
    */
   async publish(key: string, value: unknown, options: WriteOptions = {}): Promise<Published> {
     return this.#counters.writes.track(this.#requireRegistry().publish(key, value, options));
@@ -235,7 +237,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Reads `key` from the leader. The result includes every write that was acknowledged before the call (linearizable).
+   * Reads `key` from the leader. The result includes every write that was acknowledged before the call
+   * (linearizable).
    *
    * @returns null if there is no such key
    * @throws RaftError `NO_LEADER`, `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED`, `TIMEOUT`, `UNREACHABLE`
@@ -256,9 +259,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Watches a key or a prefix. `listener` is called synchronously with the current data, then once for each committed
-   * change, in order, with null for a removal. It stays registered across `stop` and `start`. If it throws or rejects,
-   * the node emits `error`.
+   * Watches a key or a prefix. `listener` is called synchronously with the current data, then once for each
+   * committed change, in order, with null for a removal. It stays registered across `stop` and `start`. If it
+   * throws or rejects, the node emits `error`.
    */
   listen(pattern: KeyPattern, listener: DatumListener): void {
     detached(() => this.#watchers.add(pattern, listener));
@@ -270,8 +273,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Whether this node's heartbeats omit data, as in Nacos. New writes are still replicated immediately, but a follower
-   * that misses a few does not catch up until the next write.
+   * Whether this node's heartbeats omit data, as in Nacos. New writes are still replicated immediately, but a
+   * follower that misses a few does not catch up until the next write.
    */
   get sendBeatOnly(): boolean {
     return this.#sendBeatOnly;
@@ -283,11 +286,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Adds `ip` as an observer, and resolves once the change is committed. Start the new node first, with `members: []`.
-   * Call `promote` afterwards to make it a voter.
+   * Adds `ip` as an observer, and resolves once the change is committed. Start the new node first, with
+   * `members: []`. Call `promote` afterwards to make it a voter.
    *
-   * @throws RaftError `BAD_TARGET` (already a member), `BUSY` (another change is in progress), `UNREACHABLE` or
-   *   `TIMEOUT` (the new node does not respond), or the same errors as `publish`
+   * @throws RaftError `BAD_TARGET` (already a member), `BUSY` (another change is in progress), `UNREACHABLE`
+   *   or `TIMEOUT` (the new node does not respond), or the same errors as `publish`
    */
   async addPeer(ip: string, options: AddPeerOptions = {}): Promise<void> {
     return this.#requireRegistry().addPeer(ip, options);
@@ -296,20 +299,22 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /**
    * Makes the observer `ip` a voter, and resolves once the change is committed.
    *
-   * @throws RaftError `BAD_TARGET` (not an observer), `BUSY` (it is still catching up, another change is in progress, or
-   *   a quorum of the new voters did not respond within one election timeout), or the same errors as `publish`
+   * @throws RaftError `BAD_TARGET` (not an observer), `BUSY` (it is still catching up, another change is in
+   *   progress, or a quorum of the new voters did not respond within one election timeout), or the same
+   *   errors as `publish`
    */
   async promote(ip: string): Promise<void> {
     return this.#requireRegistry().promote(ip);
   }
 
   /**
-   * Removes the member `ip`, and resolves once the change is committed. A leader that is removed waits for its jobs and
-   * transfers leadership. Removing the last voter with a priority above 0 leaves the cluster without a leader, and emits a
-   * `NO_LEADER` warning; set `requireElectable` to have it rejected instead.
+   * Removes the member `ip`, and resolves once the change is committed. A leader that is removed waits for
+   * its jobs and transfers leadership. Removing the last voter with a priority above 0 leaves the cluster
+   * without a leader, and emits a `NO_LEADER` warning; set `requireElectable` to have it rejected instead.
    *
-   * @throws RaftError `BAD_TARGET` (not a member, or the last voter), `BUSY` (another change is in
-   *   progress, or a quorum of the remaining voters did not respond within one election timeout), or the same errors as `publish`
+   * @throws RaftError `BAD_TARGET` (not a member, or the last voter), `BUSY` (another change is in progress,
+   *   or a quorum of the remaining voters did not respond within one election timeout), or the same errors as
+   *   `publish`
    */
   async removePeer(ip: string): Promise<void> {
     await this.#requireRegistry().removePeer(ip);
@@ -375,7 +380,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#warnings.onStarted(stored);
   }
 
-  /** Makes `core` the node's core. This precedes the transport's start, so that listeners get the stored data before any change. */
+  /**
+   * Makes `core` the node's core. This precedes the transport's start, so that listeners get the stored data
+   * before any change.
+   */
   #attach(core: RaftCore, stored: StoredState | null): NodeDriver {
     core.sendBeatOnly = this.#sendBeatOnly;
     const driver = new NodeDriver(core, this.#options, this.#newHooks(), this.#counters);
@@ -410,7 +418,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#view.attach(driver);
     this.#registry = registry;
     driver.start();
-    // This node may already be the leader, because a transport can carry a whole election before its `start` resolves.
+    // This node may already be the leader, because a transport can carry a whole election before its `start`
+    // resolves.
     const { leader } = this;
     if (leader?.ip === ip) this.#jobs.onLeader(leader);
     this.#monitor = monitor;
@@ -419,7 +428,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been called.
+    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been
+    // called.
     void this.#jobs.beginStop();
     await started?.catch(() => {});
     // Stop the jobs again, because the start that has just finished may have started some.
@@ -449,7 +459,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     );
   }
 
-  /** Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain (protocol rule D4). */
+  /**
+   * Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain
+   * (protocol rule D4).
+   */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
     this.emit('error', error);

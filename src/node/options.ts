@@ -22,38 +22,50 @@ export interface RaftNodeOptions extends RuntimeOptions {
   /** Stores this node's term, vote and data. @default a new MemoryStore, which is empty after each restart */
   readonly store?: RaftStore;
   /**
-   * Stores the data shared with original Nacos peers; requires `rules: 'nacos'`. It must be as durable as `store`: a node that keeps
-   * its term but loses its data can erase the data on every other node. @default none: the data is lost at each restart
+   * Stores the data shared with original Nacos peers; requires `rules: 'nacos'`. It must be as durable as
+   * `store`: a node that keeps its term but loses its data can erase the data on every other node.
+   * @default none: the data is lost at each restart
    */
   readonly nacosDatums?: NacosDatumStore;
   /**
-   * Sets the election timeout and the timing derived from it. `service` (5 s) suits a process that also serves requests, `lan` (500 ms)
-   * a mostly idle one, and `wan` (5 s) a slow network. `nacos` selects the timing (15 s) and rules of Nacos. @default 'lan'
+   * Sets the election timeout and the timing derived from it. `service` (5 s) suits a process that also
+   * serves requests, `lan` (500 ms) a mostly idle one, and `wan` (5 s) a slow network. `nacos` selects the
+   * timing (15 s) and rules of Nacos.
+   * @default 'lan'
    */
   readonly preset?: PresetName;
   /**
-   * Use `nacos` to share a cluster with original Nacos peers. Only their guarantees then apply: split brain can last for minutes.
+   * Use `nacos` to share a cluster with original Nacos peers. Only their guarantees then apply: split brain
+   * can last for minutes.
    * @default 'raftbeat', or 'nacos' with that preset
    */
   readonly rules?: RulesName;
-  /** Enables the registry, a replicated key-value store: `true`, or the limits to override. Must match on all nodes. @default false */
+  /**
+   * Enables the registry, a replicated key-value store: `true`, or the limits to override. Must match on all
+   * nodes.
+   * @default false
+   */
   readonly registry?: boolean | Partial<RegistryLimits>;
   /**
-   * With a registry, lets the leader restore the vote of a voter that lost its store, once it has caught up and while a quorum remains.
-   * With `false`, remove, add and promote the node yourself. The leader's setting applies, so use the same on all nodes. @default true
+   * With a registry, lets the leader restore the vote of a voter that lost its store, once it has caught up
+   * and while a quorum remains. With `false`, remove, add and promote the node yourself. The leader's setting
+   * applies, so use the same on all nodes.
+   * @default true
    */
   readonly readmit?: boolean;
   /**
-   * With a registry, makes `removePeer` reject with `BAD_TARGET` for the last voter with a priority above 0, without which no leader
-   * can be elected. The leader's setting applies, so use the same on all nodes. @default false
+   * With a registry, makes `removePeer` reject with `BAD_TARGET` for the last voter with a priority above 0,
+   * without which no leader can be elected. The leader's setting applies, so use the same on all nodes.
+   * @default false
    */
   readonly requireElectable?: boolean;
   /** Sends heartbeats without data, as in Nacos; see `RaftNode.sendBeatOnly`. @default false */
   readonly sendBeatOnly?: boolean;
   /**
-   * Experimental. Treats a closed connection to the leader as a crash, so failover takes a few round trips. If a quorum loses its
-   * connections to a live leader, there can be two leaders for up to one lease, and only fencing tokens protect your data. Must match
-   * on all nodes. @default false
+   * Experimental. Treats a closed connection to the leader as a crash, so failover takes a few round trips.
+   * If a quorum loses its connections to a live leader, there can be two leaders for up to one lease, and
+   * only fencing tokens protect your data. Must match on all nodes.
+   * @default false
    */
   readonly releaseOnDisconnect?: boolean;
 }

@@ -15,10 +15,15 @@ import {
 import type { ResolvedOptions } from './options.js';
 import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warnings.js';
 
-/** A registry of this many characters needs over 1 GiB of memory, which deserves a warning whatever the limit. */
+/**
+ * A registry of this many characters needs over 1 GiB of memory, which deserves a warning whatever the limit.
+ */
 const LARGE_DATA_SIZE = 2 ** 29;
 
-/** What `NodeWarnings` reads from its node. These are functions, because a listener can stop the node between two warnings. */
+/**
+ * What `NodeWarnings` reads from its node. These are functions, because a listener can stop the node between
+ * two warnings.
+ */
 export interface WarningSource {
   /** Returns null while the node is not running. */
   core(): RaftCore | null;
@@ -65,7 +70,10 @@ export class NodeWarnings {
     if (this.#node.core()?.votes) this.#compareMembers();
   }
 
-  /** Warns that a voter cannot vote. Joining nodes and observers are not expected to vote, so they do not warn. */
+  /**
+   * Warns that a voter cannot vote. Joining nodes and observers are not expected to vote, so they do not
+   * warn.
+   */
   onLearner(): void {
     const { ip, members, readmit } = this.#options;
     if (Membership.of(members).member(ip)?.observer === false)
@@ -79,7 +87,10 @@ export class NodeWarnings {
     this.#isDataStale = voter !== undefined;
   }
 
-  /** Compares the `members` option with the stored list once per start. A learner waits, because it replays outdated lists. */
+  /**
+   * Compares the `members` option with the stored list once per start. A learner waits, because it replays
+   * outdated lists.
+   */
   #compareMembers(): void {
     const core = this.#node.core();
     if (this.#hasComparedMembers || !core?.datums?.members || core.isLearner) return;

@@ -220,7 +220,10 @@ function ofFollowers(name: ScalarField<LinkMetrics>): Read {
   };
 }
 
-/** Returns a source's health. A source that was written for an older version may have no health, or only some of its fields. */
+/**
+ * Returns a source's health. A source that was written for an older version may have no health, or only some
+ * of its fields.
+ */
 function healthOf({ health }: { readonly health?: Health }): Partial<Health> {
   return health ?? {};
 }

@@ -1,4 +1,6 @@
-/** Runs `work`, and rejects with the signal's reason as soon as it is aborted, even if `work` never settles. */
+/**
+ * Runs `work`, and rejects with the signal's reason as soon as it is aborted, even if `work` never settles.
+ */
 export async function abortable<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
   signal.throwIfAborted();
   let onAbort = (): void => {};

@@ -23,8 +23,9 @@ interface Write {
 }
 
 /**
- * Acts as the second member of a replica's two-node cluster. Each `start()` of the replica creates a new arbiter. Every quorum includes
- * the arbiter, and every arbiter answers from the same shared record, so the quorums of all replicas intersect.
+ * Acts as the second member of a replica's two-node cluster. Each `start()` of the replica creates a new
+ * arbiter. Every quorum includes the arbiter, and every arbiter answers from the same shared record, so the
+ * quorums of all replicas intersect.
  *
  * ```text
  * node -> arbiter                          arbiter -> node
@@ -42,7 +43,10 @@ export class Arbiter {
   #failure: { readonly reason: string; readonly isWrite: boolean } | null = null;
   #forwarded: LeaseEntry | null = null;
   #heartbeatTerm = -1;
-  /** The term that the node asked to acquire, until the first heartbeat of that term is acknowledged. No job has started in that term. */
+  /**
+   * The term that the node asked to acquire, until the first heartbeat of that term is acknowledged. No job
+   * has started in that term.
+   */
   #unusedTerm: number | null = null;
   #isStopped = false;
   #loop: Promise<void> = Promise.resolve();
@@ -60,7 +64,10 @@ export class Arbiter {
     return this.#failure && `cannot use the shared record: ${this.#failure.reason}`;
   }
 
-  /** Rejects if the record is misconfigured. An outage only causes a warning, so that the service can still start. */
+  /**
+   * Rejects if the record is misconfigured. An outage only causes a warning, so that the service can still
+   * start.
+   */
   async start(): Promise<void> {
     await this.lease.refresh().catch((error: unknown) => {
       if (error instanceof RaftError && error.code !== 'TIMEOUT') throw error;
@@ -74,7 +81,8 @@ export class Arbiter {
     if (request.type !== 'vote' && request.type !== 'beat' && request.type !== 'transfer') return reply;
     const { ip, term } = request.peer;
     if (request.type === 'vote') {
-      // Denying every pre-vote keeps the node's own timer from starting an election. Only the arbiter knows when the entry expires.
+      // Denying every pre-vote keeps the node's own timer from starting an election. Only the arbiter knows
+      // when the entry expires.
       if (request.preVote === true) return { ...reply, granted: false, round: request.round };
       const granted = await this.#enqueue('acquire', term, signal);
       return { ...reply, term, granted, voteFor: granted ? ip : null };
@@ -82,8 +90,9 @@ export class Arbiter {
     if (!(await this.#enqueue(request.type === 'beat' ? 'renew' : 'release', term, signal)))
       throw new RaftError('UNREACHABLE', this.problem ?? 'the shared record was not updated');
     if (request.type !== 'beat') return reply;
-    // The arbiter replies on behalf of all other replicas. It reports their jobs as failed until one of them asks to take over,
-    // so that a leader whose job is failing does not hand over to a replica that would fail too.
+    // The arbiter replies on behalf of all other replicas. It reports their jobs as failed until one of them
+    // asks to take over, so that a leader whose job is failing does not hand over to a replica that would
+    // fail too.
     return {
       ...reply,
       term,
@@ -100,7 +109,8 @@ export class Arbiter {
     this.#wake();
     const term = this.#unusedTerm;
     if (term !== null) {
-      // The node may hold the entry without knowing it, and then sends no transfer. Release the entry here, or the other replicas would wait for a full timeout.
+      // The node may hold the entry without knowing it, and then sends no transfer. Release the entry here,
+      // or the other replicas would wait for a full timeout.
       await this.#loop;
       await this.lease.release(term).catch(() => {});
     }
@@ -125,7 +135,8 @@ export class Arbiter {
     while (!this.#isStopped) {
       this.#forwardChange();
       const { entry, expiresAt, ownTerm } = this.lease;
-      // Poll faster while the entry is a candidate's, because the candidate will renew it as soon as it learns that it has won.
+      // Poll faster while the entry is a candidate's, because the candidate will renew it as soon as it
+      // learns that it has won.
       const intervalMs = timing.heartbeatMs / (entry?.candidate === true && expiresAt > calledAt ? 5 : 1);
       // A holder does not poll, because its renewals already reveal any change.
       const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : intervalMs;
@@ -148,8 +159,8 @@ export class Arbiter {
     } catch (error) {
       return this.#onFailure(error, false);
     }
-    // A successful read does not clear a write failure, because a read-only standby also answers reads. The failure is cleared once
-    // the read shows a new entry that is not merely a candidate's.
+    // A successful read does not clear a write failure, because a read-only standby also answers reads. The
+    // failure is cleared once the read shows a new entry that is not merely a candidate's.
     const { entry } = this.lease;
     if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
       this.#failure = null;
@@ -184,7 +195,10 @@ export class Arbiter {
     this.#watchExpiry();
   }
 
-  /** Calls `onChange` now, and again when the other holder's entry expires. This needs its own timer, because the loop may be stuck in a call at that time. */
+  /**
+   * Calls `onChange` now, and again when the other holder's entry expires. This needs its own timer, because
+   * the loop may be stuck in a call at that time.
+   */
   #watchExpiry(): void {
     const { clock, onChange } = this.#options;
     this.#cancelExpiry();
@@ -195,7 +209,10 @@ export class Arbiter {
     onChange();
   }
 
-  /** Makes the node a follower. The heartbeat's term is chosen so that the node accepts it: the node rejects a lower term, and a term in which it was the leader. */
+  /**
+   * Makes the node a follower. The heartbeat's term is chosen so that the node accepts it: the node rejects a
+   * lower term, and a term in which it was the leader.
+   */
   #sendHeartbeat(minTerm = 0): PeerSnapshot {
     const nodeTerm = this.#options.node().term;
     const acceptable = nodeTerm > this.#heartbeatTerm ? nodeTerm + 1 : this.#heartbeatTerm;

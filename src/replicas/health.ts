@@ -1,7 +1,10 @@
 import { describeDelay, describeJobFaults, stoppedHealth } from '../runtime/health/health.js';
 import type { Health, RaftMetrics } from '../wire/metrics-reply.js';
 
-/** Restates the node's health in terms of the record. `problem` says why the record cannot be used, and is null while the record works. */
+/**
+ * Restates the node's health in terms of the record. `problem` says why the record cannot be used, and is
+ * null while the record works.
+ */
 export function replicaHealth(
   { ip, isRunning, leader, health }: RaftMetrics,
   problem: string | null,

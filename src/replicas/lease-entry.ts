@@ -1,13 +1,19 @@
 import { RaftError, shortText } from '../core/errors.js';
 import { MAX_MS } from '../core/timing.js';
 
-/** The version of the entry's format. Readers ignore unknown fields, so raise it only to lock older replicas out of the election. */
+/**
+ * The version of the entry's format. Readers ignore unknown fields, so raise it only to lock older replicas
+ * out of the election.
+ */
 const FORMAT = 1;
 const KIND = 'raftbeat-lease';
 
 /** The content of a record that replicas use for their election. */
 export interface LeaseEntry {
-  /** A replica writes `vacant` when it finds the record missing, because an unknown replica may still hold the lease. */
+  /**
+   * A replica writes `vacant` when it finds the record missing, because an unknown replica may still hold the
+   * lease.
+   */
   readonly state: 'held' | 'released' | 'vacant';
   /** A random id that the writing replica generated when it started. */
   readonly writer: string;
@@ -17,9 +23,15 @@ export interface LeaseEntry {
   readonly term: number;
   /** How long the entry must stay unchanged before another replica may replace it. */
   readonly timeoutMs: number;
-  /** Set on the write that acquires the lease. The writer becomes the leader only after it has renewed the entry. */
+  /**
+   * Set on the write that acquires the lease. The writer becomes the leader only after it has renewed the
+   * entry.
+   */
   readonly candidate?: true;
-  /** The holder writes `offered` while its job keeps failing. A replica on which the job has not failed writes `requested` to take over. */
+  /**
+   * The holder writes `offered` while its job keeps failing. A replica on which the job has not failed writes
+   * `requested` to take over.
+   */
   readonly turn?: 'offered' | 'requested';
 }
 
@@ -27,7 +39,10 @@ export function encodeEntry(entry: LeaseEntry): string {
   return JSON.stringify({ kind: KIND, format: FORMAT, ...entry });
 }
 
-/** @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`. A replica never overwrites a value that it cannot decode */
+/**
+ * @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`. A replica never overwrites a value
+ *   that it cannot decode
+ */
 export function decodeEntry(value: string): LeaseEntry {
   const { kind, format, ...entry } = parse(value);
   if (kind !== KIND)

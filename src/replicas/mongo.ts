@@ -4,7 +4,10 @@ import { reasonOf } from '../runtime/reason.js';
 import { abortable } from './abortable.js';
 import type { DedicatedRecord, RecordCallOptions, SharedRecord } from './record.js';
 
-/** A `Collection` from the `mongodb` package. Only its shape is declared, so that raftbeat does not depend on `mongodb`. */
+/**
+ * A `Collection` from the `mongodb` package. Only its shape is declared, so that raftbeat does not depend on
+ * `mongodb`.
+ */
 export interface MongoCollection {
   findOne(filter: never, options: never): Promise<unknown>;
   insertOne(document: never, options: never): Promise<unknown>;
@@ -35,7 +38,10 @@ const EXACT_MATCH = { collation: { locale: 'simple' } };
 const PLAIN_REPLY = { raw: false, promoteValues: true };
 
 const DUPLICATE_KEY = 11_000;
-/** The error codes that retrying cannot fix: Unauthorized, AuthenticationFailed, DocumentValidationFailure, and a duplicate key in an index other than `_id`. */
+/**
+ * The error codes that retrying cannot fix: Unauthorized, AuthenticationFailed, DocumentValidationFailure,
+ * and a duplicate key in an index other than `_id`.
+ */
 const MISCONFIGURED: readonly unknown[] = [13, 18, 121, DUPLICATE_KEY];
 
 const CLIENT_CLOSED =
@@ -47,14 +53,16 @@ const NOT_A_COLLECTION =
   "With Mongoose, pass connection.db.collection('raftbeat') once it has connected";
 
 /**
- * Returns a record stored in the document `{ _id: name, value }`, which is created on first use. Writes wait for a majority, and reads go
- * to the primary, whatever the client's settings. Calls use the client's connection pool, so the leader can lose its lease if the pool is exhausted.
+ * Returns a record stored in the document `{ _id: name, value }`, which is created on first use. Writes wait
+ * for a majority, and reads go to the primary, whatever the client's settings. Calls use the client's
+ * connection pool, so the leader can lose its lease if the pool is exhausted.
  *
  * @param name the document's `_id`. Each election needs its own name, and so do the schedules of each service
  * @throws RaftError `BAD_OPTION`
  */
 export function inMongo(collection: MongoCollection, name: string): SharedRecord {
-  // The `typeof` check rejects a Mongoose model, which has the same methods but is a function. The error omits the value, which may contain the password.
+  // The `typeof` check rejects a Mongoose model, which has the same methods but is a function. The error
+  // omits the value, which may contain the password.
   if (typeof collection !== 'object' || !hasMethods(collection, 'findOne', 'insertOne', 'updateOne'))
     throw new RaftError('BAD_OPTION', NOT_A_COLLECTION);
   checkOption('name', typeof name === 'string' && name !== '', 'a non-empty string', name);
@@ -72,8 +80,9 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
 }
 
 /**
- * Wraps the record so that its first read also checks the privilege to update. Otherwise a replica would notice a missing privilege only
- * when it tries to become the leader. The wrapper has no connection of its own, because the driver cannot reserve one.
+ * Wraps the record so that its first read also checks the privilege to update. Otherwise a replica would
+ * notice a missing privilege only when it tries to become the leader. The wrapper has no connection of its
+ * own, because the driver cannot reserve one.
  */
 function checkingAccess(record: SharedRecord): DedicatedRecord {
   let isChecked = false;
@@ -89,7 +98,10 @@ function checkingAccess(record: SharedRecord): DedicatedRecord {
   };
 }
 
-/** Reads with the collection's own collation, as the `_id` index does, so that it also finds a differently spelled `_id` that would block the insert. */
+/**
+ * Reads with the collection's own collation, as the `_id` index does, so that it also finds a differently
+ * spelled `_id` that would block the insert.
+ */
 async function read(documents: Collection, _id: string, common: object): Promise<string | null> {
   const document = await documents.findOne({ _id }, { ...common, ...PRIMARY_READ });
   if (document === null) return null;
@@ -128,8 +140,9 @@ async function update(
 }
 
 /**
- * Runs one driver call with time limits, because the driver cannot abort a write. `maxTimeMS` makes the server give up, and `socketTimeoutMS`
- * makes the driver close an unresponsive connection. `timeoutMS` would do both, but can crash the process in drivers 6.11 to 6.14.
+ * Runs one driver call with time limits, because the driver cannot abort a write. `maxTimeMS` makes the
+ * server give up, and `socketTimeoutMS` makes the driver close an unresponsive connection. `timeoutMS` would
+ * do both, but can crash the process in drivers 6.11 to 6.14.
  */
 async function call<T>(
   { signal, timeoutMs }: RecordCallOptions,

@@ -10,14 +10,21 @@ export interface ReplicaOptions
     RuntimeOptions,
     'heartbeatMs' | 'clockDrift' | 'handoverMs' | 'stopOnSignals' | 'logger' | 'clock' | 'random'
   > {
-  /** The record that decides the election, such as `inPostgres(pool, 'billing')`. All replicas must use the same one. */
+  /**
+   * The record that decides the election, such as `inPostgres(pool, 'billing')`. All replicas must use the
+   * same one.
+   */
   readonly record: SharedRecord;
   /**
-   * How other replicas, logs and metrics refer to this process, in 1 to 1,000 characters. Use its URL to forward requests to the leader.
-   * It does not have to be unique. @default the host name and process id
+   * How other replicas, logs and metrics refer to this process, in 1 to 1,000 characters. Use its URL to
+   * forward requests to the leader. It does not have to be unique.
+   * @default the host name and process id
    */
   readonly label?: string | undefined;
-  /** The election timeout, in ms: how long other replicas wait after this one's last renewal. At least 10. @default 5000 */
+  /**
+   * The election timeout, in ms: how long other replicas wait after this one's last renewal. At least 10.
+   * @default 5000
+   */
   readonly leaderTimeoutMs?: number;
 }
 
@@ -36,7 +43,10 @@ const KEYS: readonly string[] = [
 
 const MAX_LABEL_LENGTH = 1_000;
 
-/** Validates the options that are specific to a replica, and applies the default label. @throws RaftError `BAD_OPTION` */
+/**
+ * Validates the options that are specific to a replica, and applies the default label.
+ * @throws RaftError `BAD_OPTION`
+ */
 export function resolveReplicaOptions(
   options: WithAnyLogger<ReplicaOptions>,
 ): WithAnyLogger<ReplicaOptions> & { readonly label: string } {

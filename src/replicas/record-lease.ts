@@ -19,8 +19,9 @@ export interface LeaseOptions {
 type Change = Pick<LeaseEntry, 'state' | 'term' | 'candidate'>;
 
 /**
- * Holds a running replica's view of the record, and implements the rules for changing the record (protocol, section 6). Calls must not
- * overlap. A call that rejects leaves the view unchanged. If its swap took effect anyway, the next swap fails and the record is read again.
+ * Holds a running replica's view of the record, and implements the rules for changing the record (protocol,
+ * section 6). Calls must not overlap. A call that rejects leaves the view unchanged. If its swap took effect
+ * anyway, the next swap fails and the record is read again.
  */
 export class RecordLease {
   /** The last entry read or written. */
@@ -29,7 +30,10 @@ export class RecordLease {
   expiresAt: number = Infinity;
   /** The highest term seen. It can exceed the entry's term after the database is restored from a backup. */
   highestTerm = 0;
-  /** The id is random. If it were derived from the label, two workers with the same label would each treat the other's entry as their own. */
+  /**
+   * The id is random. If it were derived from the label, two workers with the same label would each treat the
+   * other's entry as their own.
+   */
   readonly #id: string = crypto.randomUUID();
   readonly #options: LeaseOptions;
   readonly #dedicated: DedicatedRecord | undefined;
@@ -56,7 +60,10 @@ export class RecordLease {
     return this.entry?.state === 'held' && this.entry.writer === this.#id ? this.entry.term : null;
   }
 
-  /** The unexpired entry of another replica, or null. A candidate's entry does not count, because the candidate may never learn that its write succeeded. */
+  /**
+   * The unexpired entry of another replica, or null. A candidate's entry does not count, because the
+   * candidate may never learn that its write succeeded.
+   */
   get otherHolder(): LeaseEntry | null {
     const isLeading = this.entry?.state === 'held' && this.entry.candidate !== true;
     return isLeading && this.ownTerm === null && !this.isExpired ? this.entry : null;
@@ -67,7 +74,10 @@ export class RecordLease {
     return this.#requestedTerm !== null && this.#requestedTerm === this.ownTerm;
   }
 
-  /** Asks to take over from a holder whose job keeps failing. The holder keeps the lease, and merely has to retry its next swap. */
+  /**
+   * Asks to take over from a holder whose job keeps failing. The holder keeps the lease, and merely has to
+   * retry its next swap.
+   */
   async requestTurn(): Promise<void> {
     const holder = this.otherHolder;
     if (holder?.turn === 'offered' && !this.#options.hasFailedJob())
@@ -77,8 +87,9 @@ export class RecordLease {
   /** Reads the record, and creates it if it is missing. */
   async refresh(): Promise<void> {
     if (await this.#read()) return;
-    // The record may have been deleted while a leader held the lease, so write a unique `vacant` entry and wait for that to expire.
-    // Seeing no record for a whole timeout would prove nothing: a record can be created and deleted again between two reads.
+    // The record may have been deleted while a leader held the lease, so write a unique `vacant` entry and
+    // wait for that to expire. Seeing no record for a whole timeout would prove nothing: a record can be
+    // created and deleted again between two reads.
     const timeoutMs = Math.max(this.#options.timing.leaderTimeoutMs, this.entry?.timeoutMs ?? 0);
     if (!(await this.#swap(null, { state: 'vacant', term: this.highestTerm, timeoutMs }))) await this.#read();
   }
@@ -132,14 +143,18 @@ export class RecordLease {
   async #store(expected: string | null, entry: LeaseEntry): Promise<boolean> {
     const next = encodeEntry(entry);
     const isStored = await this.#call((record, options) => record.swap(expected, next, options));
-    // A custom record might return its driver's result object. That is truthy even when no row matched, so every replica would become the leader.
+    // A custom record might return its driver's result object. That is truthy even when no row matched, so
+    // every replica would become the leader.
     if (typeof isStored !== 'boolean')
       throw new RaftError('BAD_REPLY', `record.swap() must return a boolean, got ${typeof isStored}`);
     if (isStored) this.#observe(next);
     return isStored;
   }
 
-  /** Takes note of a value. Its timeout counts from now, and not from the start of the read, because a slow read can return a renewal that was written after the read began. */
+  /**
+   * Takes note of a value. Its timeout counts from now, and not from the start of the read, because a slow
+   * read can return a renewal that was written after the read began.
+   */
   #observe(value: string): void {
     if (value === this.#value) return;
     const entry = decodeEntry(value);
@@ -152,21 +167,28 @@ export class RecordLease {
     if (entry.turn === 'requested') this.#requestedTerm = entry.term;
   }
 
-  /** How long to wait before taking a released lease. A replica with a failed job waits, so that the others, which poll once per heartbeat, take it first. */
+  /**
+   * How long to wait before taking a released lease. A replica with a failed job waits, so that the others,
+   * which poll once per heartbeat, take it first.
+   */
   get #deferralMs(): number {
     const { hasFailedJob, timing } = this.#options;
     return hasFailedJob() ? 2 * timing.heartbeatMs : 0;
   }
 
   /**
-   * Whether the entry is a release that lets this replica skip the timeout. The replica that released the lease must wait, so that another
-   * replica wins. So must a replica that has seen a higher term: the release then comes from a backup, and a later leader may be active.
+   * Whether the entry is a release that lets this replica skip the timeout. The replica that released the
+   * lease must wait, so that another replica wins. So must a replica that has seen a higher term: the release
+   * then comes from a backup, and a later leader may be active.
    */
   #isHandover({ state, writer, term }: LeaseEntry): boolean {
     return state === 'released' && writer !== this.#id && term >= this.highestTerm;
   }
 
-  /** Warns if the record was deleted or its term went back. A lost write of a candidate is ignored, because no job has run in its term. */
+  /**
+   * Warns if the record was deleted or its term went back. A lost write of a candidate is ignored, because no
+   * job has run in its term.
+   */
   #warnIfRolledBack({ state, term, candidate }: LeaseEntry): void {
     const ledTerm = this.#ledTerm;
     const isLost = state === 'vacant' ? this.entry !== null : term < (ledTerm ?? 0);
@@ -181,7 +203,10 @@ export class RecordLease {
     });
   }
 
-  /** Calls the record with a limit of half the election timeout, which leaves a leader time to reconnect and renew before its lease ends. */
+  /**
+   * Calls the record with a limit of half the election timeout, which leaves a leader time to reconnect and
+   * renew before its lease ends.
+   */
   async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
     const { clock, timing, record } = this.#options;
     const call = new AbortController();
@@ -189,7 +214,8 @@ export class RecordLease {
     if (this.#isClosed) call.abort();
     const limitMs = timing.leaderTimeoutMs / 2;
     const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `no response within ${limitMs} ms`));
-    // Process pending I/O before timing out: if the event loop was blocked, the response may already be waiting in the socket.
+    // Process pending I/O before timing out: if the event loop was blocked, the response may already be
+    // waiting in the socket.
     const cancelTimer = clock.setTimer(() => clock.afterMail(timeOut), limitMs);
     try {
       const options = { signal: call.signal, timeoutMs: limitMs };

@@ -11,18 +11,22 @@ export interface RecordCallOptions {
 /**
  * One string that all instances of a service can read and update with compare-and-swap.
  *
- * Swaps must be atomic, totally ordered and never undone. Stale reads affect availability, never safety. Reject with a `RaftError`
- * for a problem that retrying cannot fix, such as a missing privilege; any other error counts as an outage. Test an implementation
- * with `recordContract` from `raftbeat/testing`.
+ * Swaps must be atomic, totally ordered and never undone. Stale reads affect availability, never safety.
+ * Reject with a `RaftError` for a problem that retrying cannot fix, such as a missing privilege; any other
+ * error counts as an outage. Test an implementation with `recordContract` from `raftbeat/testing`.
  */
 export interface SharedRecord {
   /** Returns the current value, or null if there is none. */
   read(options: RecordCallOptions): Promise<string | null>;
-  /** Stores `next` only if the record equals `expected`, and returns whether it did. If it rejects or is aborted, it may still take effect. */
+  /**
+   * Stores `next` only if the record equals `expected`, and returns whether it did. If it rejects or is
+   * aborted, it may still take effect.
+   */
   swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean>;
   /**
-   * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls it at each `start()`, makes
-   * one call at a time, and closes it at `stop()`. Omit it if the record does not share a connection pool.
+   * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls it
+   * at each `start()`, makes one call at a time, and closes it at `stop()`. Omit it if the record does not
+   * share a connection pool.
    *
    * @param warn a callback that makes the replica emit a warning
    */

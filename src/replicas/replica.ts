@@ -39,7 +39,10 @@ export interface ReplicaEvents extends RaftEvents {
 
 const NODE_ID = 'replica';
 
-/** A store that saves nothing. The shared record decides the election, so the inner node has nothing to persist or to recover. */
+/**
+ * A store that saves nothing. The shared record decides the election, so the inner node has nothing to
+ * persist or to recover.
+ */
 const NO_STORE: RaftStore = {
   durable: false,
   open: async () => ({ term: 0, voteFor: null, promisedMs: 0 }),
@@ -48,10 +51,11 @@ const NO_STORE: RaftStore = {
 };
 
 /**
- * Elects a leader among identical processes that have no disks or stable names, with a lease in a shared record.
+ * Elects a leader among identical processes that have no disks or stable names, with a lease in a shared
+ * record.
  *
- * At most one replica is the leader at any time, provided that the database never loses an acknowledged write and clocks run within
- * `clockDrift` of real time. There is no leader while the database is down.
+ * At most one replica is the leader at any time, provided that the database never loses an acknowledged write
+ * and clocks run within `clockDrift` of real time. There is no leader while the database is down.
  */
 export class Replica extends Emitter<ReplicaEvents> implements Elector {
   /** How other replicas, logs and metrics refer to this process. */
@@ -62,7 +66,10 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   readonly #noLeader: NoLeaderWatch;
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
   #arbiter: Arbiter | null = null;
-  /** The leader in the last `makeLeader` event, until `leaderLost`. `isSelf` is needed because several replicas may have the same label. */
+  /**
+   * The leader in the last `makeLeader` event, until `leaderLost`. `isSelf` is needed because several
+   * replicas may have the same label.
+   */
   #announced: { readonly leader: PeerSnapshot; readonly isSelf: boolean } | null = null;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
@@ -116,12 +123,18 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     return this.#arbiter?.lease.entry?.term ?? 0;
   }
 
-  /** The current leader, or null. Its `ip` is its label. After a crash, it can be out of date for one election timeout. */
+  /**
+   * The current leader, or null. Its `ip` is its label. After a crash, it can be out of date for one election
+   * timeout.
+   */
   get leader(): PeerSnapshot | null {
     return this.#announced?.isSelf === true && !this.isLeader() ? null : (this.#announced?.leader ?? null);
   }
 
-  /** The term while this replica is the leader, otherwise null. Tokens are at least the Unix time in ms: store them as `bigint`. */
+  /**
+   * The term while this replica is the leader, otherwise null. Tokens are at least the Unix time in ms: store
+   * them as `bigint`.
+   */
   get fencingToken(): number | null {
     return this.#node.fencingToken;
   }
@@ -135,17 +148,20 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * Reads the record and joins the election. Idempotent. If the database is unreachable, it resolves with a `RECORD_UNAVAILABLE`
-   * warning, and the replica keeps retrying.
+   * Reads the record and joins the election. Idempotent. If the database is unreachable, it resolves with a
+   * `RECORD_UNAVAILABLE` warning, and the replica keeps retrying.
    *
-   * @throws RaftError `STORE_FAILED` for wrong credentials or missing privileges; `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`
-   * if the record contains something other than a supported lease
+   * @throws RaftError `STORE_FAILED` for wrong credentials or missing privileges; `STORE_MISMATCH`,
+   *   `STORE_TOO_NEW` or `STORE_CORRUPT` if the record contains something other than a supported lease
    */
   start(): Promise<void> {
     return this.#node.start();
   }
 
-  /** Waits up to `handoverMs` for running jobs, releases the lease and closes the dedicated connection. Idempotent. */
+  /**
+   * Waits up to `handoverMs` for running jobs, releases the lease and closes the dedicated connection.
+   * Idempotent.
+   */
   stop(): Promise<void> {
     return this.#node.stop();
   }
@@ -156,7 +172,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
-    // Wait on the inner node first, because its wait survives a restart. It can resolve before a replica leads, so check again afterwards.
+    // Wait on the inner node first, because its wait survives a restart. It can resolve before a replica
+    // leads, so check again afterwards.
     if (this.leader === null) await this.#node.waitForLeader(options);
     if (this.#arbiter === null) throw notRunning('node');
     return this.leader ?? this.#leaderWaiters.next(options.signal);
@@ -171,10 +188,11 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * Waits up to `handoverMs` for running jobs, then releases the lease to whichever replica reads the record next. If there is none,
-   * this replica becomes the leader again after one election timeout.
+   * Waits up to `handoverMs` for running jobs, then releases the lease to whichever replica reads the record
+   * next. If there is none, this replica becomes the leader again after one election timeout.
    *
-   * @throws RaftError `NOT_LEADER` or `NOT_RUNNING`. After any other code leadership has ended too, and the lease expires by itself
+   * @throws RaftError `NOT_LEADER` or `NOT_RUNNING`. After any other code leadership has ended too, and the
+   *   lease expires by itself
    */
   async resign(): Promise<void> {
     try {
@@ -227,7 +245,10 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     };
   }
 
-  /** Re-emits the inner node's events. Leader events pass only if they are about this replica, because the node sees every other replica as the arbiter. */
+  /**
+   * Re-emits the inner node's events. Leader events pass only if they are about this replica, because the
+   * node sees every other replica as the arbiter.
+   */
   #forwardEvents(): void {
     const node = this.#node;
     node.on('error', (error) => this.emit('error', this.#withLabel(error)));

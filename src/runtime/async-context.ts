@@ -1,4 +1,6 @@
-/** Keeps the application's `AsyncLocalStorage` contexts out of the library. Browsers have no such contexts. */
+/**
+ * Keeps the application's `AsyncLocalStorage` contexts out of the library. Browsers have no such contexts.
+ */
 
 import { clearAsyncContext } from '../workarounds/clear-async-context.js';
 
@@ -24,14 +26,20 @@ const { process } = globalThis as {
 };
 const hooks = process?.getBuiltinModule?.('async_hooks');
 
-/** Captures the current async context. The resource is marked as destroyed at once, so that tools such as `jest --detectOpenHandles` do not report it. It remains usable. */
+/**
+ * Captures the current async context. The resource is marked as destroyed at once, so that tools such as
+ * `jest --detectOpenHandles` do not report it. It remains usable.
+ */
 function captureContext(): AsyncResource | undefined {
   const resource = hooks && new hooks.AsyncResource('raftbeat', { requireManualDestroy: true });
   resource?.emitDestroy();
   return resource;
 }
 
-/** A context without values. It is cleared because a lazy `import()` can load this module inside a request, and every heartbeat would then join that request's trace. */
+/**
+ * A context without values. It is cleared because a lazy `import()` can load this module inside a request,
+ * and every heartbeat would then join that request's trace.
+ */
 const emptyContext = captureContext();
 if (emptyContext !== undefined) clearAsyncContext(emptyContext);
 
@@ -40,7 +48,8 @@ if (emptyContext !== undefined) clearAsyncContext(emptyContext);
  * belong neither to the caller's trace nor to the caller's job.
  */
 export function detached<T>(work: () => T): T {
-  // Each call gets a copy: before Node 24, a listener's `run()` or `enterWith()` writes to the current resource.
+  // Each call gets a copy: before Node 24, a listener's `run()` or `enterWith()` writes to the current
+  // resource.
   const context = emptyContext?.runInAsyncScope(captureContext);
   return context === undefined ? work() : context.runInAsyncScope(work);
 }

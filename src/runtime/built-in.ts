@@ -5,7 +5,9 @@ interface BuiltIns {
   readonly Promise: Promise<unknown>;
 }
 
-/** Like `instanceof`, but also true for a value from another realm, such as one that Node creates under Jest. */
+/**
+ * Like `instanceof`, but also true for a value from another realm, such as one that Node creates under Jest.
+ */
 export function isBuiltIn<Name extends keyof BuiltIns>(value: unknown, name: Name): value is BuiltIns[Name] {
   return Object.prototype.toString.call(value) === `[object ${name}]`;
 }

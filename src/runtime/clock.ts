@@ -18,7 +18,8 @@ export const systemClock: Clock = {
   wallNow: () => Date.now(),
   setTimer(run, ms) {
     let timer: ReturnType<typeof setTimeout>;
-    // Split long delays, because `setTimeout` fires at once above MAX_MS. A multiple of a valid option can be that long.
+    // Split long delays, because `setTimeout` fires at once above MAX_MS. A multiple of a valid option can be
+    // that long.
     const wait = (leftMs: number): void => {
       timer = leftMs > MAX_MS ? setTimeout(() => wait(leftMs - MAX_MS), MAX_MS) : setTimeout(run, leftMs);
     };
@@ -36,14 +37,14 @@ export const systemClock: Clock = {
 const JITTER_MS = 2;
 
 /**
- * Returns a monotonic time function that detects system suspend. The monotonic clock may stop during a suspend, which
- * would stretch a lease (section 3, lease). Whenever the wall clock has advanced further, `onJump` receives the
- * difference in ms.
+ * Returns a monotonic time function that detects system suspend. The monotonic clock may stop during a
+ * suspend, which would stretch a lease (section 3, lease). Whenever the wall clock has advanced further,
+ * `onJump` receives the difference in ms.
  */
 export function suspendAwareNow(clock: Clock, onJump: (ms: number) => void): () => number {
   let offsetMs = -clock.now() + clock.wallNow();
-  // A GC pause between two reads must not look like a jump. Backward jumps are therefore measured against the monotonic
-  // read before the wall clock read, and forward jumps against the one after it.
+  // A GC pause between two reads must not look like a jump. Backward jumps are therefore measured against the
+  // monotonic read before the wall clock read, and forward jumps against the one after it.
   return () => {
     const before = clock.now();
     const wall = clock.wallNow();

@@ -32,7 +32,9 @@ export class CoreElection implements Election {
     return core.peers.isNacos ? core.peers.otherVoters : core.liveSuccessors();
   }
 
-  /** The Nacos protocol has no leadership transfer, so a Nacos leader steps down and sits out one election. */
+  /**
+   * The Nacos protocol has no leadership transfer, so a Nacos leader steps down and sits out one election.
+   */
   transfer(to?: string): Promise<unknown> {
     if (!this.#mailbox.core.peers.isNacos) return this.#mailbox.transferLeadership(to);
     return this.#mailbox.post((core, now) => core.standBack(2 * core.timing.leaderTimeoutMs, now));

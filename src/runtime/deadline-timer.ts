@@ -3,8 +3,9 @@ import { detached } from './async-context.js';
 import type { Clock } from './clock.js';
 
 /**
- * A single timer for the earliest deadline. It may fire early, so the callback must check the clock. The callback runs
- * after pending I/O: a process that was paused must read queued heartbeats before it decides that the leader is down.
+ * A single timer for the earliest deadline. It may fire early, so the callback must check the clock. The
+ * callback runs after pending I/O: a process that was paused must read queued heartbeats before it decides
+ * that the leader is down.
  */
 export class DeadlineTimer {
   readonly #clock: Clock;
@@ -24,7 +25,10 @@ export class DeadlineTimer {
     return this.#at;
   }
 
-  /** Fires at `due` or earlier. An earlier timer is kept, because a spurious wakeup is cheaper than a new timer. */
+  /**
+   * Fires at `due` or earlier. An earlier timer is kept, because a spurious wakeup is cheaper than a new
+   * timer.
+   */
   set(due: number): void {
     if (due >= this.#at) return;
     this.#cancel();

@@ -49,7 +49,9 @@ export class Dispatcher {
   }
 
   /**
-   * Fetches a peer's state. A joining core repeats this request, so only one per peer is sent at a time. It also gets a longer deadline, because processes that start together on a slow machine can take seconds to reply.
+   * Fetches a peer's state. A joining core repeats this request, so only one per peer is sent at a time. It
+   * also gets a longer deadline, because processes that start together on a slow machine can take seconds to
+   * reply.
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
     if (id === undefined) {
@@ -70,7 +72,9 @@ export class Dispatcher {
   }
 
   /**
-   * Handles a peer's query. If `id` shows that the peer has just started, our next query to it goes out at once. A broker or firewall may have dropped our previous query, and waiting for its deadline would delay the first election by several timeouts.
+   * Handles a peer's query. If `id` shows that the peer has just started, our next query to it goes out at
+   * once. A broker or firewall may have dropped our previous query, and waiting for its deadline would delay
+   * the first election by several timeouts.
    */
   onQuery(sender: string, id: number): void {
     const { peers } = this.#mailbox.core;
@@ -81,8 +85,9 @@ export class Dispatcher {
   }
 
   /**
-   * Sends Nacos changes one at a time, in term order. A Nacos server rejects a change that arrives after a later one.
-   * Its term then lags permanently, which lets a stale leader win an election and delete acknowledged data.
+   * Sends Nacos changes one at a time, in term order. A Nacos server rejects a change that arrives after a
+   * later one. Its term then lags permanently, which lets a stale leader win an election and delete
+   * acknowledged data.
    */
   #sendInOrder(to: string, change: RaftRequest): void {
     const waiting = this.#nacosQueues.get(to);
@@ -96,7 +101,8 @@ export class Dispatcher {
 
   #sendChange(to: string, change: RaftRequest): void {
     this.#dispatch([to], change, (error) => {
-      // Drop the queue of an unresponsive peer, or each entry would take a full timeout. The next heartbeat syncs it.
+      // Drop the queue of an unresponsive peer, or each entry would take a full timeout. The next heartbeat
+      // syncs it.
       const isSilent = error?.code === 'TIMEOUT' || error?.code === 'NOT_RUNNING';
       const next = isSilent ? undefined : this.#nacosQueues.get(to)?.shift();
       if (next === undefined) this.#nacosQueues.delete(to);

@@ -15,7 +15,9 @@ import type { JobOptions, LeaderContext, WaitOptions } from './jobs/types.js';
  * - Only a node keeps its `term` after a stop. A stopped group or replica reports 0.
  */
 export interface Elector {
-  /** The local Raft state. `LEADER` does not imply a valid lease, so guard leader-only work with `isLeader()`. */
+  /**
+   * The local Raft state. `LEADER` does not imply a valid lease, so guard leader-only work with `isLeader()`.
+   */
   readonly state: PeerState;
 
   /** The latest term that this process knows of. */
@@ -25,9 +27,9 @@ export interface Elector {
   readonly leader: PeerSnapshot | null;
 
   /**
-   * The current term while `isLeader()` is true, otherwise null. Send it with each external write, so that the
-   * receiver can reject writes from an earlier leader. Each leadership gets a higher token, unless all stores
-   * are lost.
+   * The current term while `isLeader()` is true, otherwise null. Send it with each external write, so that
+   * the receiver can reject writes from an earlier leader. Each leadership gets a higher token, unless all
+   * stores are lost.
    */
   readonly fencingToken: number | null;
 
@@ -39,8 +41,8 @@ export interface Elector {
 
   /**
    * Whether this process is the leader and holds a valid lease. Each call checks the clock, so the result is
-   * correct even right after a process pause; an expired lease also aborts the jobs' signals. Returns false as
-   * soon as a handover begins. It performs no I/O, so you can call it before every leader-only step.
+   * correct even right after a process pause; an expired lease also aborts the jobs' signals. Returns false
+   * as soon as a handover begins. It performs no I/O, so you can call it before every leader-only step.
    */
   isLeader(): boolean;
 
@@ -66,9 +68,9 @@ export interface Elector {
    * new run never starts before the previous one has ended. Resolves when the elector stops, the host leaves
    * the group, or `options.signal` is aborted.
    *
-   * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits `error`
-   * instead and runs the job again. An error thrown after the signal was aborted is only emitted, and abort
-   * errors are ignored.
+   * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits
+   * `error` instead and runs the job again. An error thrown after the signal was aborted is only emitted, and
+   * abort errors are ignored.
    *
    * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector
    */
@@ -76,8 +78,8 @@ export interface Elector {
 
   /**
    * Gives up leadership. The jobs' signals are aborted immediately, and leadership moves when the jobs have
-   * ended, or after `handoverMs`. The handover does not wait for a job that makes this call, awaited or not, so
-   * make it the job's last step.
+   * ended, or after `handoverMs`. The handover does not wait for a job that makes this call, awaited or not,
+   * so make it the job's last step.
    *
    * @returns the id of the successor for a node or a group, and nothing for a replica
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `BAD_TARGET` (no successor) or `UNSUPPORTED` (Nacos rules)

@@ -22,8 +22,8 @@ export async function stored(work: () => Promise<void>): Promise<void> {
 }
 
 /**
- * Reads a field of any thrown value. Use it instead of `instanceof Error`, which is false for an error from another realm, such as
- * Node's own errors under Jest.
+ * Reads a field of any thrown value. Use it instead of `instanceof Error`, which is false for an error from
+ * another realm, such as Node's own errors under Jest.
  */
 export function errorField(error: unknown, name: 'code' | 'message' | 'name' | 'stack'): string | undefined {
   try {

@@ -1,6 +1,6 @@
 /**
- * Graceful shutdown on signals: stops all nodes and hosts, then terminates the process. If the application also handles
- * the signal, exiting is left to its handler.
+ * Graceful shutdown on signals: stops all nodes and hosts, then terminates the process. If the application
+ * also handles the signal, exiting is left to its handler.
  */
 
 import { RaftError } from '../core/errors.js';
@@ -63,8 +63,8 @@ function shutdownFailed(signal: string, cause: unknown): RaftError {
 const HANDLERS = Symbol.for('raftbeat: exits by signal');
 
 /**
- * Returns the process-wide handler for a signal, which all loaded copies of this package share. With separate handlers,
- * each copy would mistake the other for an application handler, and neither would exit.
+ * Returns the process-wide handler for a signal, which all loaded copies of this package share. With separate
+ * handlers, each copy would mistake the other for an application handler, and neither would exit.
  */
 function handlerFor(name: string): Pick<SignalHandler, 'add' | 'delete'> {
   const shared = globalThis as { [HANDLERS]?: Map<string, Pick<SignalHandler, 'add' | 'delete'>> };
@@ -95,7 +95,8 @@ class SignalHandler {
 
   delete(stop: Stop): void {
     this.#stops.delete(stop);
-    // Keep listening after a signal: many programs re-raise it after cleanup, and PID 1 ignores unhandled signals.
+    // Keep listening after a signal: many programs re-raise it after cleanup, and PID 1 ignores unhandled
+    // signals.
     if (this.#stops.size === 0 && !this.#wasSignaled) this.#unlisten();
   }
 
@@ -104,7 +105,10 @@ class SignalHandler {
     this.#process.off(this.#name, this.#onSignal);
   }
 
-  /** Detects `process.once` handlers, which may already have been removed when `#onSignal` counts the listeners. */
+  /**
+   * Detects `process.once` handlers, which may already have been removed when `#onSignal` counts the
+   * listeners.
+   */
   readonly #onListenerRemoved = (event: string): void => {
     if (event !== this.#name) return;
     this.#lostListener = true;
@@ -121,7 +125,10 @@ class SignalHandler {
     if (!hasAppHandler) this.#terminate();
   };
 
-  /** Re-raises the signal, so that a supervisor sees the real cause. Falls back to exit code 128 + the signal number. */
+  /**
+   * Re-raises the signal, so that a supervisor sees the real cause. Falls back to exit code 128 + the signal
+   * number.
+   */
   #terminate(): void {
     const { pid } = this.#process;
     const exit = (): unknown =>
@@ -132,7 +139,8 @@ class SignalHandler {
     // The kernel discards unhandled signals for PID 1.
     if (pid === 1) exit();
     else this.#process.kill(pid, this.#name);
-    // Any remaining listeners belong to signal-exit. Force the exit after a second, because two of its versions can each wait for the other.
+    // Any remaining listeners belong to signal-exit. Force the exit after a second, because two of its
+    // versions can each wait for the other.
     if (this.#process.listeners(this.#name).length > 0) setTimeout(exit, 1_000);
   }
 }

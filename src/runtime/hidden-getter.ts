@@ -1,6 +1,6 @@
 /**
- * An internal getter on a public class. Its key is a symbol, so it cannot collide with the fields of a subclass. All copies of the
- * package share that symbol.
+ * An internal getter on a public class. Its key is a symbol, so it cannot collide with the fields of a
+ * subclass. All copies of the package share that symbol.
  */
 export class HiddenGetter<Value> {
   readonly #key: symbol;

@@ -10,7 +10,10 @@ export interface LeaseSource {
   leaseLeftMs(): number;
 }
 
-/** The leader as a node or group presents it to the application: the last one announced, checked against the local lease. */
+/**
+ * The leader as a node or group presents it to the application: the last one announced, checked against the
+ * local lease.
+ */
 export class LeaderView {
   /** Null for a group until it has a job or a waiter. */
   jobs: JobRunner | null = null;
@@ -19,7 +22,10 @@ export class LeaderView {
   #source: LeaseSource | null = null;
   #announced: PeerSnapshot | null = null;
 
-  /** @param isStopping whether the host is handing over all of its groups, including those without a job runner */
+  /**
+   * @param isStopping whether the host is handing over all of its groups, including those without a job
+   *   runner
+   */
   constructor(ip: string, isStopping: () => boolean = () => false) {
     this.#ip = ip;
     this.#isStopping = isStopping;
@@ -38,7 +44,8 @@ export class LeaderView {
   /** Aborts the jobs' signals when it returns false, so that the two never disagree after a pause. */
   isLeader(): boolean {
     const isHandingOver = this.#isStopping() || this.jobs?.isHandingOver === true;
-    // A leader that is being removed starts no more work, because it hands over once its removal is committed.
+    // A leader that is being removed starts no more work, because it hands over once its removal is
+    // committed.
     if (!isHandingOver && this.#source?.isLeader() === true && this.#source.core.votes) return true;
     this.jobs?.onLeadershipLost();
     return false;

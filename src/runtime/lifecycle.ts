@@ -21,7 +21,10 @@ export class Lifecycle {
     return this.#pendingStart;
   }
 
-  /** Runs `work` after any stop in progress. If already started or starting, returns the promise of that start. */
+  /**
+   * Runs `work` after any stop in progress. If already started or starting, returns the promise of that
+   * start.
+   */
   start(work: () => Promise<void>): Promise<void> {
     return this.#starting ?? detached(() => this.#start(work));
   }
@@ -60,15 +63,16 @@ export class Lifecycle {
       this.#stopping = null;
       if (this.#starting === null) this.#signals.unlisten();
     });
-    // Record the stop before `work` runs. `work` aborts the jobs' signals, and their listeners may call `stop` or `start`.
+    // Record the stop before `work` runs. `work` aborts the jobs' signals, and their listeners may call
+    // `stop` or `start`.
     this.#stopping = stopping;
     settle(detached(() => work(started)));
     return stopping;
   }
 
   /**
-   * Runs `work` to stop after a failure. Does nothing during a stop, so that a start queued behind that stop is not
-   * cancelled by the previous run's failure.
+   * Runs `work` to stop after a failure. Does nothing during a stop, so that a start queued behind that stop
+   * is not cancelled by the previous run's failure.
    */
   fail(work: () => Promise<void>): void {
     if (this.#stopping !== null) return;

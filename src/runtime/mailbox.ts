@@ -32,11 +32,11 @@ interface DeferredEvent {
 }
 
 /**
- * Serializes the inputs of one core, for a node or a group. Each input goes through the same steps: run it, save the
- * changes, send requests, reply to the caller, emit events.
+ * Serializes the inputs of one core, for a node or a group. Each input goes through the same steps: run it,
+ * save the changes, send requests, reply to the caller, emit events.
  *
- * Other inputs wait during a save. Otherwise node a could reveal its vote for b, crash before the vote is on disk,
- * restart, and vote for c in the same term (D4).
+ * Other inputs wait during a save. Otherwise node a could reveal its vote for b, crash before the vote is on
+ * disk, restart, and vote for c in the same term (D4).
  */
 export abstract class Mailbox {
   readonly core: RaftCore;
@@ -78,7 +78,10 @@ export abstract class Mailbox {
   /** The error for inputs that arrive after a stop. */
   protected abstract notRunning(): RaftError;
 
-  /** Reports committed changes. Called before saving, so that a stop during the save cannot lose the notification. */
+  /**
+   * Reports committed changes. Called before saving, so that a stop during the save cannot lose the
+   * notification.
+   */
   protected committed(_changes: readonly DatumChange[]): void {}
 
   /** The number of inputs that are queued or in progress. */
@@ -97,7 +100,9 @@ export abstract class Mailbox {
     return new Promise<T>((resolve, reject) => this.deliver(input, resolve, reject));
   }
 
-  /** Like `submit`, without the queue limit. It is for local inputs, whose number the callers already limit. */
+  /**
+   * Like `submit`, without the queue limit. It is for local inputs, whose number the callers already limit.
+   */
   post<T>(input: Input<T>): Promise<T> {
     return this.submit(input, Infinity);
   }
@@ -120,14 +125,16 @@ export abstract class Mailbox {
       rejection: null,
     };
     if (this.#isHandling) this.#queue.push(entry);
-    // Leave the caller's async context, or the next heartbeat and every one after it would inherit that context.
+    // Leave the caller's async context, or the next heartbeat and every one after it would inherit that
+    // context.
     else detached(() => this.#handleAll(entry));
   }
 
   /**
    * Transfers leadership without waiting for jobs. Resolves with the successor once it has accepted.
    *
-   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, after which the core no longer leads
+   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, after which the core no
+   *   longer leads
    */
   async transferLeadership(to?: string): Promise<string> {
     const successor = await this.post((core, now) => core.resign(now, to));
@@ -142,7 +149,9 @@ export abstract class Mailbox {
     await this.lastTransfer();
   }
 
-  /** Calls `emit` when the current input completes. An earlier stop cancels it, unless `survivesStop` is set. */
+  /**
+   * Calls `emit` when the current input completes. An earlier stop cancels it, unless `survivesStop` is set.
+   */
   protected deferEvent(emit: () => void, survivesStop = false): void {
     // Allocate the array lazily, because a host has thousands of mostly idle mailboxes.
     this.#events ??= [];

@@ -14,35 +14,49 @@ export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
 
 /** The options that nodes and hosts share. Individual `Timing` options override the preset. */
 export interface RuntimeOptions extends Partial<Timing> {
-  /** The node id: `host:port`, or any other name that the transport can resolve. It must be unique and stable across restarts. */
+  /**
+   * The node id: `host:port`, or any other name that the transport can resolve. It must be unique and stable
+   * across restarts.
+   */
   readonly ip: string;
   /**
-   * All members, including this node. Use the same list on every node: different lists can cause split brain. With a registry, the
-   * list only initializes a new cluster, and a node that joins later passes `[]`. @default this node alone
+   * All members, including this node. Use the same list on every node: different lists can cause split brain.
+   * With a registry, the list only initializes a new cluster, and a node that joins later passes `[]`.
+   * @default this node alone
    */
   readonly members?: readonly (string | Member)[];
   /** Carries messages between nodes. Required when there is more than one member. */
   readonly transport?: Transport;
   /**
-   * Declares that the cluster is new, so a quorum of nodes with empty stores can elect a leader without waiting for the rest. Turn it
-   * off afterwards, or a quorum that loses its disks while the rest is unreachable starts a new cluster. @default false
+   * Declares that the cluster is new, so a quorum of nodes with empty stores can elect a leader without
+   * waiting for the rest. Turn it off afterwards, or a quorum that loses its disks while the rest is
+   * unreachable starts a new cluster.
+   * @default false
    */
   readonly bootstrap?: boolean;
-  /** Whether a node with an empty store must hear from a majority of its peers, or from all (`strict`), before it votes. @default 'majority' */
+  /**
+   * Whether a node with an empty store must hear from a majority of its peers, or from all (`strict`), before
+   * it votes.
+   * @default 'majority'
+   */
   readonly rejoin?: 'majority' | 'strict';
   /**
-   * Shuts down gracefully before a signal ends the process: `true` for SIGTERM and SIGINT, or a list of signals. If your program also
-   * handles the signal, its handler must await `stop()` and then end the process. Not available in worker threads. @default false
+   * Shuts down gracefully before a signal ends the process: `true` for SIGTERM and SIGINT, or a list of
+   * signals. If your program also handles the signal, its handler must await `stop()` and then end the
+   * process. Not available in worker threads.
+   * @default false
    */
   readonly stopOnSignals?: boolean | readonly string[];
   /**
-   * How long a planned handover (`stop`, `resign`, `stopOnSignals`) waits for running jobs, in ms, from 0 to 2^31 - 1. A job that takes
-   * longer can overlap with the next leader's. Keep it below your platform's kill timeout (10 s for `docker stop`). @default 5000
+   * How long a planned handover (`stop`, `resign`, `stopOnSignals`) waits for running jobs, in ms, from 0 to
+   * 2^31 - 1. A job that takes longer can overlap with the next leader's. Keep it below your platform's kill
+   * timeout (10 s for `docker stop`).
+   * @default 5000
    */
   readonly handoverMs?: number;
   /**
-   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. The constructors
-   * also accept the `Logger` of NestJS, which receives only messages. Events are still emitted.
+   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. The
+   * constructors also accept the `Logger` of NestJS, which receives only messages. Events are still emitted.
    * @default none; errors and important warnings go to stderr unless they have a listener
    */
   readonly logger?: Logger | undefined;
@@ -152,7 +166,8 @@ function timingOf(preset: PresetName, options: Partial<Timing>): Timing {
   const given = TIMING_KEYS.filter((key) => options[key] !== undefined).map((key) => [key, options[key]]);
   const timing = resolveTiming({ ...PRESETS[preset], ...Object.fromEntries(given) });
   if (preset !== 'service' || options.staggerMs !== undefined) return timing;
-  // Stagger candidates widely, because a busy node needs several event loop turns for its pre-vote. If the next candidate started meanwhile, the two would split the vote.
+  // Stagger candidates widely, because a busy node needs several event loop turns for its pre-vote. If the
+  // next candidate started meanwhile, the two would split the vote.
   return resolveTiming({ ...timing, staggerMs: 0.3 * timing.leaderTimeoutMs });
 }
 

@@ -4,8 +4,9 @@ import { textOf } from '../core/errors.js';
 const MAX_ERRORS = 10;
 
 /**
- * Describes an error together with the errors that it wraps. The message alone is often useless: `fetch` only says "fetch failed", and a
- * failed connection to a host with several addresses is an `AggregateError` with an empty message.
+ * Describes an error together with the errors that it wraps. The message alone is often useless: `fetch` only
+ * says "fetch failed", and a failed connection to a host with several addresses is an `AggregateError` with
+ * an empty message.
  */
 export function reasonOf(error: unknown): string {
   let remaining = MAX_ERRORS;

@@ -6,7 +6,10 @@ import { RpcStats } from './health/rpc-stats.js';
 import { reasonOf } from './reason.js';
 import type { Transport } from './transport.js';
 
-/** How many peers share a signal. Node warns when a signal has more than ten listeners, and a transport may add two for each request. */
+/**
+ * How many peers share a signal. Node warns when a signal has more than ten listeners, and a transport may
+ * add two for each request.
+ */
 const MAX_PEERS_PER_SIGNAL = 5;
 
 /** Sends requests with deadlines. Each request settles exactly once, even if the transport misbehaves. */
@@ -16,7 +19,10 @@ export class RpcClient {
   readonly #deadlineMs: number;
   readonly #rpcStats: RpcStats;
   readonly #members: () => readonly string[];
-  /** The peers that do not list this node. They are sent its member list, so that they can report the mismatch. */
+  /**
+   * The peers that do not list this node. They are sent its member list, so that they can report the
+   * mismatch.
+   */
   readonly #unlistedBy = new Set<string>();
   readonly #open = new Set<OpenRequest>();
 
@@ -42,7 +48,8 @@ export class RpcClient {
    * Sends a request and resolves with the unvalidated reply.
    *
    * @param deadlineMs the timeout; with Infinity, the request waits until the connection closes
-   * @throws RaftError `TIMEOUT`, `UNREACHABLE`, `NOT_RUNNING` (from `abortAll`), or a RaftError from the transport
+   * @throws RaftError `TIMEOUT`, `UNREACHABLE`, `NOT_RUNNING` (from `abortAll`), or a RaftError from the
+   *   transport
    */
   ask(to: string, request: RaftRequest, deadlineMs?: number): Promise<unknown> {
     return new Promise((resolve, reject) => this.begin([to], request, resolve, reject, deadlineMs));
@@ -199,7 +206,10 @@ class OpenRequest {
   }
 }
 
-/** Whether a reply, not yet decoded, says that the peer does not list this node. A host gives the same answer for all groups. */
+/**
+ * Whether a reply, not yet decoded, says that the peer does not list this node. A host gives the same answer
+ * for all groups.
+ */
 function saysUnlisted(reply: unknown): boolean {
   const first = (reply as { readonly replies?: readonly unknown[] } | null)?.replies?.[0] ?? reply;
   const { code, senderRole } = (first ?? {}) as Partial<ErrorReply & PeerReply>;

@@ -7,8 +7,8 @@ import type { RaftWarning } from './health/warnings.js';
  * Validates and handles an inbound request. Never rejects: errors are returned as an `ErrorReply`.
  *
  * @param from identifies the sender in logs
- * @param gone abort this if the sender disconnects before the reply. Only `releaseOnDisconnect` needs it; omit it if
- *   the transport cannot detect disconnects
+ * @param gone abort this if the sender disconnects before the reply. Only `releaseOnDisconnect` needs it;
+ *   omit it if the transport cannot detect disconnects
  */
 export type Receive = (request: unknown, from: string, gone?: AbortSignal) => Promise<RaftReply>;
 
@@ -21,15 +21,15 @@ export interface RequestOptions {
 /** Options for `Transport.broadcast`. */
 export interface BroadcastOptions extends RequestOptions {
   /**
-   * Call this for each reply, including error replies. `from` must be the id of the peer that replied, because the
-   * lease depends on it. Peers that do not reply need no call.
+   * Call this for each reply, including error replies. `from` must be the id of the peer that replied,
+   * because the lease depends on it. Peers that do not reply need no call.
    */
   readonly answered: (from: string, reply: unknown) => void;
 }
 
 /**
- * Carries requests and replies between nodes, as opaque JSON objects. A transport may drop, delay, duplicate or reorder
- * messages. The node validates everything it receives.
+ * Carries requests and replies between nodes, as opaque JSON objects. A transport may drop, delay, duplicate
+ * or reorder messages. The node validates everything it receives.
  */
 export interface Transport {
   /** The maximum request size, in bytes. `publish` rejects values that do not fit. @default no limit */
@@ -56,22 +56,22 @@ export interface Transport {
   ): Promise<void>;
 
   /**
-   * Sends a request to `to` and resolves with the reply, even if it is an error reply. No timeout is needed, because
-   * the node aborts `signal`.
+   * Sends a request to `to` and resolves with the reply, even if it is an error reply. No timeout is needed,
+   * because the node aborts `signal`.
    *
    * @throws when `signal` is aborted, or as soon as it is clear that no reply will arrive
    */
   request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown>;
 
   /**
-   * Sends one message to all of `to`, for media that support it. The leader uses this for heartbeats without data. Each
-   * peer replies individually, and delivery to additional nodes is harmless.
+   * Sends one message to all of `to`, for media that support it. The leader uses this for heartbeats without
+   * data. Each peer replies individually, and delivery to additional nodes is harmless.
    */
   broadcast?(to: readonly string[], request: RaftRequest, options: BroadcastOptions): void;
 
   /**
-   * Stops accepting requests and closes all connections. Outbound requests have already been aborted. Also called after
-   * a failed `start`. The transport must be able to start again.
+   * Stops accepting requests and closes all connections. Outbound requests have already been aborted. Also
+   * called after a failed `start`. The transport must be able to start again.
    */
   stop(): Promise<void>;
 }

@@ -1,4 +1,5 @@
-// Programs often pass a larger configuration object than an API needs, so an unknown field is a warning rather than an error.
+// Programs often pass a larger configuration object than an API needs, so an unknown field is a warning
+// rather than an error.
 import { RaftError } from '../core/errors.js';
 import type { Member } from '../core/membership.js';
 import type { RaftWarning } from './health/warnings.js';
@@ -7,11 +8,13 @@ const MAX_REPORTED = 100;
 const reported = new Set<string>();
 
 /**
- * Reports ignored fields once, as a process warning: a constructor has no listeners yet. Values are never shown.
+ * Reports ignored fields once, as a process warning: a constructor has no listeners yet. Values are never
+ * shown.
  *
  * @param owner the API that received them
  * @param unknown the fields that remain after the known options are removed
- * @param protective the options, with their values, that would leave something unprotected if a typo made them go missing
+ * @param protective the options, with their values, that would leave something unprotected if a typo made
+ *   them go missing
  * @throws RaftError `BAD_OPTION` for a likely misspelling of a protective option that is not set
  */
 export function checkUnknownOptions(owner: string, unknown: object, protective: object = {}): void {
@@ -49,7 +52,8 @@ function describe(owner: string, names: readonly string[]): string {
 export function isMisspelling(name: string, intended: string): boolean {
   const fold = (text: string): string => text.toLowerCase().replace(/[\s_-]/g, '');
   const [given, wanted] = [fold(name), fold(intended)];
-  // A very short name is one letter away from unrelated words (`tls`, `tld`, `ts`), so all its letters must be present.
+  // A very short name is one letter away from unrelated words (`tls`, `tld`, `ts`), so all its letters must
+  // be present.
   if (wanted.length <= 3 && ![...wanted].every((letter) => given.includes(letter))) return false;
   // A name without the prefix is a different word, not a typo: `timestamp` does not mean `ifTimestamp`.
   if (given === wanted.slice(2)) return false;

@@ -43,7 +43,10 @@ interface Head extends StoredState {
   readonly base: Omit<Base, 'datums'> | null;
 }
 
-/** An open database. `datums` is the snapshot, indexed by key hash; `tail` is the log, indexed by sequence number. */
+/**
+ * An open database. `datums` is the snapshot, indexed by key hash; `tail` is the log, indexed by sequence
+ * number.
+ */
 interface Opened {
   readonly ip: string;
   readonly root: RootDatabase<string, string>;
@@ -56,19 +59,19 @@ interface Opened {
 }
 
 /**
- * Stores a node's term, vote and registry data in a dedicated LMDB file. Requires the `lmdb` package. Each save is one durable
- * transaction. Locking works as in `FileStore`.
+ * Stores a node's term, vote and registry data in a dedicated LMDB file. Requires the `lmdb` package. Each
+ * save is one durable transaction. Locking works as in `FileStore`.
  *
- * LMDB survives crashes but has no checksums, and a corrupt file can crash the process. It also reads through a memory map, so
- * a stalled volume can block the event loop. Use it on local disks only, or use `FileStore`.
+ * LMDB survives crashes but has no checksums, and a corrupt file can crash the process. It also reads through
+ * a memory map, so a stalled volume can block the event loop. Use it on local disks only, or use `FileStore`.
  */
 export class LmdbStore implements RaftStore {
   readonly durable = true;
   readonly #locked: LockedPath<Opened>;
 
   /**
-   * @param path the database file. `open` creates missing parent directories. The store also uses `<path>-lock` and names
-   *   starting with `<path>.lock`.
+   * @param path the database file. `open` creates missing parent directories. The store also uses
+   *   `<path>-lock` and names starting with `<path>.lock`.
    * @throws RaftError `BAD_OPTION` for an empty path
    */
   constructor(path: string) {
@@ -84,8 +87,8 @@ export class LmdbStore implements RaftStore {
    * Locks and loads the database. The result is durable.
    *
    * @returns the last saved state, or null for a new store
-   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner), `STORE_CORRUPT`,
-   *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
+   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner),
+   *   `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
     return this.#locked.open(() => this.#load(ip), lost);
@@ -94,8 +97,9 @@ export class LmdbStore implements RaftStore {
   /**
    * Writes the state and data in one transaction, and resolves once it is durable.
    *
-   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a failed save;
-   *   `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed batches or leave a gap
+   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a
+   *   failed save; `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed batches or
+   *   leave a gap
    */
   save(state: StoredState, data?: DataChanges): Promise<void> {
     return this.#locked.save(state, data, async (opened, kept, changes) => {
@@ -134,7 +138,8 @@ export class LmdbStore implements RaftStore {
       noSubdir: true,
       encoding: 'string',
       overlappingSync: false,
-      // With batching, lmdb creates an internal promise, and a failed commit would become an unhandled rejection.
+      // With batching, lmdb creates an internal promise, and a failed commit would become an unhandled
+      // rejection.
       eventTurnBatching: false,
     });
     try {
@@ -164,8 +169,8 @@ export class LmdbStore implements RaftStore {
 }
 
 /**
- * Waits for a commit. If it fails, lmdb rejects a second promise, `commitError`, with the real reason. That rejection would
- * terminate the process if it were left unhandled.
+ * Waits for a commit. If it fails, lmdb rejects a second promise, `commitError`, with the real reason. That
+ * rejection would terminate the process if it were left unhandled.
  */
 async function committed(commit: Promise<unknown>): Promise<void> {
   try {
@@ -190,7 +195,9 @@ async function checkMagicNumber(path: string): Promise<void> {
   throw corrupt(path, 'it is truncated or not an LMDB database');
 }
 
-/** LMDB crashes the process if the disk fills up while it creates its files, so try an ordinary write first. */
+/**
+ * LMDB crashes the process if the disk fills up while it creates its files, so try an ordinary write first.
+ */
 async function checkSpaceToCreate(path: string): Promise<void> {
   const files = await Promise.allSettled([access(path), access(`${path}-lock`)]);
   if (files.every(({ status }) => status === 'fulfilled')) return;
@@ -233,7 +240,10 @@ async function readData(
   return { base: { ...base, datums: map }, tail: batches };
 }
 
-/** Writes the state and the changes. Must run inside a transaction. If the transaction fails, `opened` is no longer valid. */
+/**
+ * Writes the state and the changes. Must run inside a transaction. If the transaction fails, `opened` is no
+ * longer valid.
+ */
 function write(opened: Opened, state: StoredState, changes: OwnChanges | null): void {
   const { ip, root, tail } = opened;
   const { base, cutFrom = Infinity, append = [] } = changes ?? {};

@@ -57,7 +57,8 @@ export async function isRunning(owner: LockOwner, self: LockOwner): Promise<bool
   const stat = await processStat(owner.pid);
   if (stat?.state === 'Z' || stat?.state === 'X') return false;
   if (stat !== null && owner.start !== null) return owner.start === stat.start;
-  // The pid may have been reused, for example after a reboot on macOS or Windows. Trust it only if the owner is an older version, which never touches the file.
+  // The pid may have been reused, for example after a reboot on macOS or Windows. Trust it only if the owner
+  // is an older version, which never touches the file.
   return owner.beatMs === null ? true : null;
 }
 

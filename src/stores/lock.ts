@@ -11,17 +11,18 @@ const ACQUIRE_TIMEOUT_MS = 2 * GUARD_ABANDONED_MS;
 const RETRY_MS = 20;
 
 /**
- * Tokens of released locks whose files could not be removed. A lock with our pid and any other token is still held, perhaps by
- * a worker thread or a second copy of this module.
+ * Tokens of released locks whose files could not be removed. A lock with our pid and any other token is still
+ * held, perhaps by a worker thread or a second copy of this module.
  */
 const releasedTokens = new Set<string>();
 
 /**
- * An exclusive lock file that can be taken over once its owner has died. On the same host and in the same pid namespace, the
- * pid shows whether the owner is running. Other processes watch the modification time of the file, which the owner touches once a second.
+ * An exclusive lock file that can be taken over once its owner has died. On the same host and in the same pid
+ * namespace, the pid shows whether the owner is running. Other processes watch the modification time of the
+ * file, which the owner touches once a second.
  *
- * The file is written under another name and then hard-linked, so readers never see it half-written. A malformed file can only
- * result from a power failure, and counts as stale.
+ * The file is written under another name and then hard-linked, so readers never see it half-written. A
+ * malformed file can only result from a power failure, and counts as stale.
  *
  * All I/O is asynchronous: a stalled volume must not block the application's event loop.
  */
@@ -43,7 +44,8 @@ export class FileLock {
   }
 
   /**
-   * Acquires the lock. May wait up to 20 s for another process's takeover, or to see whether the owner still touches the file.
+   * Acquires the lock. May wait up to 20 s for another process's takeover, or to see whether the owner still
+   * touches the file.
    *
    * @param onLost called once if the lock is removed or taken over while it is held
    * @throws RaftError `STORE_IN_USE` with the owner's pid, `STORE_FAILED`; or a file system error
@@ -72,8 +74,9 @@ export class FileLock {
   }
 
   /**
-   * Whether the lock is still ours. Every save waits for this check, so it normally costs one `stat` instead of the four calls
-   * of a read. NFS may answer `stat` from a cache, so the file is read after any pause that is long enough for a takeover.
+   * Whether the lock is still ours. Every save waits for this check, so it normally costs one `stat` instead
+   * of the four calls of a read. NFS may answer `stat` from a cache, so the file is read after any pause that
+   * is long enough for a takeover.
    */
   async isHeld(): Promise<boolean> {
     const isSameFile = (await ifExists(fileIdOf(this.#path))) === this.#fileId;
@@ -88,7 +91,8 @@ export class FileLock {
     try {
       if (await retryWhileBusy(() => this.#verifyToken())) await rm(this.#path, { force: true });
     } catch (error) {
-      // Record the token only now. If it were recorded before the removal, another store in this process could take over the lock, and the removal would delete its file.
+      // Record the token only now. If it were recorded before the removal, another store in this process
+      // could take over the lock, and the removal would delete its file.
       releasedTokens.add(this.#token);
       throw error;
     }
@@ -102,7 +106,8 @@ export class FileLock {
   }
 
   async #touch(onLost: () => void): Promise<void> {
-    // Run one touch at a time. On a stalled volume, overlapping touches would occupy the whole thread pool, which the application needs too.
+    // Run one touch at a time. On a stalled volume, overlapping touches would occupy the whole thread pool,
+    // which the application needs too.
     if (this.#isTouching) return;
     this.#isTouching = true;
     try {
@@ -166,10 +171,12 @@ class Takeover {
   }
 
   /**
-   * Removes the lock if it still contains `staleText`. A guard directory makes the check and the removal exclusive. Without it,
-   * two processes could both find the lock stale, and the slower one would remove the faster one's new lock.
+   * Removes the lock if it still contains `staleText`. A guard directory makes the check and the removal
+   * exclusive. Without it, two processes could both find the lock stale, and the slower one would remove the
+   * faster one's new lock.
    *
-   * Removing an abandoned guard would cause the same race. It therefore stays until the stale lock is gone, and the contenders compete for a second guard, at `level + 1`, instead.
+   * Removing an abandoned guard would cause the same race. It therefore stays until the stale lock is gone,
+   * and the contenders compete for a second guard, at `level + 1`, instead.
    */
   async #remove(staleText: string, level: number): Promise<boolean> {
     const guard = `${this.#path}.takeover${level === 0 ? '' : `.${level}`}`;

@@ -11,8 +11,8 @@ import { resolveStorePath } from './paths.js';
 import { isStoredState, stateOf } from './stored-state.js';
 
 /**
- * Gives one store exclusive use of a path through the lock file `<path>.lock`. Calls are serialized, so that the lock is never
- * released during a save.
+ * Gives one store exclusive use of a path through the lock file `<path>.lock`. Calls are serialized, so that
+ * the lock is never released during a save.
  */
 export class LockedPath<Opened> {
   readonly path: string;
@@ -58,7 +58,8 @@ export class LockedPath<Opened> {
   /**
    * Calls `write` with copies of the state and data, so that the caller may reuse its objects.
    *
-   * @throws RaftError `STORE_FAILED`, `INTERNAL` if saves overlap or `state` is invalid, or an error from `write`
+   * @throws RaftError `STORE_FAILED`, `INTERNAL` if saves overlap or `state` is invalid, or an error from
+   *   `write`
    */
   async save(
     state: StoredState,

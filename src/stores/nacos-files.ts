@@ -12,8 +12,8 @@ const FORMAT = 1;
 const SUFFIX = '.datum.json';
 
 /**
- * Stores each Nacos datum in its own file, named by a hash of the key and replaced atomically. The directory is not locked, so
- * give each node its own, on the same volume as its `FileStore`.
+ * Stores each Nacos datum in its own file, named by a hash of the key and replaced atomically. The directory
+ * is not locked, so give each node its own, on the same volume as its `FileStore`.
  */
 export class NacosDatumFiles implements NacosDatumStore {
   /** The absolute path of the directory. */

@@ -7,7 +7,8 @@ export interface Step {
   readonly op: RegistryOperation;
   readonly by: number;
   /**
-   * Orders the results that have a timestamp. It is twice the timestamp for a write, and one more for a read, so that a write precedes the reads of its value. Null if the result has no timestamp.
+   * Orders the results that have a timestamp. It is twice the timestamp for a write, and one more for a read,
+   * so that a write precedes the reads of its value. Null if the result has no timestamp.
    */
   readonly rank: number | null;
 }

@@ -110,7 +110,9 @@ function positionAfterWrite(
 }
 
 /**
- * Whether the preceding write with an unknown outcome is unnecessary, because `op` was already valid before it. The search can then defer or drop that write. If `op` is a conflict, it must also leave the possible timestamps unchanged.
+ * Whether the preceding write with an unknown outcome is unnecessary, because `op` was already valid before
+ * it. The search can then defer or drop that write. If `op` is a conflict, it must also leave the possible
+ * timestamps unchanged.
  */
 function isNeedless({ unwritten }: Position, op: RegistryOperation): boolean {
   const after = unwritten === null ? undefined : applyCompleted(unwritten, op);

@@ -1,6 +1,9 @@
 import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
 
-/** An in-memory `SharedRecord` for tests. Pass the same instance to every replica or schedule that should share it. */
+/**
+ * An in-memory `SharedRecord` for tests. Pass the same instance to every replica or schedule that should
+ * share it.
+ */
 export class MemoryRecord implements SharedRecord {
   /** The stored value. Assign to it to simulate a deletion or a restore from backup. */
   value: string | null = null;

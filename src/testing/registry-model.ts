@@ -53,7 +53,9 @@ export interface KeyState {
   /** The highest timestamp that the key has had, or 0 if it was never written. */
   readonly timestamp: number;
   /**
-   * Null if `timestamp` is exact. A newly created key can start at any timestamp above its earlier ones. Until a client observes the actual timestamp, `timestamp` is only a lower bound, and this field lists the higher values that have been ruled out.
+   * Null if `timestamp` is exact. A newly created key can start at any timestamp above its earlier ones.
+   * Until a client observes the actual timestamp, `timestamp` is only a lower bound, and this field lists the
+   * higher values that have been ruled out.
    */
   readonly except: readonly number[] | null;
 }

@@ -90,7 +90,9 @@ export class StoreFixture<Store extends AnyStore<unknown> = RaftStore> {
     return store;
   }
 
-  /** Closes `store` and returns the store to reopen: a new instance if it is durable, otherwise the same one. */
+  /**
+   * Closes `store` and returns the store to reopen: a new instance if it is durable, otherwise the same one.
+   */
   async successorOf(store: Store): Promise<Store> {
     await store.close();
     return store.durable ? this.newStore() : store;

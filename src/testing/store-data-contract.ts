@@ -25,7 +25,9 @@ const ODD_VALUES = [
 /** A save or a commit. */
 type Step = DataChanges | { readonly fold: number };
 
-/** Steps to run, then the snapshot and log expected after reopening. In the log, `n` is short for `batch(n)`. */
+/**
+ * Steps to run, then the snapshot and log expected after reopening. In the log, `n` is short for `batch(n)`.
+ */
 type Point = readonly [steps: readonly Step[], base: Base, tail: readonly (number | Batch)[]];
 
 const NOTHING: Base = NO_DATA.base;

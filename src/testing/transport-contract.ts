@@ -29,8 +29,9 @@ export interface TransportHarness {
 /** Options for {@link transportContract}. */
 export interface TransportContractOptions {
   /**
-   * Also checks what the built-in transports guarantee beyond a node's needs: they detect a stopped peer without a deadline, deliver no
-   * duplicates, survive a `receive` that rejects, and handle calls in any order.
+   * Also checks what the built-in transports guarantee beyond a node's needs: they detect a stopped peer
+   * without a deadline, deliver no duplicates, survive a `receive` that rejects, and handle calls in any
+   * order.
    *
    * @default false
    */
@@ -38,7 +39,8 @@ export interface TransportContractOptions {
 }
 
 /**
- * Returns test cases for the behavior that a node needs from a transport. They assume a network that loses no messages.
+ * Returns test cases for the behavior that a node needs from a transport. They assume a network that loses no
+ * messages.
  *
  * @example for (const { name, run } of transportContract(harness)) test(name, run);
  */
@@ -198,7 +200,9 @@ const RULES: Rules = {
   },
 };
 
-/** Behavior that a node never relies on: it orders its own starts and stops, and its `receive` never rejects. */
+/**
+ * Behavior that a node never relies on: it orders its own starts and stops, and its `receive` never rejects.
+ */
 const STRICT_RULES: Rules = {
   'rejects an already aborted request without sending it': async ([a, b]) => {
     await checkRejects(a.send(b, peerRequest(1), AbortSignal.abort()), 'an already aborted request');
@@ -297,7 +301,10 @@ class Peer {
     return sent;
   }
 
-  /** Sends a request that may be lost, and aborts it at a deadline as a node would. In strict mode the transport must notice the loss itself. */
+  /**
+   * Sends a request that may be lost, and aborts it at a deadline as a node would. In strict mode the
+   * transport must notice the loss itself.
+   */
   sendWithDeadline(to: Peer, request: RaftRequest): Promise<unknown> {
     if (this.isStrict) return this.send(to, request);
     const deadline = new AbortController();

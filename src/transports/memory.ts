@@ -15,7 +15,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Partitions the node `ip` from all others until `heal` is called. The node keeps running, and stays isolated if it restarts.
+   * Partitions the node `ip` from all others until `heal` is called. The node keeps running, and stays
+   * isolated if it restarts.
    *
    * @throws RaftError `BAD_OPTION` unless `ip` is a node id
    */
@@ -23,7 +24,10 @@ export class MemoryNetwork {
     this.#isolated.add(keyOf(ip));
   }
 
-  /** Reconnects the node `ip`, or every isolated node. @throws RaftError `BAD_OPTION` unless `ip` is a node id */
+  /**
+   * Reconnects the node `ip`, or every isolated node.
+   * @throws RaftError `BAD_OPTION` unless `ip` is a node id
+   */
   heal(ip?: string): void {
     if (ip === undefined) this.#isolated.clear();
     else this.#isolated.delete(keyOf(ip));
@@ -91,7 +95,9 @@ export class MemoryTransport implements Transport {
     this.#running = { ip: local, stopped: new AbortController(), aborts: new Set() };
   }
 
-  /** @throws RaftError `UNREACHABLE`, `ABORTED` (by `signal`, or because the transport stopped), `NOT_RUNNING` */
+  /**
+   * @throws RaftError `UNREACHABLE`, `ABORTED` (by `signal`, or because the transport stopped), `NOT_RUNNING`
+   */
   async request(to: string, request: RaftRequest, { signal }: RequestOptions): Promise<unknown> {
     return this.#deliver(to, request, signal);
   }

@@ -79,7 +79,10 @@ export class RedisTransport extends BusTransport {
   }
 }
 
-/** node-redis has the same method names as ioredis, but other signatures and events. Only node-redis spells `pSubscribe` in camel case. */
+/**
+ * node-redis has the same method names as ioredis, but other signatures and events. Only node-redis spells
+ * `pSubscribe` in camel case.
+ */
 function rejectNodeRedis(option: string, client: { readonly status?: string }): void {
   if (client.status !== undefined || !('pSubscribe' in client)) return;
   throw new RaftError(
@@ -137,7 +140,8 @@ class RedisBus implements Bus {
     this.#subscriber.on('message', this.#listen);
     await subscribeWithTimeout(
       async (timeout) => {
-        // Wait for the ready check of ioredis. If SUBSCRIBE were sent first, the check would fail and ioredis would drop the subscription.
+        // Wait for the ready check of ioredis. If SUBSCRIBE were sent first, the check would fail and ioredis
+        // would drop the subscription.
         while (this.#subscriber.status === 'connect') await delay(10, undefined, { signal: timeout });
         await this.#subscriber.subscribe(...this.#channels);
         await this.#verifyDelivery();

@@ -67,7 +67,9 @@ export function decodeDatumsReply(raw: unknown): DatumsReply {
   return { at: readRevision(fields.object('at')), datums: fields.list('datums', MAX_ITEMS, readDatum) };
 }
 
-/** Decodes a heartbeat's registry data. Batches must be consecutive from `prev`, with non-decreasing terms. */
+/**
+ * Decodes a heartbeat's registry data. Batches must be consecutive from `prev`, with non-decreasing terms.
+ */
 export function readBeatData(fields: Fields): BeatData {
   const prev = readRevision(fields.object('prev'));
   const batches = fields.list('batches', MAX_ITEMS, readBatch);

@@ -32,8 +32,9 @@ import type { HoldReply } from './replies.js';
 /**
  * The message format version, sent as `v` in requests (1 if absent). A reply uses the format of its request.
  *
- * Raise it only for a change that older nodes would misread: they already ignore unknown fields and reject unknown
- * request types. They also reject a newer format, so the sender can fall back. Version 0.1.0 ignores `v`.
+ * Raise it only for a change that older nodes would misread: they already ignore unknown fields and reject
+ * unknown request types. They also reject a newer format, so the sender can fall back. Version 0.1.0 ignores
+ * `v`.
  */
 export const MESSAGE_FORMAT = 1;
 
@@ -44,7 +45,8 @@ type RequestOf<Type> = Extract<RaftRequest, { readonly type: Type }>;
 /**
  * Validates an untrusted request.
  *
- * @throws RaftError `BAD_REQUEST` naming the invalid field, or `UNSUPPORTED` for an unknown type or a newer format
+ * @throws RaftError `BAD_REQUEST` naming the invalid field, or `UNSUPPORTED` for an unknown type or a newer
+ *   format
  */
 export function decodeRequest(raw: unknown): RaftRequest {
   const fields = new Fields(raw, 'request', 'BAD_REQUEST');

@@ -34,7 +34,9 @@ export function readErrorReply(
   );
 }
 
-/** Reads an error code within a batch. Unknown codes become `BAD_REPLY`, so they do not fail the whole batch. */
+/**
+ * Reads an error code within a batch. Unknown codes become `BAD_REPLY`, so they do not fail the whole batch.
+ */
 export function readErrorCode(fields: Fields): RaftErrorCode {
   const code = fields.text('code', MAX_CODE_LENGTH) as RaftErrorCode;
   return REMOTE_ERROR_CODES.has(code) ? code : 'BAD_REPLY';

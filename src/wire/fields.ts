@@ -18,7 +18,10 @@ export class Fields {
   readonly #parent: Fields | null;
   readonly #item: number | null;
 
-  /** @param parent the enclosing object; together with `name` and the array index `item`, it gives the path for errors */
+  /**
+   * @param parent the enclosing object; together with `name` and the array index `item`, it gives the path
+   *   for errors
+   */
   constructor(
     source: unknown,
     name: string,
@@ -171,11 +174,15 @@ export function readPeer(fields: Fields): PeerSnapshot {
 function isJsonObject(value: unknown): value is NacosValue {
   if (typeof value !== 'object' || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
-  // The last test accepts a plain object from another realm, which is what structuredClone returns under Jest.
+  // The last test accepts a plain object from another realm, which is what structuredClone returns under
+  // Jest.
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** Whether `value` is JSON nested at most `depth` levels deep. It avoids allocations and calls `hasOwn` only for an invalid property, because a value may contain hundreds of thousands of objects. */
+/**
+ * Whether `value` is JSON nested at most `depth` levels deep. It avoids allocations and calls `hasOwn` only
+ * for an invalid property, because a value may contain hundreds of thousands of objects.
+ */
 function isJson(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Number.isFinite(value);
   if (value === null || typeof value === 'string' || typeof value === 'boolean') return true;

@@ -10,7 +10,10 @@ export const MAX_GROUPS = 100_000;
 
 export const MAX_GROUP_REQUESTS = 1_000;
 
-/** The maximum number of groups that a host lists as having a job fault. A list of this length means that all of the host's groups count as faulty. */
+/**
+ * The maximum number of groups that a host lists as having a job fault. A list of this length means that all
+ * of the host's groups count as faulty.
+ */
 export const MAX_FAULTY_GROUPS = 100;
 
 export function readBeats(fields: Fields): Beats {

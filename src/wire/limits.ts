@@ -1,7 +1,9 @@
 /** An upper bound on the overhead of a message, excluding keys and values. */
 export const MESSAGE_FRAME_BYTES = 1_024;
 
-/** The maximum number of writes per request. A size limit is not enough, because even a tiny write costs CPU. */
+/**
+ * The maximum number of writes per request. A size limit is not enough, because even a tiny write costs CPU.
+ */
 export const MAX_FORWARDED = 1_000;
 
 export const MAX_GROUP_LENGTH = 256;

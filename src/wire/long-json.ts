@@ -1,13 +1,19 @@
 /** The nesting limit. It allows 100 levels for a datum's value, plus the enclosing message. */
 const MAX_DEPTH = 110;
-/** The input must have at least this many characters for each object or array in it. Even an array of number pairs has more. */
+/**
+ * The input must have at least this many characters for each object or array in it. Even an array of number
+ * pairs has more.
+ */
 const MIN_LENGTH = 5;
-/** Limits on distinct property names (approximate) and their length. Parsing a new name costs far more than parsing a value. */
+/**
+ * Limits on distinct property names (approximate) and their length. Parsing a new name costs far more than
+ * parsing a value.
+ */
 const MAX_NAMES = 20_000;
 const MAX_NAME_LENGTH = 65_536;
 /**
- * The limit on short strings, excluding property names. V8 interns them, and collecting a million at once pauses the
- * process for 60 ms.
+ * The limit on short strings, excluding property names. V8 interns them, and collecting a million at once
+ * pauses the process for 60 ms.
  */
 const MAX_SHORT_STRINGS = 250_000;
 const SHORT_LENGTH = 10;
@@ -17,8 +23,8 @@ const [OPEN_LIST, CLOSE_LIST, OPEN, CLOSE] = [91, 93, 123, 125] as const;
 const BLANK = /^[ \t\n\r]*$/;
 
 /**
- * Parses JSON incrementally, yielding after each part. Rejects pathological input, which can take a hundred times the
- * CPU or memory of a normal message.
+ * Parses JSON incrementally, yielding after each part. Rejects pathological input, which can take a hundred
+ * times the CPU or memory of a normal message.
  *
  * @param partLength the approximate number of characters per part; Infinity never yields
  * @throws SyntaxError if the input is invalid or exceeds a complexity limit
@@ -175,7 +181,10 @@ function isEscaped(text: string, at: number): boolean {
   return backslashes % 2 === 1;
 }
 
-/** Counts short strings and distinct property names. The hash is randomized so that collisions cannot be forced. */
+/**
+ * Counts short strings and distinct property names. The hash is randomized so that collisions cannot be
+ * forced.
+ */
 class StringCounter {
   static readonly #factor = Math.floor(Math.random() * 2 ** 31) * 2 + 1;
   readonly #text: string;

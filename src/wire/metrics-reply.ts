@@ -25,7 +25,9 @@ export interface ReceivedMetrics {
 /** The state of the link to a peer. It is most accurate on the leader, which sends regular heartbeats. */
 export interface LinkMetrics {
   readonly ip: string;
-  /** The round-trip time of the latest heartbeat, including any save on the peer; null before the first reply. */
+  /**
+   * The round-trip time of the latest heartbeat, including any save on the peer; null before the first reply.
+   */
   readonly roundTripMs: number | null;
   /** An exponential moving average of `roundTripMs`, with a weight of 1/8. */
   readonly smoothedRoundTripMs: number | null;
@@ -43,24 +45,32 @@ export interface PeerProblem {
   readonly sinceMs: number;
 }
 
-/** The state of the cluster as one node or host sees it. The leader knows most, because only it talks to every member. */
+/**
+ * The state of the cluster as one node or host sees it. The leader knows most, because only it talks to every
+ * member.
+ */
 export interface Health {
   /** True if there is a leader (on a host, in every group), and `missing` and `nonVoting` are empty. */
   readonly ok: boolean;
   /** A summary for operators: who the leader is, what is wrong, and what to do. The wording may change. */
   readonly text: string;
   /**
-   * How many more voters can fail while the rest can still elect a leader. It is 0 without a leader, and null on a follower or a
-   * stopped node, which cannot know. On a host it is a lower bound for the groups that the host leads.
+   * How many more voters can fail while the rest can still elect a leader. It is 0 without a leader, and null
+   * on a follower or a stopped node, which cannot know. On a host it is a lower bound for the groups that the
+   * host leads.
    */
   readonly failuresTolerated: number | null;
   /** The members that do not respond or that reject this node's requests. */
   readonly missing: readonly string[];
   /** The voters that respond but cannot vote, for example after losing their store. */
   readonly nonVoting: readonly string[];
-  /** Set for a minute after event loop delay in this process has threatened a lease. It does not affect `ok`. */
+  /**
+   * Set for a minute after event loop delay in this process has threatened a lease. It does not affect `ok`.
+   */
   readonly eventLoopDelay: EventLoopDelay | null;
-  /** The jobs in this process that have failed, are waiting for a retry or are hung. They do not affect `ok`. */
+  /**
+   * The jobs in this process that have failed, are waiting for a retry or are hung. They do not affect `ok`.
+   */
   readonly jobFaults: readonly JobFault[];
 }
 
@@ -79,11 +89,13 @@ export interface PeerMetrics extends LinkMetrics {
   readonly term: number;
   readonly isVoter: boolean;
   /**
-   * The highest sequence number known to be replicated to the peer. Null before its first reply, on a follower, and
-   * without a registry.
+   * The highest sequence number known to be replicated to the peer. Null before its first reply, on a
+   * follower, and without a registry.
    */
   readonly matchSeq: number | null;
-  /** Whether the peer has told this leader that it lost its data and cannot vote. See `RaftMetrics.learning`. */
+  /**
+   * Whether the peer has told this leader that it lost its data and cannot vote. See `RaftMetrics.learning`.
+   */
   readonly isLearner: boolean;
 }
 
@@ -103,7 +115,9 @@ export interface LeaderChange {
   readonly term: number;
 }
 
-/** The metrics shared by nodes and hosts. Counters start at construction; a host sums them over its groups. */
+/**
+ * The metrics shared by nodes and hosts. Counters start at construction; a host sums them over its groups.
+ */
 export interface CommonMetrics {
   readonly ip: string;
   readonly isRunning: boolean;
@@ -139,13 +153,16 @@ export interface RaftMetrics extends CommonMetrics {
   readonly leaderSinceMs: number | null;
   /** Cluster health as this node sees it. The leader has the most complete view. */
   readonly health: Health;
-  /** The remaining lease: 0 unless this node is the leader, null if unlimited (a single voter, or the Nacos rules). */
+  /**
+   * The remaining lease: 0 unless this node is the leader, null if unlimited (a single voter, or the Nacos
+   * rules).
+   */
   readonly leaseLeftMs: number | null;
   /** Whether the node started with an empty store and is waiting to hear from its peers before it votes. */
   readonly rejoining: boolean;
   /**
-   * Whether this voter had an empty store when it joined a cluster that holds data. It receives the data, but cannot vote
-   * until it is readmitted; see the `readmit` option.
+   * Whether this voter had an empty store when it joined a cluster that holds data. It receives the data, but
+   * cannot vote until it is readmitted; see the `readmit` option.
    */
   readonly learning: boolean;
   /** The number of requests and replies that are queued or waiting for a save. */
@@ -157,7 +174,10 @@ export interface RaftMetrics extends CommonMetrics {
   readonly committed: Revision;
   /** The number of keys. */
   readonly datums: number;
-  /** Local `publish` and `remove` calls by outcome: `ok` or an error code. `reads` does the same for `readDatum`. */
+  /**
+   * Local `publish` and `remove` calls by outcome: `ok` or an error code. `reads` does the same for
+   * `readDatum`.
+   */
   readonly writes: Tally<RaftErrorCode | 'ok'>;
   readonly reads: Tally<RaftErrorCode | 'ok'>;
   /** The other members. */
@@ -173,7 +193,10 @@ export interface HostMetrics extends CommonMetrics {
   readonly leads: number;
   /** How many of this host's groups have no leader. */
   readonly leaderless: number;
-  /** The shortest remaining lease of the groups that this host leads: 0 if it leads none, null if it is the only voter. */
+  /**
+   * The shortest remaining lease of the groups that this host leads: 0 if it leads none, null if it is the
+   * only voter.
+   */
   readonly leaseLeftMs: number | null;
   /** The health of all of this host's groups. */
   readonly health: Health;
@@ -181,7 +204,10 @@ export interface HostMetrics extends CommonMetrics {
   readonly peers: readonly LinkMetrics[];
 }
 
-/** The cluster-wide status of a schedule, which may lag slightly on a follower. Times are in ms since the epoch. */
+/**
+ * The cluster-wide status of a schedule, which may lag slightly on a follower. Times are in ms since the
+ * epoch.
+ */
 export interface ScheduleStatus {
   /** For a group, `group/name`. */
   readonly name: string;
@@ -213,7 +239,10 @@ export interface ScheduleRunStatus {
   readonly isManual?: boolean;
 }
 
-/** A `whileLeader` job that would not run even if its node were the leader, or a schedule with a late or lost run. */
+/**
+ * A `whileLeader` job that would not run even if its node were the leader, or a schedule with a late or lost
+ * run.
+ */
 export interface JobFault {
   /**
    * - `failed`: a job threw without `retry`, or a schedule has lost a run.

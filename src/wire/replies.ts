@@ -30,7 +30,9 @@ export interface BeatsReply {
   /** A random number that distinguishes processes with the same node id. */
   readonly process: number;
   readonly sentAt: number;
-  /** The receiver's version of the group list. If it differs from the heartbeat's, nothing is acknowledged. */
+  /**
+   * The receiver's version of the group list. If it differs from the heartbeat's, nothing is acknowledged.
+   */
   readonly version: number;
   readonly refused: readonly RefusedBeat[];
   /** The groups whose job has failed or hangs on the receiver, if any. A hint for balancing. */
@@ -50,7 +52,9 @@ export interface HostStateReply {
   /** The number of open groups; `leads` counts those that this host leads. */
   readonly groups: number;
   readonly leads: number;
-  /** How many of this host's groups have no leader. Older versions send neither this nor the following fields. */
+  /**
+   * How many of this host's groups have no leader. Older versions send neither this nor the following fields.
+   */
   readonly leaderless?: number;
   /** Whether any group is recovering from an empty store. */
   readonly rejoining?: boolean;
@@ -74,7 +78,10 @@ export interface StateReply {
   readonly leader: string | null;
   /** The result of `isLeader()` when this reply was made. */
   readonly isLeader: boolean;
-  /** The remaining lease. Absent unless the node is the leader, and for a single voter, whose lease is unlimited. */
+  /**
+   * The remaining lease. Absent unless the node is the leader, and for a single voter, whose lease is
+   * unlimited.
+   */
   readonly leaseMs?: number;
   /** The newest local registry revision; absent without a registry. */
   readonly revision?: Revision;

@@ -11,7 +11,10 @@ const MAX_TEXT = 100_000;
 /** The health that another process reports. Older versions send only `ok` and `text`. */
 export type ReportedHealth = Pick<Health, 'ok' | 'text'> & Partial<Health>;
 
-/** What the `state` reply of a node or host says about its ability to vote. A field that the reply did not contain is null. */
+/**
+ * What the `state` reply of a node or host says about its ability to vote. A field that the reply did not
+ * contain is null.
+ */
 export interface VotingStatus {
   readonly ip: string;
   readonly isHost: boolean;

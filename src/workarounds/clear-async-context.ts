@@ -1,9 +1,12 @@
-/** The private symbols under which an `AsyncResource` holds `AsyncLocalStorage` values: before Node 24, and since. */
+/**
+ * The private symbols under which an `AsyncResource` holds `AsyncLocalStorage` values: before Node 24, and
+ * since.
+ */
 const CONTEXT_SYMBOLS = ['kResourceStore', 'context_frame'];
 
 /**
- * Removes all `AsyncLocalStorage` values from an `AsyncResource`, because Node has no API that creates an empty
- * context. If Node renames the symbols, the resource silently keeps its values.
+ * Removes all `AsyncLocalStorage` values from an `AsyncResource`, because Node has no API that creates an
+ * empty context. If Node renames the symbols, the resource silently keeps its values.
  */
 export function clearAsyncContext(resource: object): void {
   for (const symbol of Object.getOwnPropertySymbols(resource))

@@ -1,9 +1,10 @@
 /**
- * Returns how many listeners per signal belong to signal-exit, a dependency of packages such as `proper-lockfile`.
- * Those listeners exit only if there is no other listener, so they do not count as application handlers.
+ * Returns how many listeners per signal belong to signal-exit, a dependency of packages such as
+ * `proper-lockfile`. Those listeners exit only if there is no other listener, so they do not count as
+ * application handlers.
  *
- * This reads private counters: one of versions 2 and 3, and one of version 4. If they change, a process may stay
- * alive after a signal.
+ * This reads private counters: one of versions 2 and 3, and one of version 4. If they change, a process may
+ * stay alive after a signal.
  */
 export function signalExitListeners(): number {
   const { process, [Symbol.for('signal-exit emitter')]: v4Emitter } = globalThis as {

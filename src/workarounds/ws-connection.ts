@@ -4,9 +4,9 @@ import type { Duplex } from 'node:stream';
 import type { WebSocket } from 'ws';
 
 /**
- * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is not
- * enough: older versions ignore it, and packages such as global-agent patch `node:http` to force their own agent. So
- * `http.request` and `http.get` are replaced for the duration of the synchronous constructor.
+ * Makes `ws` send its handshake over our connection, which may be encrypted. Its `createConnection` option is
+ * not enough: older versions ignore it, and packages such as global-agent patch `node:http` to force their
+ * own agent. So `http.request` and `http.get` are replaced for the duration of the synchronous constructor.
  *
  * @param create calls the `WebSocket` constructor, with its argument as the `createConnection` option
  * @returns null if `ws` did not use the connection. Both the WebSocket and the connection are then closed

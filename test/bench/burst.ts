@@ -1,4 +1,5 @@
-// Measures thousands of schedules in the registry that are due at the same moment. They first fire on time, and then catch up after all nodes were stopped.
+// Measures thousands of schedules in the registry that are due at the same moment. They first fire on time,
+// and then catch up after all nodes were stopped.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
@@ -22,7 +23,8 @@ const directory = directoryOfRun();
 const members = await freeAddresses(3);
 const children: ChildProcess[] = [];
 try {
-  // The nodes shift their wall clocks. In the first run, 03:00 in Berlin comes soon after the election. The second run starts three days later.
+  // The nodes shift their wall clocks. In the first run, 03:00 in Berlin comes soon after the election. The
+  // second run starts three days later.
   const firing = await run('2027-01-04T01:59:40Z');
   const catchingUp = await run('2027-01-07T12:00:00Z');
   console.table({ firing, 'catching up': catchingUp });

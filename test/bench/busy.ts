@@ -32,7 +32,8 @@ limitRun(20 * 60_000);
 
 console.log(`Node ${process.version}, preset '${preset}', three services over HTTP`);
 const cluster = await startCluster('load');
-// Measure throughput first, while the leader's heap and JIT are as fresh as those of the service without raftbeat.
+// Measure throughput first, while the leader's heap and JIT are as fresh as those of the service without
+// raftbeat.
 await measureThroughput(await leaderOf(cluster));
 for (const clients of values.clients.split(',')) await measureLeadership(cluster, Number(clients));
 await stop(cluster);
@@ -51,7 +52,8 @@ async function measureLeadership(services: readonly Service[], clients: number):
   await delay(Number(values.seconds) * 1_000);
   await Promise.all(loads.map((load) => load.stop()));
   const stats = await Promise.all(services.map(({ process }) => process.ask('takeStats')));
-  // A service is inside a handler nearly all the time, so the share of requests that it handled as leader equals the share of time that it led.
+  // A service is inside a handler nearly all the time, so the share of requests that it handled as leader
+  // equals the share of time that it led.
   const share = stats.reduce((sum, { asLeader, requests }) => sum + asLeader / requests, 0);
   const changes = stats.reduce((sum, { leaderships }) => sum + leaderships, 0);
   const warnings = [...new Set(stats.flatMap((each) => each.warnings))].join(' ') || 'none';
@@ -60,7 +62,10 @@ async function measureLeadership(services: readonly Service[], clients: number):
   );
 }
 
-/** Compares the throughput of the leader, with its job running, to that of the same program without raftbeat. Short alternating rounds cancel out machine noise. */
+/**
+ * Compares the throughput of the leader, with its job running, to that of the same program without raftbeat.
+ * Short alternating rounds cancel out machine noise.
+ */
 async function measureThroughput(leader: Service): Promise<void> {
   const plain = await startService(null);
   for (const [path, about] of [

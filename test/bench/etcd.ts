@@ -19,7 +19,10 @@ export async function etcdUrls(count: number): Promise<EtcdUrls> {
   return { clients: urls.slice(0, count), peers: urls.slice(count) };
 }
 
-/** Starts the etcd member with index `at`, with default timings and its data in `directory`. The member exits with this process. */
+/**
+ * Starts the etcd member with index `at`, with default timings and its data in `directory`. The member exits
+ * with this process.
+ */
 export function startEtcd(
   directory: string,
   at: number,

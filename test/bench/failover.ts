@@ -44,7 +44,10 @@ console.table(rows.map(asTableRow));
 machine.report(values.json, { rows });
 process.exit();
 
-/** Runs at most `trials` trials of each kind of failover. The SIGKILL trials get half of the time, because they take longest. */
+/**
+ * Runs at most `trials` trials of each kind of failover. The SIGKILL trials get half of the time, because
+ * they take longest.
+ */
 async function measure(candidate: Candidate, deadline: number): Promise<readonly Row[]> {
   const { name, timeoutMs } = candidate;
   const resign: Failover[] = [];

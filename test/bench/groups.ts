@@ -73,7 +73,8 @@ async function allLed(asked: readonly string[], since: number, gone?: string): P
     const isGone = looks.every(({ led }) => gone === undefined || (led[gone] ?? 0) === 0);
     const ledAt = looks.map((look) => look.allLedAt);
     if (isGone && ledAt.every((at) => at !== null && at > since)) return Math.max(...(ledAt as number[]));
-    // Poll slowly. The hosts record the exact time themselves, and frequent polling would compete with them for CPU.
+    // Poll slowly. The hosts record the exact time themselves, and frequent polling would compete with them
+    // for CPU.
     await delay(250);
   }
 }

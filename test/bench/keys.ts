@@ -36,7 +36,10 @@ function newNode(store: RaftStore): RaftNode {
   return new RaftNode({ ip: 'a', members: ['a'], transport, store, registry: true }).on('warning', () => {});
 }
 
-/** Measures the cost of listeners by alternating between two single-node clusters. Both are in memory, so that I/O does not hide that cost. */
+/**
+ * Measures the cost of listeners by alternating between two single-node clusters. Both are in memory, so that
+ * I/O does not hide that cost.
+ */
 async function listening(rounds: number): Promise<object> {
   const [plain, heard] = [newNode(new MemoryStore()), newNode(new MemoryStore())];
   for (const node of [plain, heard]) {
@@ -70,7 +73,10 @@ async function msToWriteAll(node: RaftNode): Promise<number> {
   return performance.now() - from;
 }
 
-/** Measures opening a store with `count` keys. Each round uses a fresh process, because a heap that has already grown needs fewer garbage collections. */
+/**
+ * Measures opening a store with `count` keys. Each round uses a fresh process, because a heap that has
+ * already grown needs fewer garbage collections.
+ */
 async function opening(count: number, rounds: number): Promise<object> {
   const path = join(directoryOfRun(), 'store');
   await fill(new FileStore(path), count);

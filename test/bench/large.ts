@@ -56,7 +56,8 @@ process.exit();
 async function repeated(cluster: Cluster, ms: number): Promise<Simulated> {
   const trials: Trial[] = [];
   const end = performance.now() + ms;
-  // Turn off stack traces: simulations create so many errors that capturing their stacks would take much of the run time.
+  // Turn off stack traces: simulations create so many errors that capturing their stacks would take much of
+  // the run time.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   do trials.push(await simulated(cluster, trials.length + 1));

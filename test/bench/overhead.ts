@@ -1,4 +1,5 @@
-// Measures how much raftbeat slows down a service that embeds it, by comparing the throughput of a fast HTTP handler with and without raftbeat.
+// Measures how much raftbeat slows down a service that embeds it, by comparing the throughput of a fast HTTP
+// handler with and without raftbeat.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { connect } from 'node:net';
@@ -49,7 +50,8 @@ try {
   for (const service of services) {
     await cpuPerRequest(service, 500);
     await sleep(100);
-    // Force a full garbage collection. Every long-lived service has had one, but these short-lived processes would differ by chance.
+    // Force a full garbage collection. Every long-lived service has had one, but these short-lived processes
+    // would differ by chance.
     await ask(service, 'collect');
     await cpuPerRequest(service, 2_000);
   }

@@ -1,4 +1,5 @@
-// Measures the load that idle replicas put on each kind of server, as counted by the server. All replicas run in one process.
+// Measures the load that idle replicas put on each kind of server, as counted by the server. All replicas run
+// in one process.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -1,4 +1,5 @@
-// Compares the idle CPU usage of clusters with 1 and with 1,000 schedules. Also compares how late runs start in raftbeat and in plain croner.
+// Compares the idle CPU usage of clusters with 1 and with 1,000 schedules. Also compares how late runs start
+// in raftbeat and in plain croner.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
@@ -14,7 +15,8 @@ import type { Command, Setup } from './schedules/member.js';
 
 const { values } = parseArgs({
   options: {
-    // The warm-up is long because V8 compacts the heap once, up to two minutes after a process goes idle. That startup cost must not count as idle cost.
+    // The warm-up is long because V8 compacts the heap once, up to two minutes after a process goes idle.
+    // That startup cost must not count as idle cost.
     'warm-up': { type: 'string', default: '130' },
     seconds: { type: 'string', default: '60' },
     ticks: { type: 'string', default: '10' },

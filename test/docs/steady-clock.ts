@@ -1,4 +1,5 @@
-// Preloaded into a program to hide machine stalls from its clocks, so that load cannot expire a lease or a request.
+// Preloaded into a program to hide machine stalls from its clocks, so that load cannot expire a lease or a
+// request.
 
 /** Any time beyond `STALL_MS` between two samples counts as a stall. */
 const SAMPLE_MS = 10;

@@ -18,7 +18,10 @@ const examples = readdirSync(join(ROOT, 'examples'), { recursive: true, encoding
   .filter((path) => path.endsWith('.ts'))
   .map((path) => ({ name: `examples/${path}`, code: readFileSync(join(ROOT, 'examples', path), 'utf8') }));
 
-/** The source of each documented transport: its program up to the end of the class, plus any later functions. The statements that use the class are dropped. */
+/**
+ * The source of each documented transport: its program up to the end of the class, plus any later functions.
+ * The statements that use the class are dropped.
+ */
 const transports = [...DOCUMENTS.flatMap(({ snippets }) => snippets), ...examples].flatMap(({ name, code }) =>
   [...code.matchAll(TRANSPORT_CLASS)].map(({ 1: className = '', index }) => {
     const end = code.indexOf('\n}\n', index) + 2;

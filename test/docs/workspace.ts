@@ -33,7 +33,10 @@ export class Workspace implements AsyncDisposable {
     writeFileSync(join(this.#directory, name), text);
   }
 
-  /** Writes a runnable program and returns its file name. JavaScript is not transpiled: only ports and cron expressions change. */
+  /**
+   * Writes a runnable program and returns its file name. JavaScript is not transpiled: only ports and cron
+   * expressions change.
+   */
   add({ code, language, kind }: Snippet, name = kind === 'commonjs' ? 'main.cjs' : 'main.mjs'): string {
     const source = this.withFreePorts(code).replace(/cron: '.*?'/, "cron: '* * * * * *'");
     this.write(

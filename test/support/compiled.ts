@@ -4,10 +4,15 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 
-/** The directory for bundled programs. It is inside node_modules, so that the programs can resolve their dependencies. */
+/**
+ * The directory for bundled programs. It is inside node_modules, so that the programs can resolve their
+ * dependencies.
+ */
 const CACHE_DIR = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/programs/', import.meta.url));
 
-/** Bundles a TypeScript program once, because compiling in each child process takes longer than most tests. */
+/**
+ * Bundles a TypeScript program once, because compiling in each child process takes longer than most tests.
+ */
 export async function compiled(program: URL): Promise<string> {
   const { outputFiles } = await build({
     entryPoints: [fileURLToPath(program)],

@@ -37,7 +37,10 @@ async function install(packageName: string): Promise<boolean> {
   return isDone || ((await aptGet('update')) && aptGet('install', '-y', packageName));
 }
 
-/** Runs apt-get and returns whether it succeeded. It waits for the dpkg lock, which another test worker may hold. */
+/**
+ * Runs apt-get and returns whether it succeeded. It waits for the dpkg lock, which another test worker may
+ * hold.
+ */
 function aptGet(...args: readonly string[]): Promise<boolean> {
   return new Promise((resolve) => {
     execFile('apt-get', ['-o', 'DPkg::Lock::Timeout=300', ...args], (error) => resolve(error === null));

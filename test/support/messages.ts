@@ -97,7 +97,10 @@ export const arbitraryRequest: fc.Arbitrary<RaftRequest> = fc.oneof(
 /** A decoder for untrusted data. */
 export type Decode = (raw: unknown) => unknown;
 
-/** Returns null if `decode` accepts `raw`. Otherwise returns the error's code, followed by the field that its message names. */
+/**
+ * Returns null if `decode` accepts `raw`. Otherwise returns the error's code, followed by the field that its
+ * message names.
+ */
 export function objection(decode: Decode, raw: unknown): string | null {
   try {
     decode(raw);

@@ -7,7 +7,10 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 export const RELEASED = ['0.1.0', '0.2.0', '111a770', 'ae39967'] as const;
 /** The releases since 0.2.0. `111a770` is a later build of 0.2.0, and `ae39967` is a build of 0.3.0. */
 export const RECENT = ['0.2.0', '111a770', 'ae39967'] as const;
-/** The directory for unpacked releases. It is inside node_modules, so that they can resolve their dependencies. */
+/**
+ * The directory for unpacked releases. It is inside node_modules, so that they can resolve their
+ * dependencies.
+ */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/', import.meta.url));
 
 /** A released version, by default `111a770`. Its files stay unpacked until this object is disposed of. */
@@ -27,7 +30,10 @@ export class Previous implements Disposable {
     execFileSync('tar', ['-xzf', packed, '-C', this.#directory]);
   }
 
-  /** Returns the exports of a subpath such as `./http`. They are typed with the current version's declarations. */
+  /**
+   * Returns the exports of a subpath such as `./http`. They are typed with the current version's
+   * declarations.
+   */
   async import<Exports>(subpath: string): Promise<Exports> {
     const { exports } = JSON.parse(readFileSync(join(this.root, 'package.json'), 'utf8'));
     return import(pathToFileURL(join(this.root, exports[subpath].default)).href);

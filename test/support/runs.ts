@@ -69,7 +69,10 @@ export function runExample(example: string, args: readonly string[] = [], env: N
   return new Run(['--import', 'tsx', `examples/${example}`, ...args], env);
 }
 
-/** Polls until `probe` returns something other than null or false. `what` describes the condition for the timeout error. */
+/**
+ * Polls until `probe` returns something other than null or false. `what` describes the condition for the
+ * timeout error.
+ */
 export async function until<T>(
   probe: () => Promise<T | null | false> | T | null | false,
   what: () => string,

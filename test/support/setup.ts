@@ -1,7 +1,8 @@
 import { afterEach, vi } from 'vitest';
 import { cleanups } from './cleanups.js';
 
-// The hook is registered here because this file runs for each test file, whereas a helper module loads once per worker.
+// The hook is registered here because this file runs for each test file, whereas a helper module loads once
+// per worker.
 afterEach(async () => {
   vi.restoreAllMocks();
   for (const cleanup of cleanups.splice(0).reverse()) await cleanup();

@@ -131,7 +131,8 @@ export class DemoCluster {
         break;
       case 'begins':
         this.ledger.begins(ip, message.fencingToken, message.at);
-        if (this.#signal !== null) process?.send(this.#signal, () => {}); // Ignore errors: the process may have exited.
+        // Ignore errors, because the process may have exited.
+        if (this.#signal !== null) process?.send(this.#signal, () => {});
         break;
       case 'writes':
         this.ledger.writes(ip, message.at);

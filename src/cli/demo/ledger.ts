@@ -5,7 +5,10 @@ export interface Step {
   readonly begin: number;
   /** When the result was written, or null if it was not. */
   end: number | null;
-  /** `refused` means that a newer leader had already written. `cut` means that the process exited during the step. */
+  /**
+   * `refused` means that a newer leader had already written. `cut` means that the process exited during the
+   * step.
+   */
   outcome: 'begun' | 'done' | 'refused' | 'cut';
 }
 
@@ -17,7 +20,8 @@ export interface Injection {
 }
 
 /**
- * Stands in for a database with fencing: it rejects writes whose token is below the highest token that it has accepted.
+ * Stands in for a database with fencing: it rejects writes whose token is below the highest token that it has
+ * accepted.
  */
 export class Ledger {
   /** Job steps, in the order in which the demo's main process received them. */

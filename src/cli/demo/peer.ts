@@ -12,7 +12,8 @@ import { raise } from './signals.js';
 
 const STEP_MS = 100;
 /**
- * The extra duration of the step during which a signal arrives. If the shutdown did not wait for the job, this step would overlap with the next leader's first step.
+ * The extra duration of the step during which a signal arrives. If the shutdown did not wait for the job,
+ * this step would overlap with the next leader's first step.
  */
 const LONG_STEP_MS = 400;
 

@@ -7,10 +7,14 @@ import type { Injection } from './ledger.js';
 export const EMULATES_SIGNALS: boolean = process.platform === 'win32';
 const POLL_MS = 10;
 
-/** Sends `signal` to this process. For SIGSTOP, returns once the parent has called {@link resume} with the same store path. */
+/**
+ * Sends `signal` to this process. For SIGSTOP, returns once the parent has called {@link resume} with the
+ * same store path.
+ */
 export function raise(signal: Injection['signal'], storePath: string): void {
   if (!EMULATES_SIGNALS || signal === 'SIGKILL') process.kill(process.pid, signal);
-  // Emit the event outside the job's async context, like a real signal. Otherwise the shutdown would not wait for the job.
+  // Emit the event outside the job's async context, like a real signal. Otherwise the shutdown would not wait
+  // for the job.
   else if (signal === 'SIGTERM') setImmediate(() => detached(() => process.emit(signal, signal)));
   else {
     const neverNotified = new Int32Array(new SharedArrayBuffer(4));
@@ -23,7 +27,10 @@ export function resume(child: ChildProcess, storePath: string): void {
   else child.kill('SIGCONT');
 }
 
-/** Whether a process was ended by the signal that it sent to itself. Windows reports such an exit as exit code 1, without a signal. */
+/**
+ * Whether a process was ended by the signal that it sent to itself. Windows reports such an exit as exit code
+ * 1, without a signal.
+ */
 export function exitedBy(
   raised: Injection['signal'] | null,
   code: number | null,

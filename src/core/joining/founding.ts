@@ -21,15 +21,17 @@ export interface FoundingState {
   /** The voters that are not yet known to have saved a store, and when each last replied. */
   readonly awaited: Map<string, number>;
   askDue: number;
-  /** The time at which this node stops waiting for voters that a quorum does not need, even if they respond. */
+  /**
+   * The time at which this node stops waiting for voters that a quorum does not need, even if they respond.
+   */
   endsAt: number;
 }
 
 /**
  * Delays a founder's first campaign until the other voters have saved a store (section 3, first election).
  *
- * Counterexample: a and b elect a while c is still in its startup wait, and a stops. Node c cannot tell a new cluster from a
- * lost disk without a reply from a, and b cannot win without c.
+ * Counterexample: a and b elect a while c is still in its startup wait, and a stops. Node c cannot tell a new
+ * cluster from a lost disk without a reply from a, and b cannot win without c.
  */
 export class Founding {
   /** Identifies this process in its queries. */
@@ -49,12 +51,18 @@ export class Founding {
     };
   }
 
-  /** How long to wait for a running voter to save its store. That voter needs at most its startup wait, the bootstrap grace period and two round trips. */
+  /**
+   * How long to wait for a running voter to save its store. That voter needs at most its startup wait, the
+   * bootstrap grace period and two round trips.
+   */
   get #patienceMs(): number {
     return this.#timing.leaderTimeoutMs + 3 * this.#timing.requestTimeoutMs;
   }
 
-  /** The time between queries. It is shorter than the default delay between ranks, so that the founders still campaign in rank order. */
+  /**
+   * The time between queries. It is shorter than the default delay between ranks, so that the founders still
+   * campaign in rank order.
+   */
   get #intervalMs(): number {
     return this.#timing.requestTimeoutMs / 2;
   }
@@ -73,20 +81,28 @@ export class Founding {
   }
 
   /**
-   * How long a candidate in the first election should wait before it asks again, or 0 unless a running voter has yet to save its store. This node enforces the wait because a candidate with `bootstrap` may know nothing of that voter.
+   * How long a candidate in the first election should wait before it asks again, or 0 unless a running voter
+   * has yet to save its store. This node enforces the wait because a candidate with `bootstrap` may know
+   * nothing of that voter.
    */
   delayMs(now: number): number {
     return this.awaitedVoters(now).some(({ isRunning }) => isRunning) ? this.#intervalMs : 0;
   }
 
-  /** Records a voter's reply. A node replies only after all its pending saves, so a reply without a recovery id proves that the voter has saved its store. */
+  /**
+   * Records a voter's reply. A node replies only after all its pending saves, so a reply without a recovery
+   * id proves that the voter has saved its store.
+   */
   onPeerReply(from: string, { rejoinId }: PeerReply, now: number): void {
     if (rejoinId === undefined) this.state.awaited.delete(from);
     else if (this.state.awaited.has(from)) this.state.awaited.set(from, now);
     this.#giveUpOnSpareVoters(now);
   }
 
-  /** Stops waiting for voters that a quorum does not need. The time limit starts only once a quorum has saved, because no election could succeed earlier, and a voter that starts before then can still be a founder. */
+  /**
+   * Stops waiting for voters that a quorum does not need. The time limit starts only once a quorum has saved,
+   * because no election could succeed earlier, and a voter that starts before then can still be a founder.
+   */
   #giveUpOnSpareVoters(now: number): void {
     const { state } = this;
     if (state.awaited.size > this.#spare) state.endsAt = now + this.#patienceMs;

@@ -11,7 +11,8 @@ import { enterTermWithUsedVote } from '../term.js';
 import { type AwaitedVoter, Founding } from './founding.js';
 import { drawProcessId, isFoundingRecord, Rejoin, type RejoinRules } from './rejoin.js';
 
-// This file holds the transitions of the joining state machine, which README.md draws. Only this folder assigns the joining state.
+// This file holds the transitions of the joining state machine, which README.md draws. Only this folder
+// assigns the joining state.
 
 /** The states in README.md. A `member` votes if the member list says so. */
 export type JoinPhase = 'empty' | 'founding' | 'learner' | 'member' | 'superseded';
@@ -23,7 +24,10 @@ export function joinPhase(core: Core): JoinPhase {
   return currentFounding(core) === null ? 'member' : 'founding';
 }
 
-/** Returns the founding in progress, if any. A higher term or a known leader ends it, because either shows that the first election has begun. */
+/**
+ * Returns the founding in progress, if any. A higher term or a known leader ends it, because either shows
+ * that the first election has begun.
+ */
 function currentFounding({ state, self, peers }: Core): Founding | null {
   return self.term === state.bootstrapTerm && peers.lastLeader === null ? state.founding : null;
 }
@@ -31,8 +35,8 @@ function currentFounding({ state, self, peers }: Core): Founding | null {
 /**
  * The stored state to start from, or null to start as `empty`.
  *
- * Version 0.3.0 turned a founder into a learner if another founder restarted before the first election. At term 0, such a node has
- * never followed a leader, so it starts over.
+ * Version 0.3.0 turned a founder into a learner if another founder restarted before the first election. At
+ * term 0, such a node has never followed a leader, so it starts over.
  */
 export function initialState(
   peers: RaftPeerSet,
@@ -107,7 +111,10 @@ function query(core: Core, peers: readonly string[], id: number): void {
   for (const from of peers) core.peers.output({ type: 'fetchPeer', from, id });
 }
 
-/** Leaves the `empty` phase with the highest known term. This node may already have voted in that term, so its vote is marked as used. */
+/**
+ * Leaves the `empty` phase with the highest known term. This node may already have voted in that term, so its
+ * vote is marked as used.
+ */
 function finishRejoin(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
   enterTermWithUsedVote(core.self, rejoin.highestTerm);
@@ -136,10 +143,15 @@ function finishFounding(core: Core): void {
   scheduleCampaign(core);
 }
 
-/** Switches this node between learner and member when a new member list binds its entry to a store or suspends the entry. */
+/**
+ * Switches this node between learner and member when a new member list binds its entry to a store or suspends
+ * the entry.
+ */
 export function onMembersChanged(core: Core, registry: Registry): void {
   const learner = registry.binding.onMembersChanged(core.state.learner);
-  // Save the new list before clearing the learner id, because a store may write its state before its data. Otherwise a crash could leave this node with an older list and no learner id, and it would be mistaken for the store that it replaces.
+  // Save the new list before clearing the learner id, because a store may write its state before its data.
+  // Otherwise a crash could leave this node with an older list and no learner id, and it would be mistaken
+  // for the store that it replaces.
   if (learner === undefined && core.state.learner !== undefined) save(core);
   core.state.learner = learner;
 }

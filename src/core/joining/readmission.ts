@@ -25,8 +25,9 @@ export class Readmission {
   }
 
   /**
-   * Returns the store to readmit, once it has been the only store to reply as `ip` for a whole election timeout. Without the wait, a node started briefly
-   * without its volume would displace its intact store, and a two-node cluster would never have a quorum again.
+   * Returns the store to readmit, once it has been the only store to reply as `ip` for a whole election
+   * timeout. Without the wait, a node started briefly without its volume would displace its intact store, and
+   * a two-node cluster would never have a quorum again.
    *
    * @param sentAt when the heartbeat that the learner has just acknowledged was sent
    */
@@ -36,8 +37,9 @@ export class Readmission {
   }
 
   /**
-   * Returns the entry for the first step of a readmission. No store counts for `member` under this entry, so the other voters must commit it. Without this step, a deposed leader a could
-   * readmit c and commit with it, although c had elected b and acknowledged b's writes before the wipe.
+   * Returns the entry for the first step of a readmission. No store counts for `member` under this entry, so
+   * the other voters must commit it. Without this step, a deposed leader a could readmit c and commit with
+   * it, although c had elected b and acknowledged b's writes before the wipe.
    */
   suspend(member: StoredMember, store: number): StoredMember {
     return { ...member, readmit: store };

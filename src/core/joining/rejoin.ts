@@ -11,7 +11,10 @@ export interface RejoinRules {
   readonly rejoin?: 'majority' | 'strict';
   /** Whether the operator has declared this a new cluster. */
   readonly bootstrap?: boolean;
-  /** Set if the cluster has a registry. The node then recovers as a learner, unless it cannot have lost any data. */
+  /**
+   * Set if the cluster has a registry. The node then recovers as a learner, unless it cannot have lost any
+   * data.
+   */
   readonly registry?: unknown;
 }
 
@@ -29,14 +32,17 @@ export interface RejoinState {
 }
 
 /**
- * Collects peers' state until a node with an empty store can safely participate again (section 3, empty store).
+ * Collects peers' state until a node with an empty store can safely participate again (section 3, empty
+ * store).
  *
- * It waits one election timeout before asking, so that messages in flight drain. Counterexample: c campaigns in term 5,
- * and a votes for it and loses its store. If a queries b before c's request reaches b, it never learns of term 5 and
- * can vote for b. Both b and c then win that term.
+ * It waits one election timeout before asking, so that messages in flight drain. Counterexample: c campaigns
+ * in term 5, and a votes for it and loses its store. If a queries b before c's request reaches b, it never
+ * learns of term 5 and can vote for b. Both b and c then win that term.
  */
 export class Rejoin {
-  /** The recovery id. It is random for each start, so that replies meant for an earlier process are ignored. */
+  /**
+   * The recovery id. It is random for each start, so that replies meant for an earlier process are ignored.
+   */
   readonly id: number;
   readonly #rules: RejoinRules;
   readonly state: RejoinState = {
@@ -71,7 +77,10 @@ export class Rejoin {
     return this.#rules.peers.otherVoters.filter((ip) => this.state.answers.get(ip)?.empty !== false);
   }
 
-  /** Records a reply, unless it is meant for another process. A reply from a non-empty store is never replaced by an older reply or by one from an empty store. */
+  /**
+   * Records a reply, unless it is meant for another process. A reply from a non-empty store is never replaced
+   * by an older reply or by one from an empty store.
+   */
   answered(from: string, reply: PeerReply): void {
     if (reply.id !== this.id) return;
     const { state } = this;
@@ -89,15 +98,19 @@ export class Rejoin {
   }
 
   /**
-   * Whether the peer that sent `reply` includes this node in its quorums. If replies from other peers counted, growing `[a]` to `[a, b, c]`
-   * with the new nodes first would let b and c elect a leader while a still leads alone.
+   * Whether the peer that sent `reply` includes this node in its quorums. If replies from other peers
+   * counted, growing `[a]` to `[a, b, c]` with the new nodes first would let b and c elect a leader while a
+   * still leads alone.
    */
   isListedIn({ senderRole }: PeerReply): boolean {
     const { peers } = this.#rules;
     return senderRole === 'observer' ? !peers.isVoter(peers.self.ip) : senderRole !== 'unlisted';
   }
 
-  /** Remembers the term of a rejected request, so that fencing tokens keep rising even if the sender later loses its store too. */
+  /**
+   * Remembers the term of a rejected request, so that fencing tokens keep rising even if the sender later
+   * loses its store too.
+   */
   noteTerm({ ip, term }: PeerSnapshot): void {
     if (this.#rules.peers.isListed(ip)) this.state.seenTerm = Math.max(this.state.seenTerm, term);
   }
@@ -120,7 +133,10 @@ export class Rejoin {
     return this.#rules.peers.otherVoters.filter((ip) => !this.state.answers.has(ip));
   }
 
-  /** The voters that have not replied. The list is empty once a peer shows that the cluster is not new, or lists other members. */
+  /**
+   * The voters that have not replied. The list is empty once a peer shows that the cluster is not new, or
+   * lists other members.
+   */
   get awaitedVoters(): readonly AwaitedVoter[] {
     return this.#mayBeNew() ? this.silentVoters.map((ip) => ({ ip, isRunning: false })) : [];
   }
@@ -130,7 +146,8 @@ export class Rejoin {
   }
 
   /**
-   * Whether this node must become a learner because it may have lost data (section 4, members). Data loss is ruled out only if no peer holds any data, or if the peers founded the cluster with this process.
+   * Whether this node must become a learner because it may have lost data (section 4, members). Data loss is
+   * ruled out only if no peer holds any data, or if the peers founded the cluster with this process.
    */
   get mustBecomeLearner(): boolean {
     const { peers, registry } = this.#rules;
@@ -143,8 +160,9 @@ export class Rejoin {
   }
 
   /**
-   * The earliest time at which recovery can finish. A leader with a longer election timeout may rely on a promise that this node has forgotten. At least one responder
-   * made the same promise, so waiting for the longest reported promise is safe.
+   * The earliest time at which recovery can finish. A leader with a longer election timeout may rely on a
+   * promise that this node has forgotten. At least one responder made the same promise, so waiting for the
+   * longest reported promise is safe.
    */
   #recoverDue(): number {
     const { peers, timing } = this.#rules;
@@ -162,15 +180,16 @@ export class Rejoin {
     const { peers, rejoin, registry } = this.#rules;
     if (this.state.answers.size === peers.otherVoters.length) return true;
     const needed = peers.voters.length - peers.majorityCount() + 1;
-    // With a registry, count only co-founders. A voter without data proves little, because a leader may have committed a write on this node's old store and on a third node.
+    // With a registry, count only co-founders. A voter without data proves little, because a leader may have
+    // committed a write on this node's old store and on a third node.
     const counts = ({ empty, founder }: PeerReply): boolean =>
       empty === false && (registry === undefined || founder === true);
     return rejoin !== 'strict' && this.#replies().filter(counts).length >= needed;
   }
 
   /**
-   * Whether `bootstrap` applies. The option may have been left on by mistake, so a single peer can veto it by reporting
-   * a store that is in use, or a different member list.
+   * Whether `bootstrap` applies. The option may have been left on by mistake, so a single peer can veto it by
+   * reporting a store that is in use, or a different member list.
    */
   #canBootstrap(): boolean {
     const { peers, rejoin, bootstrap } = this.#rules;
@@ -191,17 +210,25 @@ export function drawProcessId(random: () => number): number {
   return Math.floor(random() * 2 ** 48);
 }
 
-/** Whether `state` is what a founder saves before the first election: term 0, with its vote marked as used. */
+/**
+ * Whether `state` is what a founder saves before the first election: term 0, with its vote marked as used.
+ */
 export function isFoundingRecord({ term, voteFor }: Pick<PeerSnapshot, 'term' | 'voteFor'>): boolean {
   return term === 0 && voteFor !== null;
 }
 
-/** Whether the responder has no record of any election. A founder that restarts must not make its cluster look old. */
+/**
+ * Whether the responder has no record of any election. A founder that restarts must not make its cluster look
+ * old.
+ */
 function isUnused(reply: PeerReply): boolean {
   return reply.empty !== false || isFoundingRecord(reply);
 }
 
-/** Whether the responder may hold registry data or know of some. Older versions omit `blank`, but they hold no data at term 0. */
+/**
+ * Whether the responder may hold registry data or know of some. Older versions omit `blank`, but they hold no
+ * data at term 0.
+ */
 function mayHoldData({ empty, blank, term }: PeerReply): boolean {
   return empty === false && blank !== true && term > 0;
 }

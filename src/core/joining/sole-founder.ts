@@ -3,24 +3,37 @@ import type { Datums } from '../registry/datums.js';
 import { decodeMembers, type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
 import type { Founder } from '../registry/messages.js';
 
-/** A term at or above this value marks a recovered store. `recover` sets the term to the Unix time in milliseconds, and elections alone never get this high. */
+/**
+ * A term at or above this value marks a recovered store. `recover` sets the term to the Unix time in
+ * milliseconds, and elections alone never get this high.
+ */
 const RECOVERED_TERM: number = 2 ** 40;
 
-/** Draws the founder id for a cluster that a sole voter begins in `term`. A recovered store gets no id, so that it never yields to another cluster. */
+/**
+ * Draws the founder id for a cluster that a sole voter begins in `term`. A recovered store gets no id, so
+ * that it never yields to another cluster.
+ */
 export function drawFounderId(term: number, random: () => number): number {
   return term < RECOVERED_TERM ? 1 + Math.floor(random() * 2 ** 48) : UNKNOWN_FOUNDING;
 }
 
 /**
- * Tells apart two clusters that one node founded alone (section 4, sole founder). A node that lists only itself cannot ask
- * anyone whether it has lost its store, so it founds a second cluster with a new founder id.
+ * Tells apart two clusters that one node founded alone (section 4, sole founder). A node that lists only
+ * itself cannot ask anyone whether it has lost its store, so it founds a second cluster with a new founder
+ * id.
  */
 export class SoleFounder {
-  /** The node id of this observer's only voter, if that voter's latest heartbeat came from a second cluster. The observer must not accept that cluster's data. */
+  /**
+   * The node id of this observer's only voter, if that voter's latest heartbeat came from a second cluster.
+   * The observer must not accept that cluster's data.
+   */
   secondFounder: string | undefined;
   readonly #datums: Datums;
   readonly #self: string;
-  /** The encoded member list that `#entry` was read from. The entry is cached because every heartbeat needs it. */
+  /**
+   * The encoded member list that `#entry` was read from. The entry is cached because every heartbeat needs
+   * it.
+   */
   #list: string | undefined;
   #entry: StoredMember | undefined;
 
@@ -35,7 +48,10 @@ export class SoleFounder {
     return entry?.founder === undefined ? undefined : { ip: entry.ip, id: entry.founder };
   }
 
-  /** The founder to name in a call that is forwarded to `leader`, or undefined if any cluster may serve the call. */
+  /**
+   * The founder to name in a call that is forwarded to `leader`, or undefined if any cluster may serve the
+   * call.
+   */
   expectedOf(leader: string): Founder | undefined {
     if (this.#datums.members === null || leader === this.secondFounder) return undefined;
     return this.announced ?? { ip: leader, id: UNKNOWN_FOUNDING };
@@ -50,8 +66,9 @@ export class SoleFounder {
   }
 
   /**
-   * Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded a second cluster. A store that
-   * was readmitted has founded nothing, so it cannot tell which cluster came first.
+   * Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded
+   * a second cluster. A store that was readmitted has founded nothing, so it cannot tell which cluster came
+   * first.
    */
   mustYieldTo({ ip, id }: Founder): boolean {
     const entry = this.#read();
@@ -62,9 +79,12 @@ export class SoleFounder {
   }
 
   /**
-   * Whether a heartbeat comes from a second cluster. That cluster's log reuses this cluster's revisions, and would corrupt the data.
+   * Whether a heartbeat comes from a second cluster. That cluster's log reuses this cluster's revisions, and
+   * would corrupt the data.
    *
-   * A founder id is written only to a cluster's first member list, so later lists can lose the id but never gain it. An uncommitted removal of the founder may still be undone, so this checks every list that could apply.
+   * A founder id is written only to a cluster's first member list, so later lists can lose the id but never
+   * gain it. An uncommitted removal of the founder may still be undone, so this checks every list that could
+   * apply.
    */
   isSecondCluster({ id }: Founder): boolean {
     if (id === UNKNOWN_FOUNDING || id === this.#read()?.founder) return false;
@@ -72,7 +92,10 @@ export class SoleFounder {
     return lists.length > 0 && !lists.flatMap(decodeMembers).some(({ founder }) => founder === id);
   }
 
-  /** Whether a forwarded call was meant for the cluster that this node founded before it lost its store. The term cannot tell, because both clusters can be in the same term. */
+  /**
+   * Whether a forwarded call was meant for the cluster that this node founded before it lost its store. The
+   * term cannot tell, because both clusters can be in the same term.
+   */
   isOriginalCluster({ id }: Founder): boolean {
     const own = this.#read()?.founder ?? UNKNOWN_FOUNDING;
     return own !== UNKNOWN_FOUNDING && own !== id;

@@ -6,13 +6,19 @@ import type { StoreIdentity } from '../registry/messages.js';
 /** The id of a store whose member entry has never been bound, such as that of a founding node. */
 export const ORIGINAL_STORE = 0;
 
-/** Ties each vote to one store, so that two stores never count under the same node id (section 4, readmission). */
+/**
+ * Ties each vote to one store, so that two stores never count under the same node id (section 4,
+ * readmission).
+ */
 export class StoreBinding {
   readonly #datums: Datums;
   readonly #self: string;
   /** The store that the member list names for this node; undefined if the node is not listed. */
   #store: number | undefined;
-  /** The entries that restrict which store counts. They are cached because every reply searches them. The list is usually empty. */
+  /**
+   * The entries that restrict which store counts. They are cached because every reply searches them. The list
+   * is usually empty.
+   */
   #bound: readonly StoredMember[] = [];
 
   constructor(datums: Datums, self: string) {
@@ -28,8 +34,8 @@ export class StoreBinding {
   }
 
   /**
-   * Whether a reply from `ip` may count toward a quorum. Without the store check, a surviving old process of c could vote for a
-   * while its replacement votes for b in the same term.
+   * Whether a reply from `ip` may count toward a quorum. Without the store check, a surviving old process of
+   * c could vote for a while its replacement votes for b in the same term.
    */
   counts(ip: string, { learner, store }: StoreIdentity): boolean {
     if (learner !== undefined) return false;
@@ -39,7 +45,8 @@ export class StoreBinding {
   }
 
   /**
-   * Applies a new member list. If this node's entry now names another store, this node becomes a learner. Otherwise it would assume that store's identity by accepting the list.
+   * Applies a new member list. If this node's entry now names another store, this node becomes a learner.
+   * Otherwise it would assume that store's identity by accepting the list.
    *
    * @returns this node's learner id from now on, or undefined if it is not a learner
    */

@@ -54,7 +54,10 @@ export interface NacosHost {
   snapshot(now: number): PeerSnapshot;
 }
 
-/** The result of `publish`: the id of a local write, which a `nacosWritten` output completes, or the leader to forward to. */
+/**
+ * The result of `publish`: the id of a local write, which a `nacosWritten` output completes, or the leader to
+ * forward to.
+ */
 export type NacosWrite = { readonly write: number } | { readonly forwardTo: string };
 
 interface PendingWrite {
@@ -66,11 +69,15 @@ interface PendingWrite {
 }
 
 /**
- * Nacos's data replication, used by `RaftCore` with `rules: 'nacos'` (specification, sections 1 and 5). A write is applied
- * before a quorum has it. Every heartbeat lists all keys, and followers fetch or delete datums to match the list.
+ * Nacos's data replication, used by `RaftCore` with `rules: 'nacos'` (specification, sections 1 and 5). A
+ * write is applied before a quorum has it. Every heartbeat lists all keys, and followers fetch or delete
+ * datums to match the list.
  */
 export class NacosDatums {
-  /** The Nacos switch of the same name. If it is set, this node sends no keys in heartbeats and ignores the keys in the heartbeats that it receives. */
+  /**
+   * The Nacos switch of the same name. If it is set, this node sends no keys in heartbeats and ignores the
+   * keys in the heartbeats that it receives.
+   */
   sendBeatOnly = false;
   /** @internal */
   readonly elections: Elections = NACOS_ELECTIONS;
@@ -79,11 +86,16 @@ export class NacosDatums {
   /** The pending writes. Each write raises this node's term to a unique value, which is its key here. */
   readonly #writes = new Map<number, PendingWrite>();
   /**
-   * For each rolled-back key, its timestamp before the failed writes. Failed writes inflate the local timestamp. Without this record, a later leader's write would look older than the local value, and this node would never fetch it.
+   * For each rolled-back key, its timestamp before the failed writes. Failed writes inflate the local
+   * timestamp. Without this record, a later leader's write would look older than the local value, and this
+   * node would never fetch it.
    */
   readonly #rolledBack = new Map<string, number>();
   readonly #missing = new MissingDatums();
-  /** The highest timestamp of a failed write. New keys start above it, because a peer may still hold that write. */
+  /**
+   * The highest timestamp of a failed write. New keys start above it, because a peer may still hold that
+   * write.
+   */
   #failedTimestamp = 0;
   /** The number of consecutive heartbeats at which data was still missing. */
   #heartbeatsBehind = 0;
@@ -113,12 +125,15 @@ export class NacosDatums {
   }
 
   /**
-   * On the leader, applies the value, raises the term by 100 and sends the value to all peers. A `nacosWritten` output reports
-   * success once a quorum has acknowledged it, or failure after 5 s. A failed value stays until `rollBack` is called.
+   * On the leader, applies the value, raises the term by 100 and sends the value to all peers. A
+   * `nacosWritten` output reports success once a quorum has acknowledged it, or failure after 5 s. A failed
+   * value stays until `rollBack` is called.
    *
-   * Wait for that output before the next publish. Otherwise a partitioned leader's term can overtake its successor's.
+   * Wait for that output before the next publish. Otherwise a partitioned leader's term can overtake its
+   * successor's.
    *
-   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this node is not a member), `BUSY` (the term would overflow)
+   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this node is not a member), `BUSY` (the
+   *   term would overflow)
    */
   publish(key: string, value: NacosValue, now: number): NacosWrite {
     checkPublish(key, value);
@@ -141,7 +156,8 @@ export class NacosDatums {
   }
 
   /**
-   * Undoes the publish of `failed`, unless another value has replaced it. Unlike a publish, this does not raise the term.
+   * Undoes the publish of `failed`, unless another value has replaced it. Unlike a publish, this does not
+   * raise the term.
    *
    * @param previous the datum before the publish, or null if the key was new
    */
@@ -157,7 +173,8 @@ export class NacosDatums {
         return;
       }
       if (!this.#rolledBack.has(key)) this.#rolledBack.set(key, previous.timestamp);
-      // Raise the timestamp, because a follower that holds the failed value only fetches a datum with a higher timestamp.
+      // Raise the timestamp, because a follower that holds the failed value only fetches a datum with a
+      // higher timestamp.
       const datum = isLeader ? { ...previous, timestamp: failed.timestamp + 1 } : previous;
       this.#put(datum, isPersistentKey(key));
       if (isLeader) this.#send({ type: 'nacosCommit', datum, source: this.#saveAndSnapshot(at) });
@@ -185,7 +202,8 @@ export class NacosDatums {
   /**
    * Applies a value from the leader (`onPublish` in Nacos).
    *
-   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the sender is not the leader), `OUT_OF_DATE`, `UNKNOWN_PEER`
+   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the sender is not the leader), `OUT_OF_DATE`,
+   *   `UNKNOWN_PEER`
    */
   receivedCommit({ datum, source }: NacosCommit, now: number): void {
     this.#host.input(now, (at) => {
@@ -202,7 +220,8 @@ export class NacosDatums {
   /**
    * Applies a removal from the leader (`onDelete` in Nacos).
    *
-   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the sender is not the leader), `OUT_OF_DATE`, `UNKNOWN_PEER`
+   * @throws RaftError `BAD_REQUEST`, `NOT_LEADER` (the sender is not the leader), `OUT_OF_DATE`,
+   *   `UNKNOWN_PEER`
    */
   receivedDelete({ key, source }: NacosDelete, now: number): void {
     this.#host.input(now, (at) => {
@@ -220,8 +239,8 @@ export class NacosDatums {
         this.#host.renewElectionDue(at);
         if (!wasBehind) this.#followTerm(leaderTerm);
       }
-      // Adopt the term only after catching up. With the leader's term but only part of its data, this node could win an
-      // election after a restart.
+      // Adopt the term only after catching up. With the leader's term but only part of its data, this node
+      // could win an election after a restart.
       if (wasBehind && this.#missing.size === 0) this.#raiseTerm(leaderTerm);
     });
   }
@@ -259,7 +278,10 @@ export class NacosDatums {
     return [...this.#datums.values()].map(({ key, timestamp }) => ({ key: briefKey(key), timestamp }));
   }
 
-  /** Fetches missing and outdated datums from the leader, and deletes keys that the heartbeat does not list (step 6 of `receivedBeat` in the specification). */
+  /**
+   * Fetches missing and outdated datums from the leader, and deletes keys that the heartbeat does not list
+   * (step 6 of `receivedBeat` in the specification).
+   */
   reconcile({ peer, datums }: Beat): void {
     if (this.sendBeatOnly) return;
     const leader = this.#host.peers.freshLeader ?? peer;
@@ -283,7 +305,10 @@ export class NacosDatums {
     if (this.#heartbeatsBehind === WARN_AFTER_HEARTBEATS) this.#warn(peer.ip);
   }
 
-  /** Records the keys of a heartbeat rejected for its low term. Its sender may be this node's successor, with newer data. */
+  /**
+   * Records the keys of a heartbeat rejected for its low term. Its sender may be this node's successor, with
+   * newer data.
+   */
   refusedBeat({ datums }: Beat): void {
     for (const { key: brief, timestamp } of datums) {
       const key = fullKey(brief);
@@ -291,7 +316,10 @@ export class NacosDatums {
     }
   }
 
-  /** Requests missing datums from all peers. Returns true if any are missing, in which case this node must not campaign. */
+  /**
+   * Requests missing datums from all peers. Returns true if any are missing, in which case this node must not
+   * campaign.
+   */
   seeksLacking(): boolean {
     const { others } = this.#host.peers;
     if (this.#missing.size === 0 || others.length === 0) return false;
@@ -412,7 +440,10 @@ export class NacosDatums {
     }
   }
 
-  /** Returns this node's state for a message, and queues the save that must complete before the message is sent (D4). */
+  /**
+   * Returns this node's state for a message, and queues the save that must complete before the message is
+   * sent (D4).
+   */
   #saveAndSnapshot(now: number): PeerSnapshot {
     this.#host.save();
     return this.#host.snapshot(now);
@@ -434,8 +465,9 @@ export class NacosDatums {
   }
 
   /**
-   * Records why a commit failed. The publish still waits for its timeout, as in Nacos. If it failed early, a retrying client
-   * could raise a deposed leader's term above its successor's, and that leader would then delete the successor's writes.
+   * Records why a commit failed. The publish still waits for its timeout, as in Nacos. If it failed early, a
+   * retrying client could raise a deposed leader's term above its successor's, and that leader would then
+   * delete the successor's writes.
    */
   #onCommitFailed(from: string, { source }: NacosCommit, error: RaftError): void {
     const write = this.#writes.get(source.term);

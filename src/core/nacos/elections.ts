@@ -7,7 +7,10 @@ import { castUnusedVote, castVote, enterTerm } from '../term.js';
 import { grant, voteReply } from '../voter.js';
 import { mayEverCampaign } from '../voting-rights.js';
 
-/** The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no promises, leases or pre-votes. */
+/**
+ * The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no promises, leases
+ * or pre-votes.
+ */
 export const NACOS_ELECTIONS: Elections = {
   start,
   tick,
@@ -19,7 +22,8 @@ export const NACOS_ELECTIONS: Elections = {
 
 function start(core: Core): void {
   const { now } = core.state;
-  // Wait one election timeout before the first campaign. Otherwise a restarted node would depose a healthy leader before its first heartbeat arrives.
+  // Wait one election timeout before the first campaign. Otherwise a restarted node would depose a healthy
+  // leader before its first heartbeat arrives.
   campaignAfter(core, core.peers.isAlone ? now : now + core.timing.leaderTimeoutMs);
   core.state.heartbeatDue = now + core.timeouts.random() * core.timing.heartbeatMs;
 }

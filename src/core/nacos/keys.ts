@@ -34,13 +34,19 @@ export function briefKey(key: string): string {
   return kind === undefined || !key.startsWith(kind.full) ? key : kind.brief + key.slice(kind.full.length);
 }
 
-/** Expands a key from a heartbeat; null for an unknown prefix. Like Nacos, it expands a full key a second time. */
+/**
+ * Expands a key from a heartbeat; null for an unknown prefix. Like Nacos, it expands a full key a second
+ * time.
+ */
 export function fullKey(key: string): string | null {
   const kind = kindOf(key);
   return kind === undefined ? null : kind.full.slice(0, -kind.brief.length) + key;
 }
 
-/** Returns the key that a removal actually deletes, because Nacos URL-decodes it first; null if decoding fails. */
+/**
+ * Returns the key that a removal actually deletes, because Nacos URL-decodes it first; null if decoding
+ * fails.
+ */
 export function keyToRemove(key: string): string | null {
   try {
     return decodeURIComponent(key.replaceAll('+', ' '));
@@ -52,7 +58,8 @@ export function keyToRemove(key: string): string | null {
 /**
  * Splits `keys` into fetch requests.
  *
- * @param includesPartial whether to include an incomplete last batch. Nacos skips it if the heartbeat ends with an unknown key.
+ * @param includesPartial whether to include an incomplete last batch. Nacos skips it if the heartbeat ends
+ *   with an unknown key.
  */
 export function batchesOf(
   keys: readonly string[],

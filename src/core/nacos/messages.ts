@@ -14,7 +14,10 @@ export interface NacosDatum {
 /** Fetches datums that a heartbeat listed. */
 export interface NacosGet {
   readonly keys: readonly string[];
-  /** The requester's live record of the leader, whose term may change before the reply arrives. Only used locally. */
+  /**
+   * The requester's live record of the leader, whose term may change before the reply arrives. Only used
+   * locally.
+   */
   readonly leader?: { readonly term: number };
 }
 

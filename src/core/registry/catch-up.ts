@@ -4,7 +4,10 @@ import type { Base, StoredDatum } from './datum.js';
 import type { Datums } from './datums.js';
 import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 
-/** The initial and maximum number of values per request. The size adapts to how many values fit in earlier replies. */
+/**
+ * The initial and maximum number of values per request. The size adapts to how many values fit in earlier
+ * replies.
+ */
 const FIRST_BATCH = 50;
 const MAX_BATCH = 1_000;
 /** The approximate limit on the total length of the keys in one request, in characters. */
@@ -13,15 +16,18 @@ const MAX_KEYS_SIZE = 2 ** 18;
 const MAX_OPEN = 4;
 
 /**
- * Downloads the leader's snapshot when a follower has fallen behind the retained history (section 4, catching up). It
- * fetches the key list and then the missing values, leaving local data untouched until the snapshot is complete.
+ * Downloads the leader's snapshot when a follower has fallen behind the retained history (section 4, catching
+ * up). It fetches the key list and then the missing values, leaving local data untouched until the snapshot
+ * is complete.
  */
 export class CatchUp {
   readonly term: number;
   readonly leader: string;
   readonly #datums: Datums;
   #batch = FIRST_BATCH;
-  /** Values from abandoned attempts. They are reusable because a key and revision identify a value uniquely. */
+  /**
+   * Values from abandoned attempts. They are reusable because a key and revision identify a value uniquely.
+   */
   readonly fetched: ReadonlyMap<string, StoredDatum>;
   at: Revision | null = null;
   stampFloor = 0;

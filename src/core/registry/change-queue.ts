@@ -5,7 +5,10 @@ import type { MembersWrite } from './writes.js';
 
 /** The limits on how long a manual membership change waits for a quorum to respond. */
 export interface ChangeWait {
-  /** Only acknowledgements of heartbeats sent at or after this lease time count. A follower that acknowledged an earlier heartbeat may have crashed since. */
+  /**
+   * Only acknowledgements of heartbeats sent at or after this lease time count. A follower that acknowledged
+   * an earlier heartbeat may have crashed since.
+   */
   readonly since: number;
   /** The time at which the leader gives up, on the core's clock. */
   readonly until: number;
@@ -56,7 +59,8 @@ export class ChangeQueue {
   /**
    * Tries the queued change again, and returns whether it left the queue.
    *
-   * @param isLastChance whether the wait is over, in which case the change is rejected unless it can be appended now
+   * @param isLastChance whether the wait is over, in which case the change is rejected unless it can be
+   *   appended now
    */
   retry(term: number, isLastChance: boolean): boolean {
     const change = this.take();
@@ -79,7 +83,10 @@ export class ChangeQueue {
     return this.queued === null && (this.#planner.isIdle || this.#planner.isReadmitting);
   }
 
-  /** Appends a change if it can commit, and returns whether it did. @throws RaftError if the change is invalid or its wait is over */
+  /**
+   * Appends a change if it can commit, and returns whether it did.
+   * @throws RaftError if the change is invalid or its wait is over
+   */
   #tryAppend({ write, since }: QueuedChange, term: number, isLastChance: boolean): boolean {
     const obstacle = this.#planner.obstacleTo(write.change, since, isLastChance);
     if (obstacle !== null && isLastChance) throw obstacle;

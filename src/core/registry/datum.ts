@@ -5,7 +5,10 @@ export interface StoredDatum {
   readonly key: string;
   /** The value as JSON text. */
   readonly value: string;
-  /** The key's version, a positive integer. It increases with every write and is never reused, even after a removal. */
+  /**
+   * The key's version, a positive integer. It increases with every write and is never reused, even after a
+   * removal.
+   */
   readonly timestamp: number;
   /** The batch that set it. */
   readonly revision: Revision;
@@ -47,7 +50,8 @@ export function floorAfter(stampFloor: number, { value, timestamp }: Op): number
 }
 
 /**
- * A store's registry data: a snapshot, which may lag behind the latest commit, and the contiguous log that follows it.
+ * A store's registry data: a snapshot, which may lag behind the latest commit, and the contiguous log that
+ * follows it.
  */
 export interface StoredData {
   readonly base: Base;

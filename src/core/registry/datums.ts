@@ -50,7 +50,9 @@ export interface DatumsState {
   datums: Map<string, StoredDatum>;
   base: Revision;
   stampFloor: number;
-  /** The log: committed history, then the uncommitted tail. Sequence number s is at index `s - since.seq - 1`. */
+  /**
+   * The log: committed history, then the uncommitted tail. Sequence number s is at index `s - since.seq - 1`.
+   */
   batches: Batch[];
   since: Revision;
   historySize: number;
@@ -65,8 +67,9 @@ export interface DatumsState {
 }
 
 /**
- * One node's registry data (section 4): a snapshot of committed state (the base) and a contiguous log. The log holds
- * recent committed batches for lagging followers (the history), followed by uncommitted batches (the tail).
+ * One node's registry data (section 4): a snapshot of committed state (the base) and a contiguous log. The
+ * log holds recent committed batches for lagging followers (the history), followed by uncommitted batches
+ * (the tail).
  *
  * It is unaware of elections and performs no I/O. `takeChanges` returns the changes to persist.
  */
@@ -78,7 +81,8 @@ export class Datums {
 
   /**
    * @param maxHistorySize the amount of committed history to retain, in characters
-   * @param ownSize the precomputed size of `base`. Passing it transfers ownership of the map, which is otherwise copied
+   * @param ownSize the precomputed size of `base`. Passing it transfers ownership of the map, which is
+   *   otherwise copied
    */
   constructor({ base, tail }: StoredData, maxHistorySize: number, ownSize?: number) {
     this.#size = ownSize ?? sizeOfAll(base.datums);
@@ -193,8 +197,8 @@ export class Datums {
   }
 
   /**
-   * Returns the entries for `ip` in `memberLists` while a change is pending, and an empty list otherwise. An uncommitted removal can be lost with
-   * its leader, so the removed node may still be needed for a quorum.
+   * Returns the entries for `ip` in `memberLists` while a change is pending, and an empty list otherwise. An
+   * uncommitted removal can be lost with its leader, so the removed node may still be needed for a quorum.
    */
   standings(ip: string): readonly StoredMember[] {
     if (!this.isChangingMembers) return [];
@@ -269,7 +273,8 @@ export class Datums {
   }
 
   /**
-   * Discards the oldest history once it exceeds its limit. Batches after `keepSince` are retained up to a higher limit.
+   * Discards the oldest history once it exceeds its limit. Batches after `keepSince` are retained up to a
+   * higher limit.
    */
   trim(keepSince: number): void {
     if (this.state.historySize <= this.#maxHistorySize) return;

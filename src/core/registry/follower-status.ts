@@ -2,19 +2,29 @@ import type { RaftErrorCode } from '../errors.js';
 
 /** What the leader last heard from each follower: an acknowledgement, a rejection or nothing. */
 export class FollowerStatus {
-  /** The send time of the heartbeat that each follower last acknowledged, unless a request has failed since. */
+  /**
+   * The send time of the heartbeat that each follower last acknowledged, unless a request has failed since.
+   */
   readonly acknowledged: Map<string, number> = new Map();
-  /** The followers that are running, but reject heartbeats because they lack a store or the current member list. */
+  /**
+   * The followers that are running, but reject heartbeats because they lack a store or the current member
+   * list.
+   */
   readonly rejecting: Set<string> = new Set();
   readonly #windowMs: number;
 
-  /** @param windowMs how far a follower's latest acknowledgement may lag behind the newest acknowledgement from any follower */
+  /**
+   * @param windowMs how far a follower's latest acknowledgement may lag behind the newest acknowledgement
+   *   from any follower
+   */
   constructor(windowMs: number) {
     this.#windowMs = windowMs;
   }
 
   /**
-   * Records a reply even if it is older than the previous one, because the last reply to arrive also decides whether the follower is a learner. Otherwise a delayed reply from a wiped store would be mistaken for a fresh reply.
+   * Records a reply even if it is older than the previous one, because the last reply to arrive also decides
+   * whether the follower is a learner. Otherwise a delayed reply from a wiped store would be mistaken for a
+   * fresh reply.
    */
   onReply(ip: string, sentAt: number): void {
     this.acknowledged.set(ip, sentAt);

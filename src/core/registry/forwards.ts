@@ -21,7 +21,10 @@ export class Forwards {
   readonly #output: (answer: AnswerOutput) => void;
   readonly #known = new Map<string, Forward>();
   readonly #byId = new Map<number, Forward>();
-  /** The highest write number evicted from the cache, by process. A write up to that number cannot be told apart from a duplicate. */
+  /**
+   * The highest write number evicted from the cache, by process. A write up to that number cannot be told
+   * apart from a duplicate.
+   */
   readonly #forgotten = new Map<number, number>();
   /** The last term in which this process was the leader, or null. */
   #term: number | null = null;

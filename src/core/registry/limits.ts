@@ -12,14 +12,15 @@ export interface RegistryLimits {
   /** The maximum size of uncommitted writes. Further writes fail with `BUSY`. @default 16 Mi */
   readonly maxTailSize: number;
   /**
-   * The amount of committed log to retain. A follower that falls further behind must fetch a snapshot. @default 16 Mi
+   * The amount of committed log to retain. A follower that falls further behind must fetch a snapshot.
+   * @default 16 Mi
    */
   readonly maxHistorySize: number;
   /** The maximum amount of data per message. A single value that exceeds it is still sent. @default 256 Ki */
   readonly maxMessageSize: number;
   /**
-   * The maximum total size of keys and values, counting 64 characters of overhead per key. Writes that would exceed it
-   * fail with `TOO_LARGE`; removals are exempt.
+   * The maximum total size of keys and values, counting 64 characters of overhead per key. Writes that would
+   * exceed it fail with `TOO_LARGE`; removals are exempt.
    *
    * @default no limit
    */
@@ -35,7 +36,9 @@ export const REGISTRY_LIMITS: Required<RegistryLimits> = {
   maxDataSize: Number.MAX_SAFE_INTEGER,
 };
 
-/** The error to reject a write with, or null. `tailSize` is the size of the uncommitted writes ahead of it. */
+/**
+ * The error to reject a write with, or null. `tailSize` is the size of the uncommitted writes ahead of it.
+ */
 export function validateWrite(
   { key, value }: Write,
   datums: Datums,

@@ -21,7 +21,10 @@ interface LeaderView {
   readonly requireElectable: boolean;
 }
 
-/** Decides which membership change, manual or automatic, a leader may append next (section 4, members; readmission). */
+/**
+ * Decides which membership change, manual or automatic, a leader may append next (section 4, members;
+ * readmission).
+ */
 export class MemberChangePlanner {
   /** The position of this leader's latest readmission step. */
   automaticSeq = 0;
@@ -41,7 +44,10 @@ export class MemberChangePlanner {
     return isCurrent && !datums.isChangingMembers && datums.members !== null;
   }
 
-  /** Whether a readmission step is uncommitted. A manual change waits for that step instead of failing, because the caller could not have foreseen it. */
+  /**
+   * Whether a readmission step is uncommitted. A manual change waits for that step instead of failing,
+   * because the caller could not have foreseen it.
+   */
   get isReadmitting(): boolean {
     return this.automaticSeq > this.#registry.datums.base.seq;
   }
@@ -67,10 +73,12 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Returns the reason why `change` cannot be appended yet, or null. A member list takes effect when it is appended, and only a quorum of that list can
-   * commit it or elect the next leader. Without that quorum, the change could never be undone.
+   * Returns the reason why `change` cannot be appended yet, or null. A member list takes effect when it is
+   * appended, and only a quorum of that list can commit it or elect the next leader. Without that quorum, the
+   * change could never be undone.
    *
-   * @param isLastChance whether the wait is over. An observer that is still down may then be promoted, if the other voters form a quorum
+   * @param isLastChance whether the wait is over. An observer that is still down may then be promoted, if the
+   *   other voters form a quorum
    * @throws RaftError like `listAfter`
    */
   obstacleTo(change: MemberChange, since: number, isLastChance: boolean): RaftError | null {
@@ -99,8 +107,8 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Whether this leader has appended its own removal, and must wait until a successor has its whole log. The leader rejects writes in the meantime,
-   * so that the log stops growing.
+   * Whether this leader has appended its own removal, and must wait until a successor has its whole log. The
+   * leader rejects writes in the meantime, so that the log stops growing.
    */
   get isAwaitingSuccessor(): boolean {
     const { isChangingMembers, memberList } = this.#registry.datums;
@@ -112,14 +120,21 @@ export class MemberChangePlanner {
     return memberList.some((member) => canLead(member) && this.#matchOf(member) >= last.seq);
   }
 
-  /** Whether this leader must pass its whole log to an eligible voter before its removal commits. A removed leader never returns, so if voters with priority 0 had more of its log than every eligible voter, they would deny every vote. */
+  /**
+   * Whether this leader must pass its whole log to an eligible voter before its removal commits. A removed
+   * leader never returns, so if voters with priority 0 had more of its log than every eligible voter, they
+   * would deny every vote.
+   */
   #needsSuccessor(members: readonly StoredMember[]): boolean {
     const voters = members.filter(({ observer }) => !observer);
     const isRemoved = findMember(members, this.#peers.self.ip) === undefined;
     return isRemoved && voters.some(canLead) && !voters.every(canLead);
   }
 
-  /** Returns an error while no available successor has caught up. The commit would have to wait for a successor anyway, and waiting before the append lets writes continue in the meantime. */
+  /**
+   * Returns an error while no available successor has caught up. The commit would have to wait for a
+   * successor anyway, and waiting before the append lets writes continue in the meantime.
+   */
   #laggingSuccessor(present: readonly StoredMember[]): RaftError | null {
     const minSeq = this.#registry.datums.base.seq;
     const successors = present.filter(canLead);
@@ -140,7 +155,10 @@ export class MemberChangePlanner {
     return this.#replication.isLearner(ip) ? `${ip} lost its data and has not been readmitted` : null;
   }
 
-  /** Whether a running follower needs data before it can follow this leader or be given a vote, even with `sendBeatOnly`. */
+  /**
+   * Whether a running follower needs data before it can follow this leader or be given a vote, even with
+   * `sendBeatOnly`.
+   */
   get needsData(): boolean {
     const { datums, followers, readmission } = this.#registry;
     const isBehind = (ip: string): boolean =>
@@ -149,7 +167,10 @@ export class MemberChangePlanner {
     return isReadmitting || this.#peers.others.some((ip) => followers.rejecting.has(ip) || isBehind(ip));
   }
 
-  /** Appends the next readmission step if one is due. Call it when `ip` has acknowledged the heartbeat sent at `sentAt`. */
+  /**
+   * Appends the next readmission step if one is due. Call it when `ip` has acknowledged the heartbeat sent at
+   * `sentAt`.
+   */
   readmit(ip: string, sentAt: number, term: number): boolean {
     const entry = this.#nextEntry(ip, sentAt);
     if (entry === undefined) return false;
@@ -165,7 +186,8 @@ export class MemberChangePlanner {
   #nextEntry(ip: string, sentAt: number): StoredMember | undefined {
     const { datums, binding, readmission } = this.#registry;
     if (readmission === null) return undefined;
-    // Finish a readmission without waiting for the suspended node, so that a dead node cannot block the readmission of others.
+    // Finish a readmission without waiting for the suspended node, so that a dead node cannot block the
+    // readmission of others.
     if (binding.suspended !== undefined) return readmission.bind(binding.suspended);
     const store = readmission.eligibleStore(ip, sentAt);
     if (store === undefined || !this.#hasCaughtUp(ip, datums.membersRevision.seq)) return undefined;
@@ -173,7 +195,10 @@ export class MemberChangePlanner {
     return member && readmission.suspend(member, store);
   }
 
-  /** Whether `ip` is a learner whose store differs from the one in its member entry. A learner with the matching store has merely not received that entry yet. */
+  /**
+   * Whether `ip` is a learner whose store differs from the one in its member entry. A learner with the
+   * matching store has merely not received that entry yet.
+   */
   #hasOtherStore(ip: string): boolean {
     const bound = findMember(this.#registry.datums.memberList, ip)?.learner;
     return this.#replication.isLearner(ip) && (bound === undefined || bound !== this.#replication.store(ip));

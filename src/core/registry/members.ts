@@ -10,13 +10,22 @@ export const MEMBERS_KEY: string = `${RESERVED_PREFIX}members`;
 
 /** An entry in the replicated member list. */
 export interface StoredMember extends Required<Member> {
-  /** The id of the only store that may vote under this node id. Absent until the node joins or is readmitted with a new store. */
+  /**
+   * The id of the only store that may vote under this node id. Absent until the node joins or is readmitted
+   * with a new store.
+   */
   readonly learner?: number;
-  /** The id of the store that this voter is being readmitted with. While this is set, no store may vote under this node id. */
+  /**
+   * The id of the store that this voter is being readmitted with. While this is set, no store may vote under
+   * this node id.
+   */
   readonly readmit?: number;
   /** Set on a voter that founded the cluster alone; see `Founder.id`. */
   readonly founder?: number;
-  /** Set on a founder that lost its store and founded this cluster by mistake. The value is the leader of its original cluster. */
+  /**
+   * Set on a founder that lost its store and founded this cluster by mistake. The value is the leader of its
+   * original cluster.
+   */
   readonly supersededBy?: string;
 }
 
@@ -55,8 +64,8 @@ export function decodeMembers(value: string): readonly StoredMember[] {
 }
 
 /**
- * Returns the member list after `change`. Nodes join as observers and voters change one at a time, so old and new
- * quorums always overlap, which prevents split brain.
+ * Returns the member list after `change`. Nodes join as observers and voters change one at a time, so old and
+ * new quorums always overlap, which prevents split brain.
  *
  * @throws RaftError `BAD_TARGET`
  */

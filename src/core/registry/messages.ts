@@ -3,7 +3,10 @@ import type { Revision } from '../revision.js';
 import type { Batch, StoredDatum } from './datum.js';
 import type { MemberChange } from './members.js';
 
-/** Identifies the store that a reply comes from (section 4, readmission). Only nodes with a registry send these fields. */
+/**
+ * Identifies the store that a reply comes from (section 4, readmission). Only nodes with a registry send
+ * these fields.
+ */
 export interface StoreIdentity {
   /** The store id of a learner, whose reply never counts toward a quorum. */
   readonly learner?: number;
@@ -14,7 +17,10 @@ export interface StoreIdentity {
 /** The voter that founded a cluster alone. */
 export interface Founder {
   readonly ip: string;
-  /** A random id that the voter drew when it founded the cluster from an empty store, or 0 if the cluster began in another way. */
+  /**
+   * A random id that the voter drew when it founded the cluster from an empty store, or 0 if the cluster
+   * began in another way.
+   */
   readonly id: number;
 }
 
@@ -45,7 +51,10 @@ export interface BeatDataReply {
 
 /** An ordered list of writes forwarded to the leader. */
 export interface WritesRequest {
-  /** The founder of the sender's cluster, if it has one. A second cluster at the leader's address rejects the request. */
+  /**
+   * The founder of the sender's cluster, if it has one. A second cluster at the leader's address rejects the
+   * request.
+   */
   readonly founder?: Founder;
   /** A random id of the sending process, used for deduplication. */
   readonly process: number;

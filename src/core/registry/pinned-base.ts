@@ -11,8 +11,8 @@ const KEYS_PAGE = 4_000;
 const KEY_OVERHEAD = 64;
 
 /**
- * Serves the leader's snapshot to lagging followers (section 4, catching up). One snapshot is pinned on the first
- * request, shared by all followers, and released when idle.
+ * Serves the leader's snapshot to lagging followers (section 4, catching up). One snapshot is pinned on the
+ * first request, shared by all followers, and released when idle.
  */
 export class PinnedBase {
   readonly #datums: Datums;

@@ -28,8 +28,8 @@ export interface RegistryHost {
   readonly peers: RaftPeerSet;
   readonly timing: Timing;
   /**
-   * Returns the latest heartbeat's send time. Set only with `releaseOnDisconnect`, where a lease cannot rule out split
-   * brain, so reads wait until a quorum acknowledges a later heartbeat.
+   * Returns the latest heartbeat's send time. Set only with `releaseOnDisconnect`, where a lease cannot rule
+   * out split brain, so reads wait until a quorum acknowledges a later heartbeat.
    */
   readonly lastSentAt?: () => number;
 }
@@ -38,19 +38,25 @@ export interface RegistryHost {
 export interface RegistryOptions {
   /** The data from the store. @default no data */
   readonly stored?: StoredData | undefined;
-  /** @internal The precomputed size of `stored`. Passing it transfers ownership of the map, avoiding a slow copy. */
+  /**
+   * @internal The precomputed size of `stored`. Passing it transfers ownership of the map, avoiding a slow
+   *   copy.
+   */
   readonly ownSize?: number | undefined;
   /** Overrides for the default limits. */
   readonly limits?: Partial<RegistryLimits>;
   /** Whether this node, as leader, restores the vote of a voter that lost its store. @default true */
   readonly readmit?: boolean;
-  /** Whether this node, as leader, rejects the removal of the last voter with a priority above 0. @default false */
+  /**
+   * Whether this node, as leader, rejects the removal of the last voter with a priority above 0.
+   * @default false
+   */
   readonly requireElectable?: boolean;
 }
 
 /**
- * One node's replica of the key-value store, covering both the leader and follower roles (section 4). `RaftCore` drives
- * it and handles terms and elections. It performs no I/O.
+ * One node's replica of the key-value store, covering both the leader and follower roles (section 4).
+ * `RaftCore` drives it and handles terms and elections. It performs no I/O.
  */
 export class Registry {
   readonly datums: Datums;
@@ -71,8 +77,8 @@ export class Registry {
   /** @internal */
   readonly changeQueue: ChangeQueue;
   /**
-   * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a follower
-   * that misses a few catches up only on the next write.
+   * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a
+   * follower that misses a few catches up only on the next write.
    */
   sendBeatOnly = false;
   readonly #limits: Required<RegistryLimits>;
@@ -132,7 +138,8 @@ export class Registry {
       reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
     });
     this.founder = new SoleFounder(datums, peers.self.ip);
-    // A store may return committed batches in its log, so apply them now. No leader will ever tell a superseded node to do so.
+    // A store may return committed batches in its log, so apply them now. No leader will ever tell a
+    // superseded node to do so.
     if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
@@ -156,8 +163,9 @@ export class Registry {
   // ---- The leader
 
   /**
-   * Starts leading `term` by appending an empty batch, because older terms' batches can only be committed along with
-   * one from the current term (Raft paper, 5.4.2). In a new cluster, the batch holds the configured members.
+   * Starts leading `term` by appending an empty batch, because older terms' batches can only be committed
+   * along with one from the current term (Raft paper, 5.4.2). In a new cluster, the batch holds the
+   * configured members.
    *
    * @param random draws the founder id of a sole voter
    */
@@ -166,8 +174,8 @@ export class Registry {
     this.#replication.begin();
     this.followers.clear();
     this.#forwards.begin(term);
-    // Reset `savedSeq`, because an election winner has saved its entire log. The previous value may refer to batches that were since
-    // truncated.
+    // Reset `savedSeq`, because an election winner has saved its entire log. The previous value may refer to
+    // batches that were since truncated.
     this.state.savedSeq = this.datums.last.seq;
     this.state.ownSince = this.state.savedSeq + 1;
     if (this.datums.members !== null)
@@ -177,12 +185,12 @@ export class Registry {
   }
 
   /**
-   * Queues a membership change as the leader of `term`. It is appended as soon as it can commit, and its result is emitted on
-   * commit.
+   * Queues a membership change as the leader of `term`. It is appended as soon as it can commit, and its
+   * result is emitted on commit.
    *
-   * @throws RaftError `BUSY` if another change is pending, this leader has yet to commit a batch, or the node to
-   * promote is lagging; `BAD_TARGET`, which is an `answer` output instead with `releaseOnDisconnect`. The members are
-   * then unchanged
+   * @throws RaftError `BUSY` if another change is pending, this leader has yet to commit a batch, or the node
+   *   to promote is lagging; `BAD_TARGET`, which is an `answer` output instead with `releaseOnDisconnect`.
+   *   The members are then unchanged
    */
   changeMembers(
     write: MembersWrite,
@@ -194,7 +202,8 @@ export class Registry {
   }
 
   /**
-   * Appends the queued change or else the next readmission step, after `ip` has acknowledged the heartbeat sent at `sentAt`.
+   * Appends the queued change or else the next readmission step, after `ip` has acknowledged the heartbeat
+   * sent at `sentAt`.
    *
    * @returns whether the member list may have changed
    * @internal
@@ -210,7 +219,8 @@ export class Registry {
   }
 
   #rejectChange({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
-    // Record a failed dry run as the request's outcome, so that a duplicate of the request is not applied later.
+    // Record a failed dry run as the request's outcome, so that a duplicate of the request is not applied
+    // later.
     if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
     // A newer leader could have a different member list, so confirm leadership before rejecting.
     if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
@@ -224,7 +234,10 @@ export class Registry {
     return this.changeQueue.wouldAccept(change);
   }
 
-  /** @internal Records that this node has yielded to `leader`. It applies its whole log, because no leader will tell it to do so. */
+  /**
+   * @internal Records that this node has yielded to `leader`. It applies its whole log, because no leader
+   *   will tell it to do so.
+   */
   yieldTo(leader: string, term: number): void {
     this.founder.yieldTo(leader, term);
     this.#fold(this.datums.last.seq);
@@ -253,7 +266,9 @@ export class Registry {
     return this.#replication.messages(followers, isBeat, now);
   }
 
-  /** Whether there are unsent writes or commits, or a follower needs data to regain its place in the cluster. */
+  /**
+   * Whether there are unsent writes or commits, or a follower needs data to regain its place in the cluster.
+   */
   get hasNews(): boolean {
     return this.datums.last.seq > this.state.announcedCommitSeq || this.memberChanges.needsData;
   }
@@ -287,8 +302,8 @@ export class Registry {
   }
 
   /**
-   * Commits the batches that a quorum holds, provided that at least one of them is from the current term. Returns whether the commit point
-   * advanced.
+   * Commits the batches that a quorum holds, provided that at least one of them is from the current term.
+   * Returns whether the commit point advanced.
    */
   commit(voters: readonly string[], self: string): boolean {
     const seq = this.#replication.majorityMatch(voters, self, this.state.savedSeq);
@@ -299,7 +314,10 @@ export class Registry {
     return true;
   }
 
-  /** Whether this leader has committed a batch in its own term. Until then, it may be unaware of earlier commits. */
+  /**
+   * Whether this leader has committed a batch in its own term. Until then, it may be unaware of earlier
+   * commits.
+   */
   get isCurrent(): boolean {
     return this.datums.base.seq >= this.state.ownSince;
   }
@@ -316,7 +334,10 @@ export class Registry {
     if (this.isCurrent) this.#writes.committed(this.datums.base.seq);
   }
 
-  /** Whether a forwarded write may be a duplicate. If so, it receives the original outcome or `OUTCOME_UNKNOWN`. */
+  /**
+   * Whether a forwarded write may be a duplicate. If so, it receives the original outcome or
+   * `OUTCOME_UNKNOWN`.
+   */
   isRepeated({ id, forward }: Pick<Write, 'id' | 'forward'>): boolean {
     return forward !== undefined && this.#forwards.isRepeated(id, forward);
   }
@@ -349,7 +370,9 @@ export class Registry {
     return this.state.reads.length > 0;
   }
 
-  /** Whether to start a heartbeat round now, because reads are pending and the previous round has completed. */
+  /**
+   * Whether to start a heartbeat round now, because reads are pending and the previous round has completed.
+   */
   needsBeat(majoritySentAt: number, now: number): boolean {
     const lastSentAt = this.#lastSentAt?.() ?? Infinity;
     return this.hasReads && majoritySentAt >= lastSentAt && now > lastSentAt;
@@ -437,7 +460,10 @@ export class Registry {
       this.#peers.output({ type: 'send', to: [catchUp.leader], request });
   }
 
-  /** Handles a failed catch-up request. The next heartbeat retries the request, or restarts the catch-up if the leader has released its snapshot. */
+  /**
+   * Handles a failed catch-up request. The next heartbeat retries the request, or restarts the catch-up if
+   * the leader has released its snapshot.
+   */
   #catchUpFailed(request: RaftRequest, error: RaftError): void {
     this.state.catchUp?.failed(request);
     if (error.code === 'GONE') this.#dropCatchUp();

@@ -3,7 +3,10 @@ import type { Datums } from './datums.js';
 import type { BeatData, BeatDataReply } from './messages.js';
 
 export interface Progress {
-  /** The highest sequence number known to match the leader's log. It decreases only if the follower loses its store. */
+  /**
+   * The highest sequence number known to match the leader's log. It decreases only if the follower loses its
+   * store.
+   */
   match: number;
   /** Replication resumes after this sequence number. */
   from: number;
@@ -22,8 +25,8 @@ export interface Addressed {
 }
 
 /**
- * Tracks each follower's progress on the leader, to decide what to send and what to commit (section 4, replies;
- * commit).
+ * Tracks each follower's progress on the leader, to decide what to send and what to commit (section 4,
+ * replies; commit).
  */
 export class Replication {
   readonly #datums: Datums;
@@ -49,7 +52,8 @@ export class Replication {
   }
 
   /**
-   * The messages to send at `now`. With `isBeat`, every follower gets a message. Otherwise only lagging followers get a message.
+   * The messages to send at `now`. With `isBeat`, every follower gets a message. Otherwise only lagging
+   * followers get a message.
    */
   messages(followers: readonly string[], isBeat: boolean, now: number): readonly Addressed[] {
     const groups = new Map<string, { readonly to: string[]; readonly data: BeatData }>();
@@ -76,7 +80,8 @@ export class Replication {
     }
     progress.store = store;
     progress.isLearner = isLearner;
-    // The store check above must come first: with `sendBeatOnly`, a reply without data may be the only sign that the follower lost its store.
+    // The store check above must come first: with `sendBeatOnly`, a reply without data may be the only sign
+    // that the follower lost its store.
     if (reply === undefined) return;
     const { ok, match, base, last } = reply;
     if (!ok) {
@@ -150,7 +155,10 @@ export class Replication {
     return { prev, batches, committed, membersRevision };
   }
 
-  /** Returns the revision at `seq`. If that part of the history was discarded, it returns `NO_REVISION`, which makes the follower continue from its own snapshot. */
+  /**
+   * Returns the revision at `seq`. If that part of the history was discarded, it returns `NO_REVISION`, which
+   * makes the follower continue from its own snapshot.
+   */
   #revisionAt(seq: number): Revision {
     return this.#datums.at(seq) ?? NO_REVISION;
   }

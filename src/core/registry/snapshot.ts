@@ -3,8 +3,8 @@ import type { Revision } from '../revision.js';
 import type { StoredDatum } from './datum.js';
 
 /**
- * A copy-on-write view of a changing map; copying a large map outright would block the event loop. Call `note` before
- * changing a key.
+ * A copy-on-write view of a changing map; copying a large map outright would block the event loop. Call
+ * `note` before changing a key.
  */
 export class Snapshot {
   readonly revision: Revision;
@@ -44,14 +44,20 @@ export class Snapshot {
     return this.listed.slice(from, from + count);
   }
 
-  /** Lists the next key. Keys that were removed since the snapshot are missing from the live map, so they are listed last. */
+  /**
+   * Lists the next key. Keys that were removed since the snapshot are missing from the live map, so they are
+   * listed last.
+   */
   #listNext(): void {
     const { done, value } = this.#keys.next();
     for (const key of done === true ? this.former.keys() : [value]) this.#listOnce(key);
     assert(done !== true || this.listed.length === this.total, 'a snapshot must list each key once');
   }
 
-  /** Lists `key` unless it is already listed. The map's iterator visits a key twice if the key is removed and re-created. */
+  /**
+   * Lists `key` unless it is already listed. The map's iterator visits a key twice if the key is removed and
+   * re-created.
+   */
   #listOnce(key: string): void {
     const datum = this.get(key);
     if (datum === null || this.seen.has(key)) return;

@@ -30,8 +30,8 @@ export interface RegistryProgress {
 }
 
 /**
- * A linearizable read or a no-op write. Its result would be stale on a deposed leader, so leadership is confirmed
- * first.
+ * A linearizable read or a no-op write. Its result would be stale on a deposed leader, so leadership is
+ * confirmed first.
  */
 export interface Read {
   readonly id: number;

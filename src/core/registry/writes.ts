@@ -24,7 +24,9 @@ export interface MembersWrite extends Pick<Write, 'id' | 'forward'> {
   readonly change: MemberChange;
   /** Only the leader of this term may apply the change. */
   readonly term: number;
-  /** @internal If true, the leader waits until the change could commit, and then answers without appending it. */
+  /**
+   * @internal If true, the leader waits until the change could commit, and then answers without appending it.
+   */
   readonly isDryRun?: boolean;
 }
 
@@ -116,7 +118,10 @@ export class Writes {
     return { term, seq: this.#datums.last.seq + 1 };
   }
 
-  /** Returns the op for a write, or null if the write changes nothing. The result of such a write waits until the latest batch commits. */
+  /**
+   * Returns the op for a write, or null if the write changes nothing. The result of such a write waits until
+   * the latest batch commits.
+   */
   #evaluate({ id, key, value, ifTimestamp }: Write, isOpen: boolean, term: number): Op | null {
     const present = this.#datums.newest(key);
     const revision = isOpen ? this.#next(term) : this.#datums.last;

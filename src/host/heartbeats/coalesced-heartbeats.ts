@@ -6,24 +6,35 @@ import type { GroupDriver, RunningHost } from '../group-driver.js';
 import { RemoteFollower } from './remote-follower.js';
 import { RemoteLeader } from './remote-leader.js';
 
-/** How many groups handle a heartbeat before yielding to I/O. Smaller batches make the reply miss its deadline. */
+/**
+ * How many groups handle a heartbeat before yielding to I/O. Smaller batches make the reply miss its
+ * deadline.
+ */
 const MAX_AT_ONCE = 2_000;
 
 /** An unresponsive host's backlog of list changes may grow to the number of led groups plus this many. */
 const SPARE_CHANGES = 100_000;
 
-/** A heartbeat with more list changes than this counts as large. Waiting for its reply is cheaper than resending them. */
+/**
+ * A heartbeat with more list changes than this counts as large. Waiting for its reply is cheaper than
+ * resending them.
+ */
 const MANY_CHANGES = 50;
 
-/** A host counts as down after this many consecutive failed heartbeats. One is not enough: an election may still need that host. */
+/**
+ * A host counts as down after this many consecutive failed heartbeats. One is not enough: an election may
+ * still need that host.
+ */
 const DOWN_AFTER_FAILURES = 3;
 
 /**
- * Exchanges heartbeats between hosts (section 3, groups). One message covers all groups that its sender leads, and one reply
- * acknowledges them all, so idle groups cost nothing. A core receives only the latest heartbeat or replies, just before its
- * next input or deadline.
+ * Exchanges heartbeats between hosts (section 3, groups). One message covers all groups that its sender
+ * leads, and one reply acknowledges them all, so idle groups cost nothing. A core receives only the latest
+ * heartbeat or replies, just before its next input or deadline.
  *
- * Skipping the earlier messages is safe: within a term they only move deadlines, and the latest one moves them furthest. This holds only if the core has accepted a heartbeat from that sender and still follows it. Any other group is "unconfirmed", and receives each heartbeat individually until it accepts one.
+ * Skipping the earlier messages is safe: within a term they only move deadlines, and the latest one moves
+ * them furthest. This holds only if the core has accepted a heartbeat from that sender and still follows it.
+ * Any other group is "unconfirmed", and receives each heartbeat individually until it accepts one.
  */
 export class CoalescedHeartbeats {
   /** The "led list": the groups that this host leads, in the order of their `ledVersion`. */
@@ -45,7 +56,10 @@ export class CoalescedHeartbeats {
     this.#leaders = new Map(others.map((ip) => [ip, new RemoteLeader(ip)]));
   }
 
-  /** Applies the latest heartbeat or replies to a core. If the core rejects them, that is a bug and stops the host. */
+  /**
+   * Applies the latest heartbeat or replies to a core. If the core rejects them, that is a bug and stops the
+   * host.
+   */
   sync(groupDriver: GroupDriver): void {
     try {
       this.#sync(groupDriver);
@@ -61,7 +75,8 @@ export class CoalescedHeartbeats {
       if (follows.sequence > syncedSequence)
         core.receivedBeat(follows.heartbeatFor(groupDriver.name), follows.receivedAt);
     } else if (groupDriver.ledVersion > 0) {
-      // Bring an idle leader's lease up to date first. It may have skipped replies for longer than a lease, and would step down if it got only the latest ones.
+      // Bring an idle leader's lease up to date first. It may have skipped replies for longer than a lease,
+      // and would step down if it got only the latest ones.
       if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
         if (follower.sequence <= syncedSequence || follower.unconfirmed.has(groupDriver)) continue;
@@ -71,7 +86,10 @@ export class CoalescedHeartbeats {
     groupDriver.syncedSequence = this.#sequence;
   }
 
-  /** Whether several heartbeats to `ip` have failed. Always false while this host leads no group, since it then sends none. */
+  /**
+   * Whether several heartbeats to `ip` have failed. Always false while this host leads no group, since it
+   * then sends none.
+   */
   isDown(ip: string): boolean {
     return (
       this.led.size > 0 &&
@@ -94,11 +112,14 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Adds a newly elected group to the led list, and sends an extra heartbeat at the end of this turn. That heartbeat skips hosts that are failing or still processing a large heartbeat, because every heartbeat repeats all unacknowledged changes, and there can be thousands after a crash.
+   * Adds a newly elected group to the led list, and sends an extra heartbeat at the end of this turn. That
+   * heartbeat skips hosts that are failing or still processing a large heartbeat, because every heartbeat
+   * repeats all unacknowledged changes, and there can be thousands after a crash.
    */
   addLed(groupDriver: GroupDriver): void {
     if (groupDriver.ledVersion > 0 || groupDriver.core.peers.self.state !== 'LEADER') return;
-    // Reset the failure counts if this host led no group. It sent no heartbeats then, so they are out of date.
+    // Reset the failure counts if this host led no group. It sent no heartbeats then, so they are out of
+    // date.
     if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;
     this.led.add(groupDriver);
     groupDriver.ledVersion = this.#changeList(groupDriver);
@@ -148,7 +169,8 @@ export class CoalescedHeartbeats {
    */
   async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
-    // Read the clock before this heartbeat gets a sequence number. If the read detects a clock jump, it applies every numbered heartbeat to the cores.
+    // Read the clock before this heartbeat gets a sequence number. If the read detects a clock jump, it
+    // applies every numbered heartbeat to the cores.
     const now = this.#host.now();
     const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
     // The list may change while groups save, but the reply must describe this heartbeat's version.
@@ -212,7 +234,10 @@ export class CoalescedHeartbeats {
       );
   }
 
-  /** Marks a group as confirmed after its core has accepted a heartbeat. Later heartbeats then cover it without being delivered. */
+  /**
+   * Marks a group as confirmed after its core has accepted a heartbeat. Later heartbeats then cover it
+   * without being delivered.
+   */
   #attach(leader: RemoteLeader, groupDriver: GroupDriver): void {
     // The host may have left the group during the save.
     if (this.#host.groupDrivers.get(groupDriver.name) !== groupDriver) return;
@@ -272,7 +297,10 @@ export class CoalescedHeartbeats {
     this.#sendTo(follower, now);
   }
 
-  /** Resends the whole led list to a follower. Its replies acknowledge a group again only once it has received that group's entry. */
+  /**
+   * Resends the whole led list to a follower. Its replies acknowledge a group again only once it has received
+   * that group's entry.
+   */
   #resendList(follower: RemoteFollower): void {
     follower.resetList();
     for (const groupDriver of this.led) {
@@ -308,7 +336,8 @@ export class CoalescedHeartbeats {
   #markUnconfirmed({ unconfirmed }: RemoteFollower, groupDriver: GroupDriver): void {
     if (unconfirmed.has(groupDriver)) return;
     this.sync(groupDriver);
-    // Wake the group. While idle it uses the shared lease, which even a reply that rejects this group would renew.
+    // Wake the group. While idle it uses the shared lease, which even a reply that rejects this group would
+    // renew.
     this.#host.wake(groupDriver);
     unconfirmed.add(groupDriver);
   }

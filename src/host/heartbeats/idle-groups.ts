@@ -4,7 +4,9 @@ import type { RemoteFollower } from './remote-follower.js';
 import type { RemoteLeader } from './remote-leader.js';
 
 /**
- * Tracks the idle groups, which share a deadline instead of having their own in a heap. A group is idle if it follows another host, or if this host leads it and every other host has confirmed its heartbeats. Without this, each group would be processed once per election timeout just to move its deadline.
+ * Tracks the idle groups, which share a deadline instead of having their own in a heap. A group is idle if it
+ * follows another host, or if this host leads it and every other host has confirmed its heartbeats. Without
+ * this, each group would be processed once per election timeout just to move its deadline.
  */
 export class IdleGroups {
   readonly #host: RunningHost;
@@ -22,7 +24,10 @@ export class IdleGroups {
     return Math.min(...Array.from(this.#leaders, (leader) => this.#dueOf(leader)));
   }
 
-  /** Marks a group as idle until its next input, if it qualifies. Apply any skipped heartbeats to its core first. */
+  /**
+   * Marks a group as idle until its next input, if it qualifies. Apply any skipped heartbeats to its core
+   * first.
+   */
   tryAdd(groupDriver: GroupDriver, now: number): boolean {
     const isConfirmed =
       groupDriver.ledVersion > 0 && !this.#followers.some(({ unconfirmed }) => unconfirmed.has(groupDriver));

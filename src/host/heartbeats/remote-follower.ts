@@ -3,7 +3,10 @@ import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
 
-/** The maximum size of the list changes in one heartbeat, in UTF-16 code units. It keeps a heartbeat below the 1 MiB message limit, whatever characters the group names contain. */
+/**
+ * The maximum size of the list changes in one heartbeat, in UTF-16 code units. It keeps a heartbeat below the
+ * 1 MiB message limit, whatever characters the group names contain.
+ */
 const MAX_TEXT = 2 ** 18;
 /** The size of an entry without its group name. */
 const ENTRY_TEXT = 32;
@@ -20,7 +23,10 @@ export class RemoteFollower {
   /** When the latest acknowledged heartbeat was sent (in lease time), and when the reply arrived. */
   sentAt: number = -Infinity;
   repliedAt: number = -Infinity;
-  /** The sequence number of the follower's latest reply, among all heartbeats and replies that this host has received. */
+  /**
+   * The sequence number of the follower's latest reply, among all heartbeats and replies that this host has
+   * received.
+   */
   sequence = 0;
   /** Since when every heartbeat to the follower has succeeded, or Infinity if the last one failed. */
   upSince: number = Infinity;
@@ -35,7 +41,9 @@ export class RemoteFollower {
   #process = -1;
   #faultyGroups: readonly string[] = [];
   #failedGroups: readonly string[] = [];
-  /** The list changes that the follower lacks, oldest first. Maps each group to the version that changed it. */
+  /**
+   * The list changes that the follower lacks, oldest first. Maps each group to the version that changed it.
+   */
   readonly #changed = new Map<string, number>();
 
   constructor(ip: string) {
@@ -53,8 +61,8 @@ export class RemoteFollower {
   }
 
   /**
-   * Returns the list changes that the follower lacks. If they exceed one message, returns the oldest ones as an intermediate version, so a long list
-   * arrives in parts.
+   * Returns the list changes that the follower lacks. If they exceed one message, returns the oldest ones as
+   * an intermediate version, so a long list arrives in parts.
    *
    * @param version the newest version of the list
    * @param termOf the term in which this host leads a group, or null
@@ -86,7 +94,10 @@ export class RemoteFollower {
     this.#changed.clear();
   }
 
-  /** Handles a reply, and returns whether it counts. A reply counts if it matches the list version that was sent, and is not older than the previous reply. */
+  /**
+   * Handles a reply, and returns whether it counts. A reply counts if it matches the list version that was
+   * sent, and is not older than the previous reply.
+   */
   onReply(
     { process, sentAt, version, faulty = [], failed = [] }: BeatsReply,
     sentVersion: number,
@@ -113,7 +124,10 @@ export class RemoteFollower {
     this.sequence = sequence;
   }
 
-  /** Whether all heartbeats of the last two election timeouts have succeeded, and the latest one is at most one timeout old. */
+  /**
+   * Whether all heartbeats of the last two election timeouts have succeeded, and the latest one is at most
+   * one timeout old.
+   */
   isStable(now: number, leaderTimeoutMs: number): boolean {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.repliedAt > now - leaderTimeoutMs;
   }
@@ -123,7 +137,10 @@ export class RemoteFollower {
     return this.#faultyGroups.length === MAX_FAULTY_GROUPS || this.#faultyGroups.includes(group);
   }
 
-  /** Whether the follower has reported that a `retry` job in `group` has failed, and has not run successfully since. */
+  /**
+   * Whether the follower has reported that a `retry` job in `group` has failed, and has not run successfully
+   * since.
+   */
   hasFailedJob(group: string): boolean {
     return this.#failedGroups.length === MAX_FAULTY_GROUPS || this.#failedGroups.includes(group);
   }

@@ -4,13 +4,19 @@ import { MAX_GROUPS } from '../../wire/groups.js';
 /** A follower's view of another host: the groups it leads, and its latest heartbeat. */
 export class RemoteLeader {
   readonly ip: string;
-  /** The groups that the remote host claims to lead, but whose local cores have not accepted it as their leader. They receive each heartbeat individually. */
+  /**
+   * The groups that the remote host claims to lead, but whose local cores have not accepted it as their
+   * leader. They receive each heartbeat individually.
+   */
   readonly unconfirmed: Set<string> = new Set();
   /** The version of the remote host's led list that this host holds, or 0 for none. */
   version = 0;
   /** When the leader's latest heartbeat arrived, on the local clock. */
   receivedAt: number = -Infinity;
-  /** The sequence number of the latest heartbeat, among all heartbeats and replies that this host has received. */
+  /**
+   * The sequence number of the latest heartbeat, among all heartbeats and replies that this host has
+   * received.
+   */
   sequence = 0;
   /** The election timeout that the leader's heartbeats carry. */
   leaderTimeoutMs = 0;

@@ -8,8 +8,8 @@ export interface NacosChange {
 }
 
 /**
- * The data that a node with `rules: 'nacos'` shares with Nacos servers. Only Nacos's guarantees apply: a value is visible
- * before a quorum has it, and a failover can lose acknowledged writes.
+ * The data that a node with `rules: 'nacos'` shares with Nacos servers. Only Nacos's guarantees apply: a
+ * value is visible before a quorum has it, and a failover can lose acknowledged writes.
  */
 export class NacosData {
   readonly #registry: () => NacosRegistry;
@@ -24,8 +24,9 @@ export class NacosData {
    *
    * @param key a Nacos key for service metadata or an instance list
    * @param value a JSON object in the shape that Nacos expects for the key
-   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER`, `BUSY`, `UNKNOWN_PEER`, `NOT_RUNNING` or `UNSUPPORTED` if the
-   *   write was not accepted; `TIMEOUT` (no quorum within 5 s) or `UNREACHABLE` if the outcome is unknown
+   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER`, `BUSY`, `UNKNOWN_PEER`, `NOT_RUNNING` or
+   *   `UNSUPPORTED` if the write was not accepted; `TIMEOUT` (no quorum within 5 s) or `UNREACHABLE` if the
+   *   outcome is unknown
    */
   async publish(key: string, value: NacosValue): Promise<void> {
     await this.#registry().publish({ key, value });

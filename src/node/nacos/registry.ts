@@ -49,8 +49,8 @@ export class NacosRegistry {
   /**
    * Resolves once a quorum has the value.
    *
-   * @throws RaftError `BAD_REQUEST`, `BUSY`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the leader), `TIMEOUT`
-   *   (no quorum; the value is rolled back), or a transport error
+   * @throws RaftError `BAD_REQUEST`, `BUSY`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the
+   *   leader), `TIMEOUT` (no quorum; the value is rolled back), or a transport error
    */
   async publish(given: NacosPublish): Promise<void> {
     const { key, value, forwarded = false } = decodePublish(given);
@@ -61,8 +61,8 @@ export class NacosRegistry {
   /**
    * Resolves once the leader has removed `key`, without waiting for the followers.
    *
-   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the leader), or a transport
-   *   error
+   * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the leader),
+   *   or a transport error
    */
   async remove({ key, forwarded = false }: NacosRemove): Promise<void> {
     const remove = (): Promise<string | null> =>
@@ -83,7 +83,10 @@ export class NacosRegistry {
     for (const write of [...this.#pending.keys()]) this.ended({ write, error });
   }
 
-  /** Queues `change`. If it returns the leader's id, forwards `request` there, unless it has been forwarded already. */
+  /**
+   * Queues `change`. If it returns the leader's id, forwards `request` there, unless it has been forwarded
+   * already.
+   */
   async #writeOrForward(
     change: () => Promise<string | null>,
     request: RaftRequest,
@@ -97,8 +100,9 @@ export class NacosRegistry {
   }
 
   /**
-   * Runs writes one at a time, as Nacos does. Every publish raises the term, so a partitioned leader that published
-   * concurrently would return with a higher term than its successor, and delete the successor's writes.
+   * Runs writes one at a time, as Nacos does. Every publish raises the term, so a partitioned leader that
+   * published concurrently would return with a higher term than its successor, and delete the successor's
+   * writes.
    */
   #enqueue(change: () => Promise<string | null>): Promise<string | null> {
     if (this.#queued >= MAX_QUEUED) return Promise.reject(new RaftError('BUSY', 'write queue is full'));
@@ -119,7 +123,8 @@ export class NacosRegistry {
       const datums = nacosDatums(core);
       const previous = datums.get(key);
       const write = datums.publish(key, value, now);
-      // The promise is wrapped in an object. Otherwise it would be awaited before the output that resolves it is processed.
+      // The promise is wrapped in an object. Otherwise it would be awaited before the output that resolves it
+      // is processed.
       return 'write' in write
         ? { previous, datum: datums.get(key) as NacosDatum, written: this.#written(write.write) }
         : write;
@@ -130,7 +135,8 @@ export class NacosRegistry {
       return null;
     } catch (error) {
       if (isUnanswered(error)) this.#unanswered = error;
-      // Roll the value back, or a value that the peers reject would stay in every heartbeat. The rollback fails only if the node has stopped.
+      // Roll the value back, or a value that the peers reject would stay in every heartbeat. The rollback
+      // fails only if the node has stopped.
       await this.#submit((core, now) =>
         nacosDatums(core).rollBack(outcome.datum, outcome.previous, now),
       ).catch(() => {});
@@ -146,7 +152,10 @@ export class NacosRegistry {
   }
 }
 
-/** Whether a publish failed because peers did not respond, in which case the next publish will probably fail too. */
+/**
+ * Whether a publish failed because peers did not respond, in which case the next publish will probably fail
+ * too.
+ */
 function isUnanswered(error: unknown): error is RaftError {
   if (!(error instanceof RaftError) || error.code !== 'TIMEOUT') return false;
   return error.cause === undefined || NO_RESPONSE.has((error.cause as RaftError).code);

@@ -3,8 +3,8 @@ import type { NacosDatum } from '../../core/nacos/messages.js';
 /**
  * Persists one node's datums with `rules: 'nacos'`.
  *
- * It must be as durable as the node's `RaftStore`. Nacos treats the term as the version of the data, so a node that keeps its
- * term but loses its datums can win an election and then delete the data on every node.
+ * It must be as durable as the node's `RaftStore`. Nacos treats the term as the version of the data, so a
+ * node that keeps its term but loses its datums can win an election and then delete the data on every node.
  */
 export interface NacosDatumStore {
   /**

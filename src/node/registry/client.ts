@@ -17,8 +17,8 @@ import { type Datum, toDatum } from './watchers.js';
 /** Options for `publish` and `remove`. */
 export interface WriteOptions {
   /**
-   * Compare-and-swap: writes only if the key has this timestamp, and otherwise fails with `CONFLICT`. Use 0 to require
-   * that the key does not exist.
+   * Compare-and-swap: writes only if the key has this timestamp, and otherwise fails with `CONFLICT`. Use 0
+   * to require that the key does not exist.
    *
    * @default an unconditional write
    */
@@ -27,7 +27,10 @@ export interface WriteOptions {
 
 /** Options for `addPeer`. */
 export interface AddPeerOptions {
-  /** The election priority, an integer from 0 to 1000. Higher priorities campaign first; 0 never leads. @default 1 */
+  /**
+   * The election priority, an integer from 0 to 1000. Higher priorities campaign first; 0 never leads.
+   * @default 1
+   */
   readonly priority?: number;
 }
 
@@ -75,7 +78,10 @@ export class RegistryClient {
     return datum === null ? null : toDatum(datum);
   }
 
-  /** Asks the new node for its store id and records it in the change, so that another process at the same address cannot take its place. */
+  /**
+   * Asks the new node for its store id and records it in the change, so that another process at the same
+   * address cannot take its place.
+   */
   async addPeer(ip: string, { priority = 1, ...unknown }: AddPeerOptions = {}): Promise<void> {
     checkUnknownOptions('addPeer', unknown);
     checkIp('ip', ip);
@@ -133,14 +139,18 @@ export class RegistryClient {
     if (text.length > maxValueLength)
       throw tooLarge(`value is ${text.length} characters long as JSON; the limit is ${maxValueLength}`);
     this.#checkBytes(key + text);
-    // Apply the limits for forwarded writes everywhere, so that the result does not depend on which node is the leader.
+    // Apply the limits for forwarded writes everywhere, so that the result does not depend on which node is
+    // the leader.
     if (isShort(text) || tryParseJson(text) !== null) return text;
     throw tooLarge(
       'value is too complex: it is nested too deeply, or has too many property names, arrays, objects or short strings',
     );
   }
 
-  /** Rejects a value that is too large to replicate. Heartbeats carrying it would fail, and the lease would expire. */
+  /**
+   * Rejects a value that is too large to replicate. Heartbeats carrying it would fail, and the lease would
+   * expire.
+   */
   #checkBytes(text: string): void {
     const { maxRequestBytes } = this.#driver.options.transport;
     if (maxRequestBytes === undefined) return;

@@ -16,7 +16,10 @@ const MAX_WAITING = 10_000;
 /** The target size of a request, unless the transport's limit is lower. A larger write is sent on its own. */
 const MAX_CHARACTERS = 65_536;
 
-/** Errors that guarantee that nothing was written. `NOT_RUNNING` is not one of them, because this node may stop after it has sent the write. */
+/**
+ * Errors that guarantee that nothing was written. `NOT_RUNNING` is not one of them, because this node may
+ * stop after it has sent the write.
+ */
 const NOT_WRITTEN: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'BAD_REQUEST',
   'BAD_TARGET',
@@ -47,8 +50,8 @@ export function otherLeader({ self, leader }: RaftPeerSet): Leader | null {
 }
 
 /**
- * Forwards writes to the leader (section 4, writes). Writes are batched while the pipeline is full. Each is sent at
- * most once, to whichever node is the leader when it leaves the queue.
+ * Forwards writes to the leader (section 4, writes). Writes are batched while the pipeline is full. Each is
+ * sent at most once, to whichever node is the leader when it leaves the queue.
  */
 export class Forwarder {
   readonly #driver: NodeDriver;

@@ -14,7 +14,10 @@ interface Caller {
   readonly isWrite: boolean;
 }
 
-/** Tracks a leader's reads and writes until the core reports their outcome, which may need replies from a quorum. */
+/**
+ * Tracks a leader's reads and writes until the core reports their outcome, which may need replies from a
+ * quorum.
+ */
 export class PendingCalls {
   readonly #post: Submit;
   readonly #callers = new Map<number, Caller>();
@@ -50,7 +53,10 @@ export class PendingCalls {
     return this.#submit<ReadReply>(false, (core, id, now) => core.read(id, key, now));
   }
 
-  /** Resolves when the change is committed. @throws RaftError like `RaftCore.changeMembers`, `BUSY`, `OUTCOME_UNKNOWN` */
+  /**
+   * Resolves when the change is committed.
+   * @throws RaftError like `RaftCore.changeMembers`, `BUSY`, `OUTCOME_UNKNOWN`
+   */
   changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
     return this.#submit<WriteReply>(true, (core, id, now) => core.changeMembers({ ...asked, id }, now));
   }

@@ -50,11 +50,11 @@ function checkPattern(pattern: KeyPattern): void {
 }
 
 /**
- * Serves local reads and registry listeners. A listener receives the current data, then each change exactly once and in
- * order.
+ * Serves local reads and registry listeners. A listener receives the current data, then each change exactly
+ * once and in order.
  *
- * Reads are monotonic. After a restart the store may be behind the data that the node has already exposed, so that data
- * stays visible until the node catches up.
+ * Reads are monotonic. After a restart the store may be behind the data that the node has already exposed, so
+ * that data stays visible until the node catches up.
  */
 export class Watchers {
   readonly #failed: (error: RaftError) => void;
@@ -81,14 +81,16 @@ export class Watchers {
   /**
    * Switches to the data loaded at a start or restart, and notifies listeners of any differences.
    *
-   * @param isNewCluster whether the cluster has started over, and so will never catch up with the previous data
+   * @param isNewCluster whether the cluster has started over, and so will never catch up with the previous
+   *   data
    */
   attach(datums: Datums | null, isNewCluster: () => boolean = () => false): void {
     const previous = this.#visible;
     this.#datums = datums;
     this.#isNewCluster = isNewCluster;
     if (datums === null) return;
-    // Apply the log up to the revision that was visible before the restart. That revision is committed, even if the store has not recorded it.
+    // Apply the log up to the revision that was visible before the restart. That revision is committed, even
+    // if the store has not recorded it.
     if (datums.holds(previous.revision)) datums.fold(previous.revision.seq);
     this.#previous = previous;
     if (this.#isBehind) return;
@@ -152,7 +154,8 @@ export class Watchers {
     this.#notifyAll(
       differences(this.#watched(previous.datums), { ...visible, datums: this.#watched(visible.datums) }),
     );
-    // Mark the whole revision as delivered. The diff covers only watched keys, so its last change may be older.
+    // Mark the whole revision as delivered. The diff covers only watched keys, so its last change may be
+    // older.
     this.#notifiedSeq = visible.revision.seq;
   }
 

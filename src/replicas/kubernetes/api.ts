@@ -20,7 +20,10 @@ export interface ApiReply {
   readonly retryAfterMs: number;
 }
 
-/** Sends requests for one Lease. It uses HTTP/1.1 and its own agent, so that aborting a request discards a dead connection. */
+/**
+ * Sends requests for one Lease. It uses HTTP/1.1 and its own agent, so that aborting a request discards a
+ * dead connection.
+ */
 export class LeaseApi {
   readonly #address: LeaseAddress;
   readonly #agent: Agent = new (process.getBuiltinModule('node:https').Agent)({ keepAlive: true });
@@ -33,7 +36,10 @@ export class LeaseApi {
     return this.#send('GET', '', undefined, signal);
   }
 
-  /** Updates the Lease, or creates it if it is missing. POST is not used, because RBAC cannot restrict a POST to one resource name. */
+  /**
+   * Updates the Lease, or creates it if it is missing. POST is not used, because RBAC cannot restrict a POST
+   * to one resource name.
+   */
   put(
     lease: object,
     signal: AbortSignal,
@@ -70,7 +76,8 @@ export class LeaseApi {
       agent: this.#agent,
       signal,
     };
-    // Use `ClientRequest` directly, because packages such as global-agent patch `https.request` to replace the agent with a proxy's.
+    // Use `ClientRequest` directly, because packages such as global-agent patch `https.request` to replace
+    // the agent with a proxy's.
     const { ClientRequest } = process.getBuiltinModule('node:http');
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       new ClientRequest(options, resolve).on('error', reject).end(body);
@@ -82,7 +89,10 @@ export class LeaseApi {
   }
 }
 
-/** Parses JSON, and treats anything else as an error message. An overloaded server or a proxy answers in plain text. */
+/**
+ * Parses JSON, and treats anything else as an error message. An overloaded server or a proxy answers in plain
+ * text.
+ */
 function parseBody(text: string): ApiReply['body'] {
   try {
     return Object(JSON.parse(text));

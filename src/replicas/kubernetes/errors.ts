@@ -9,7 +9,10 @@ export function isDenied({ status }: ApiReply): boolean {
   return status === 401 || status === 403;
 }
 
-/** Converts a reply to an error. If retrying cannot help, the result is a `RaftError`, which fails `start()`. An outage gives a plain `Error`. */
+/**
+ * Converts a reply to an error. If retrying cannot help, the result is a `RaftError`, which fails `start()`.
+ * An outage gives a plain `Error`.
+ */
 export function errorOf(reply: ApiReply, address: LeaseAddress): Error {
   const { status, body } = reply;
   const problem = `the API server answered ${status} for the Lease ${address.namespace}/${address.name}: ${body.message ?? 'no reason given'}`;
@@ -36,7 +39,10 @@ export function foreignHolderWarning(
   return { code: 'STRANGER', message };
 }
 
-/** Returns the YAML of a Role and its binding. Names are quoted, because YAML would read a name such as `1` or `on` as a number or a boolean. */
+/**
+ * Returns the YAML of a Role and its binding. Names are quoted, because YAML would read a name such as `1` or
+ * `on` as a number or a boolean.
+ */
 function roleFor(
   { namespace, name }: LeaseAddress,
   account: Pick<LeaseAddress, 'namespace' | 'name'>,

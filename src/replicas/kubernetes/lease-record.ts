@@ -5,10 +5,15 @@ import { type ApiReply, type LeaseAddress, LeaseApi } from './api.js';
 import { errorOf, foreignHolderWarning, isDenied } from './errors.js';
 import { foreignEntry, type Lease, newLease, readValue, withValue } from './lease.js';
 
-/** The maximum number of attempts at a swap that keeps conflicting with changes to other fields of the Lease. */
+/**
+ * The maximum number of attempts at a swap that keeps conflicting with changes to other fields of the Lease.
+ */
 const MAX_ATTEMPTS = 5;
 const MAX_RETRY_AFTER_MS = 30_000;
-/** How long a denied request is retried. An API server that has just restarted denies requests until it has loaded its roles. */
+/**
+ * How long a denied request is retried. An API server that has just restarted denies requests until it has
+ * loaded its roles.
+ */
 const DENIAL_GRACE_MS = 2_000;
 const DENIAL_RETRY_MS = 200;
 
@@ -26,7 +31,10 @@ export class LeaseRecord implements SharedRecord {
     this.#lease = newLease(address.name);
   }
 
-  /** Only reads obey `Retry-After`. A leader that delayed its renewals would lose its lease in a brief overload. */
+  /**
+   * Only reads obey `Retry-After`. A leader that delayed its renewals would lose its lease in a brief
+   * overload.
+   */
   async read({ signal }: RecordCallOptions): Promise<string | null> {
     const pausedMs = Math.ceil(this.#readsPausedUntil - performance.now());
     if (pausedMs > 0)
@@ -46,13 +54,17 @@ export class LeaseRecord implements SharedRecord {
         return true;
       }
       if (!isConflict(reply) || attempt === MAX_ATTEMPTS) throw errorOf(reply, this.#address);
-      // Read again and retry if the value is unchanged: the conflict may come from an unrelated edit, such as a new label.
+      // Read again and retry if the value is unchanged: the conflict may come from an unrelated edit, such as
+      // a new label.
       lease = this.#remember(await this.#api.get(signal));
     }
     return false;
   }
 
-  /** The returned record checks the permissions before its first read. Otherwise a replica that lacks `update` would find out only when the leader is gone. */
+  /**
+   * The returned record checks the permissions before its first read. Otherwise a replica that lacks `update`
+   * would find out only when the leader is gone.
+   */
   dedicated(warn?: (warning: RaftWarning) => void): DedicatedRecord {
     const record = new LeaseRecord(this.#address);
     let isChecked = false;
@@ -76,7 +88,8 @@ export class LeaseRecord implements SharedRecord {
   async #checkAccess({ signal, timeoutMs = Infinity }: RecordCallOptions): Promise<void> {
     const deadline = performance.now() + Math.min(DENIAL_GRACE_MS, timeoutMs / 2);
     for (;;) {
-      // A blank Lease is enough for the dry run, because the server authorizes a request before validating it. The server requires `create` only if there is no Lease yet.
+      // A blank Lease is enough for the dry run, because the server authorizes a request before validating
+      // it. The server requires `create` only if there is no Lease yet.
       const write = await this.#api.put(newLease(this.#address.name), signal, { isDryRun: true });
       const reply = isDenied(write) ? write : await this.#api.get(signal);
       if (!isDenied(reply)) return;
@@ -85,7 +98,10 @@ export class LeaseRecord implements SharedRecord {
     }
   }
 
-  /** Caches and returns the Lease in the reply, or a blank Lease if the server has none. Throws for any other reply. */
+  /**
+   * Caches and returns the Lease in the reply, or a blank Lease if the server has none. Throws for any other
+   * reply.
+   */
   #remember(reply: ApiReply): Lease {
     if (isSuccess(reply)) this.#lease = reply.body as Lease;
     else if (reply.status === 404 && reply.body.reason === 'NotFound')
@@ -99,7 +115,10 @@ function isSuccess({ status, body }: ApiReply): boolean {
   return (status === 200 || status === 201) && 'metadata' in body;
 }
 
-/** Besides 409, a conflict can be a 422 about `resourceVersion`, which the server sends for an attempt to create a Lease that already exists. */
+/**
+ * Besides 409, a conflict can be a 422 about `resourceVersion`, which the server sends for an attempt to
+ * create a Lease that already exists.
+ */
 function isConflict({ status, body }: ApiReply): boolean {
   return status === 409 || (status === 422 && /resourceVersion/.test(body.message ?? ''));
 }

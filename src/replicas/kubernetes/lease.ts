@@ -6,7 +6,10 @@ import { decodeEntry, encodeEntry, type LeaseEntry } from '../lease-entry.js';
 const ANNOTATION = 'raftbeat/record';
 /** The API server's limit for all annotations of an object. */
 const MAX_ANNOTATION_BYTES = 256 * 1_024;
-/** The duration assumed for a holder that does not state one. Programs that use client-go usually default to this value. */
+/**
+ * The duration assumed for a holder that does not state one. Programs that use client-go usually default to
+ * this value.
+ */
 const DEFAULT_DURATION_SECONDS = 15;
 const MAX_INT32 = 2 ** 31 - 1;
 
@@ -39,8 +42,9 @@ export function readValue(lease: Lease): string | null {
 }
 
 /**
- * Returns an entry for a holder that is not a raftbeat replica, or null if there is no such holder. Other electors, such as client-go, ignore
- * the annotation, so their `holderIdentity` takes precedence over it. The entry changes with each of their renewals.
+ * Returns an entry for a holder that is not a raftbeat replica, or null if there is no such holder. Other
+ * electors, such as client-go, ignore the annotation, so their `holderIdentity` takes precedence over it. The
+ * entry changes with each of their renewals.
  */
 export function foreignEntry(lease: Lease): LeaseEntry | null {
   const { metadata, spec: { holderIdentity, leaseDurationSeconds } = {} } = lease;
@@ -98,7 +102,10 @@ function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNul
   };
 }
 
-/** Returns the `holderIdentity` for an entry, which is empty only after a release. A `vacant` entry must look held, because the previous holder may still be active. */
+/**
+ * Returns the `holderIdentity` for an entry, which is empty only after a release. A `vacant` entry must look
+ * held, because the previous holder may still be active.
+ */
 function identityOf({ state, label, writer }: LeaseEntry): string {
   return state === 'released' ? '' : `${label}_${writer.slice(0, 8)}`;
 }

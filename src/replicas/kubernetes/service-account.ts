@@ -1,7 +1,10 @@
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 
-/** The files that Kubernetes mounts into a pod. They are read at each use, because the token and the CA rotate. */
+/**
+ * The files that Kubernetes mounts into a pod. They are read at each use, because the token and the CA
+ * rotate.
+ */
 export class ServiceAccount {
   readonly #directory: string;
 
@@ -12,7 +15,10 @@ export class ServiceAccount {
     this.read('ca.crt');
   }
 
-  /** Reads synchronously, so that a busy thread pool cannot delay a renewal. That is fast, because the files are on a tmpfs. */
+  /**
+   * Reads synchronously, so that a busy thread pool cannot delay a renewal. That is fast, because the files
+   * are on a tmpfs.
+   */
   read(file: 'token' | 'ca.crt' | 'namespace'): string {
     try {
       return process.getBuiltinModule('node:fs').readFileSync(`${this.#directory}/${file}`, 'utf8').trim();

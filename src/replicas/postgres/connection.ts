@@ -9,7 +9,10 @@ const LOGIN_TIMEOUT_MS = 30_000;
 /** How long the server gets to confirm a graceful close. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
-/** Allows one `pg-native` login at a time. Such a login cannot be canceled, and occupies one of the four threads that the process needs for files and DNS. */
+/**
+ * Allows one `pg-native` login at a time. Such a login cannot be canceled, and occupies one of the four
+ * threads that the process needs for files and DNS.
+ */
 const nativeLogins = new CallLimit(1);
 
 /** How long opening a connection may take, including the pool's hooks. */
@@ -26,7 +29,10 @@ export class Connection {
   #login: Promise<unknown> = Promise.resolve();
   #isAnnounced = false;
 
-  /** Logs in, and runs the pool's `onConnect` hook and `connect` listeners, but not `verify`. Aborting `signal` closes the connection, even after it has opened. */
+  /**
+   * Logs in, and runs the pool's `onConnect` hook and `connect` listeners, but not `verify`. Aborting
+   * `signal` closes the connection, even after it has opened.
+   */
   static async open(pool: Pool, signal: AbortSignal): Promise<Connection> {
     signal.throwIfAborted();
     const connection = new Connection(pool);
@@ -66,7 +72,10 @@ export class Connection {
     return rowsOf(await abortable(signal, () => abortable(this.#closed.signal, run)));
   };
 
-  /** Closes gracefully, which keeps the server's log clean. If the server is unreachable, the closing socket does not keep the process alive. */
+  /**
+   * Closes gracefully, which keeps the server's log clean. If the server is unreachable, the closing socket
+   * does not keep the process alive.
+   */
   close(): void {
     if (!this.#end(new Error('the connection was closed'))) return;
     const stream = this.#client.connection?.stream;
@@ -85,7 +94,8 @@ export class Connection {
     const client = this.#client;
     const end = (): Promise<void> => client.end();
     const ended = client.connection === undefined ? this.#login.then(end, end) : end();
-    // Emit `remove` as the pool would, so that an application that tracks clients in a `connect` listener can forget this client.
+    // Emit `remove` as the pool would, so that an application that tracks clients in a `connect` listener can
+    // forget this client.
     ended.then(() => this.#isAnnounced && this.#pool.emit('remove', client)).catch(() => {});
     return true;
   }
@@ -113,8 +123,9 @@ export class Connection {
   }
 
   /**
-   * Runs a query on behalf of one of the application's hooks. If the connection fails, the query never settles. Hooks often lack error
-   * handling, so a rejection would crash the process over a connection that the application does not even use.
+   * Runs a query on behalf of one of the application's hooks. If the connection fails, the query never
+   * settles. Hooks often lack error handling, so a rejection would crash the process over a connection that
+   * the application does not even use.
    */
   #queryForHook(args: readonly unknown[]): unknown {
     const isMuted = (error: unknown): boolean => {
@@ -131,7 +142,10 @@ export class Connection {
   }
 }
 
-/** Copies the pool's settings. This is done for each login, because applications rotate credentials in place. A spread would lose the password, which is not enumerable. */
+/**
+ * Copies the pool's settings. This is done for each login, because applications rotate credentials in place.
+ * A spread would lose the password, which is not enumerable.
+ */
 function settingsOf({ options }: Pool): object {
   const connectionTimeoutMillis = options.connectionTimeoutMillis || LOGIN_TIMEOUT_MS;
   const copy: object = Object.create(

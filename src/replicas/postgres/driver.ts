@@ -1,8 +1,12 @@
-// The parts of the `pg` package that raftbeat uses. `@types/pg` does not declare all of them, so each release of `pg` needs a test run.
+// The parts of the `pg` package that raftbeat uses. `@types/pg` does not declare all of them, so each release
+// of `pg` needs a test run.
 import { type EventEmitter, once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 
-/** A `Pool` from the `pg` package, version 8.0.3 or later. Only its shape is declared, so that raftbeat does not depend on `pg`. */
+/**
+ * A `Pool` from the `pg` package, version 8.0.3 or later. Only its shape is declared, so that raftbeat does
+ * not depend on `pg`.
+ */
 export interface PostgresPool {
   /** Runs one statement with parameters. */
   query(text: string, values: string[]): Promise<{ readonly rows: readonly unknown[] }>;
@@ -53,7 +57,10 @@ export function rowsOf(results: unknown): Rows {
   return ([results].flat().at(-1) as Result).rows as Rows;
 }
 
-/** Waits for the queries of the pool's `connect` listeners, which `pg` does not wait for. Rejects if the connection fails. */
+/**
+ * Waits for the queries of the pool's `connect` listeners, which `pg` does not wait for. Rejects if the
+ * connection fails.
+ */
 export async function untilIdle(client: Client): Promise<void> {
   while (client.readyForQuery === false) {
     await once(client, 'drain');

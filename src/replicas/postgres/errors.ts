@@ -6,11 +6,17 @@ const LOCK_TIMEOUT = '55P03';
 /** PgBouncer reports every error of its own with this code, whether or not it is transient. */
 const PROTOCOL_VIOLATION = '08P01';
 
-/** The SQLSTATE codes for a wrong role, password or database, and for a table that has the wrong columns or lacks its primary key. */
+/**
+ * The SQLSTATE codes for a wrong role, password or database, and for a table that has the wrong columns or
+ * lacks its primary key.
+ */
 const MISCONFIGURED = ['28000', '28P01', '3D000', '42703', '42P10'];
 const POOLER_DENIAL =
   /authentication failed|no such (database|user)|(database|role) ".*" does not exist|empty password/;
-/** The login failures that `pg` and libpq report without a code. The patterns are anchored, so that they do not match an error from the application's password function. */
+/**
+ * The login failures that `pg` and libpq report without a code. The patterns are anchored, so that they do
+ * not match an error from the application's password function.
+ */
 const DRIVER_DENIAL = [
   /^SASL: .*client password must be a/,
   /^connection to server .*(authentication failed|no password supplied|no such (database|user)|(database|role) ".*" does not exist)/,
@@ -32,12 +38,17 @@ export function isMisconfigured(error: unknown): boolean {
   return MISCONFIGURED.includes(sqlState(error)) || DRIVER_DENIAL.some((pattern) => pattern.test(message));
 }
 
-/** Whether a statement failed only because of a concurrent transaction. Its connection is then still usable. */
+/**
+ * Whether a statement failed only because of a concurrent transaction. Its connection is then still usable.
+ */
 export function isContention(error: unknown): boolean {
   return [LOCK_TIMEOUT, SERIALIZATION_FAILURE].includes(sqlState(error));
 }
 
-/** Whether the server rejected a statement but kept the session open. Errors whose SQLSTATE starts with 08 or 57P end the session. */
+/**
+ * Whether the server rejected a statement but kept the session open. Errors whose SQLSTATE starts with 08 or
+ * 57P end the session.
+ */
 export function isStatementError(error: unknown): boolean {
   return /^(?!08|57P)[0-9FHPX][0-9A-Z]{4}$/.test(sqlState(error));
 }

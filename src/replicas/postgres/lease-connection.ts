@@ -5,7 +5,10 @@ import { type Connection, loginTimeoutMs } from './connection.js';
 import type { Pool, Rows } from './driver.js';
 import { isContention } from './errors.js';
 
-/** The age at which a connection is replaced. It is under a minute, so that the replacement can log in before the minute is over. */
+/**
+ * The age at which a connection is replaced. It is under a minute, so that the replacement can log in before
+ * the minute is over.
+ */
 const MAX_LIFETIME_MS = 50_000;
 const MAX_RETRY_MS = 5_000;
 
@@ -17,8 +20,9 @@ interface Attempt {
 }
 
 /**
- * The dedicated connection of one lease. It opens on demand, and is replaced after an error and at the end of its lifetime, so that it follows
- * the database to a new address. At most two connections are open at a time: the current connection and its replacement, or two that are still logging in.
+ * The dedicated connection of one lease. It opens on demand, and is replaced after an error and at the end of
+ * its lifetime, so that it follows the database to a new address. At most two connections are open at a time:
+ * the current connection and its replacement, or two that are still logging in.
  */
 export class LeaseConnection {
   readonly #pool: Pool;
@@ -50,7 +54,8 @@ export class LeaseConnection {
     if (this.#current?.isClosed !== false) await abortable(signal, () => this.#connect());
     const connection = this.#current as Connection;
     const result = connection.query(text, signal).catch((error: unknown) => {
-      // Drop the connection even after an SQL error: the server may have become a read-only standby, and its name may now point to the new primary.
+      // Drop the connection even after an SQL error: the server may have become a read-only standby, and its
+      // name may now point to the new primary.
       if (!isContention(error)) connection.destroy(error);
       throw error;
     });
@@ -65,7 +70,10 @@ export class LeaseConnection {
     this.#current?.close();
   }
 
-  /** Races a new connection attempt against the oldest pending attempt. The oldest is kept because its login may only be slow, and a new attempt is started because that login may hang. */
+  /**
+   * Races a new connection attempt against the oldest pending attempt. The oldest is kept because its login
+   * may only be slow, and a new attempt is started because that login may hang.
+   */
   async #connect(): Promise<void> {
     if (this.#isClosed) throw new Error('the connection was closed');
     const [, ...newer] = this.#attempts;
@@ -122,7 +130,10 @@ export class LeaseConnection {
     if (!this.#isClosed) this.#timer = setTimeout(() => void this.#replace(), ms).unref();
   }
 
-  /** Opens a replacement, but keeps using the current connection until the replacement has answered a query. A pooler can accept a login and then queue its queries. */
+  /**
+   * Opens a replacement, but keeps using the current connection until the replacement has answered a query. A
+   * pooler can accept a login and then queue its queries.
+   */
   async #replace(): Promise<void> {
     const current = this.#current;
     if (current?.isClosed !== false) return;

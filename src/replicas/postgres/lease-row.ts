@@ -6,12 +6,16 @@ import { LeaseConnection } from './lease-connection.js';
 import { bounded } from './sql.js';
 import { Table } from './table.js';
 
-/** Bounds the wait for a lock while a connection is being opened. Without it, each abandoned connection attempt would leave a waiting backend on the server. */
+/**
+ * Bounds the wait for a lock while a connection is being opened. Without it, each abandoned connection
+ * attempt would leave a waiting backend on the server.
+ */
 const LOOKUP_TIMEOUT_MS = 1_000;
 
 /**
- * A row that holds a lease, and the connections to it. Version 0.3.0 did not run the pool's `verify` hook, which can select another schema or role.
- * If the hook hides an existing lease, which a 0.3.0 replica may still use, the hook is skipped here too: moving the lease would elect a second leader.
+ * A row that holds a lease, and the connections to it. Version 0.3.0 did not run the pool's `verify` hook,
+ * which can select another schema or role. If the hook hides an existing lease, which a 0.3.0 replica may
+ * still use, the hook is skipped here too: moving the lease would elect a second leader.
  */
 export class LeaseRow {
   readonly #pool: Pool;
@@ -26,7 +30,10 @@ export class LeaseRow {
     this.#table = table;
   }
 
-  /** The schema in which the lease's connection found the table. It is null until then, and if that connection skips the `verify` hook. */
+  /**
+   * The schema in which the lease's connection found the table. It is null until then, and if that connection
+   * skips the `verify` hook.
+   */
   get schema(): string | null {
     return this.#unverifiedSchema === null ? this.#table.schema : null;
   }

@@ -4,15 +4,22 @@ import { Connection } from './connection.js';
 import { type Pool, type PooledClient, type Rows, rowsOf, untilIdle } from './driver.js';
 import { isContention } from './errors.js';
 
-/** Limits both the pending requests to the pool and the connections outside it, because many records can be queried at the same moment. */
+/**
+ * Limits both the pending requests to the pool and the connections outside it, because many records can be
+ * queried at the same moment.
+ */
 const MAX_AT_ONCE = 2;
 
-/** How long the pool is bypassed after it has failed to connect. The time counts from the first successful connection outside the pool. */
+/**
+ * How long the pool is bypassed after it has failed to connect. The time counts from the first successful
+ * connection outside the pool.
+ */
 const BYPASS_MS = 10_000;
 
 /**
- * Runs queries on connections that it borrows from the application's pool. If the pool is full, stuck or failing, it opens its own connections.
- * Asking the pool again would do harm: the pool cannot cancel a request, and leaks a socket whenever a password function throws.
+ * Runs queries on connections that it borrows from the application's pool. If the pool is full, stuck or
+ * failing, it opens its own connections. Asking the pool again would do harm: the pool cannot cancel a
+ * request, and leaks a socket whenever a password function throws.
  */
 export class PoolBorrower {
   readonly #pool: Pool;
@@ -29,7 +36,8 @@ export class PoolBorrower {
   readonly query = async (text: string, signal: AbortSignal): Promise<Rows> => {
     const pool = this.#pool;
     if (pool.ending === true) throw new Error('cannot use a pool after calling end() on it');
-    // The query leaves an idle connection in the pool. If the server closes that connection, the pool emits `error`, which would crash the process without a listener.
+    // The query leaves an idle connection in the pool. If the server closes that connection, the pool emits
+    // `error`, which would crash the process without a listener.
     if (pool.listenerCount('error') === 0) pool.on('error', () => {});
     return abortable(signal, async () => {
       const client = await this.#requests.run(() => this.#borrow(signal));
@@ -81,7 +89,8 @@ async function queryAndGiveBack(client: PooledClient, text: string, signal: Abor
   try {
     return rowsOf(await abortable(signal, async () => client.query(text)));
   } catch (error) {
-    // Discard the connection unless the error is contention. After a timeout it may never answer again, and after an SQL error its server may have become a read-only standby.
+    // Discard the connection unless the error is contention. After a timeout it may never answer again, and
+    // after an SQL error its server may have become a read-only standby.
     isBroken = !isContention(error);
     throw error;
   } finally {
@@ -89,7 +98,10 @@ async function queryAndGiveBack(client: PooledClient, text: string, signal: Abor
   }
 }
 
-/** Waits for the queries of the pool's `connect` listeners to end. If the connection were destroyed after a timeout while they are pending, they would fail, which can crash the process. */
+/**
+ * Waits for the queries of the pool's `connect` listeners to end. If the connection were destroyed after a
+ * timeout while they are pending, they would fail, which can crash the process.
+ */
 async function prepare(client: PooledClient): Promise<PooledClient> {
   client.on('error', ignore);
   try {
@@ -106,5 +118,8 @@ function giveBack(client: PooledClient, isBroken: boolean): void {
   client.off('error', ignore);
 }
 
-/** The `error` listener of a borrowed client, from which the pool has removed its own. It can ignore the error, because the query rejects with it too. */
+/**
+ * The `error` listener of a borrowed client, from which the pool has removed its own. It can ignore the
+ * error, because the query rejects with it too.
+ */
 function ignore(): void {}

@@ -5,9 +5,10 @@ import { PoolBorrower } from './pool-borrower.js';
 import { Table } from './table.js';
 
 /**
- * The records that share one pool and one `schema` option. They all use the schema in which the first lease found the table, because the
- * application cannot have changed the search path of a lease's connection. The exception is a pool with an `acquire` listener or a `verify`
- * hook. These can select another schema on purpose, and version 0.3.0 may have stored rows there.
+ * The records that share one pool and one `schema` option. They all use the schema in which the first lease
+ * found the table, because the application cannot have changed the search path of a lease's connection. The
+ * exception is a pool with an `acquire` listener or a `verify` hook. These can select another schema on
+ * purpose, and version 0.3.0 may have stored rows there.
  */
 export class Scope {
   readonly #pool: Pool;
@@ -15,7 +16,10 @@ export class Scope {
   readonly #pooledTable: Table;
   readonly #borrower: PoolBorrower;
   readonly #leases = new Set<LeaseRow>();
-  /** One object per row. Schedules compare these objects to batch their writes, and to reject the row that holds a replica's lease. */
+  /**
+   * One object per row. Schedules compare these objects to batch their writes, and to reject the row that
+   * holds a replica's lease.
+   */
   readonly #records = new Map<string, SharedRecord>();
 
   constructor(pool: Pool, schema: string | undefined) {

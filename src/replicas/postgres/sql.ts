@@ -1,15 +1,19 @@
 const DEFAULT_TIMEOUT_MS = 10_000;
 
-/** The fraction of the time limit that is allowed for one lock wait. An update can wait twice: for its place in the queue, and then for the transaction that holds the row. */
+/**
+ * The fraction of the time limit that is allowed for one lock wait. An update can wait twice: for its place
+ * in the queue, and then for the transaction that holds the row.
+ */
 const LOCK_SHARE = 0.4;
 
 /**
- * Makes the server give up on `statement` no later than the caller does. A backend that waits for a lock does not notice that its client
- * is gone, so each timeout would otherwise leave a waiting backend behind.
+ * Makes the server give up on `statement` no later than the caller does. A backend that waits for a lock does
+ * not notice that its client is gone, so each timeout would otherwise leave a waiting backend behind.
  *
- * The result is one message and one implicit transaction. It leaves no session state, as PgBouncer's transaction mode requires, and a
- * paused client cannot keep the transaction open. Such a message cannot have parameters, so values are passed as literals. A statement with
- * parameters is not an option, because it waits for a table lock before it can set any timeout.
+ * The result is one message and one implicit transaction. It leaves no session state, as PgBouncer's
+ * transaction mode requires, and a paused client cannot keep the transaction open. Such a message cannot have
+ * parameters, so values are passed as literals. A statement with parameters is not an option, because it
+ * waits for a table lock before it can set any timeout.
  */
 export function bounded(statement: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): string {
   return [
@@ -21,7 +25,10 @@ export function bounded(statement: string, timeoutMs: number = DEFAULT_TIMEOUT_M
   ].join('; ');
 }
 
-/** Quotes `text` as an escape string (`E'...'`), whose meaning does not depend on `standard_conforming_strings`. */
+/**
+ * Quotes `text` as an escape string (`E'...'`), whose meaning does not depend on
+ * `standard_conforming_strings`.
+ */
 export function literal(text: string): string {
   if (text.includes('\0')) throw new Error('PostgreSQL cannot store text that contains NUL');
   return `E'${text.replace(/['\\]/g, '$&$&')}'`;

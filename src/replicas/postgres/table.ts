@@ -12,13 +12,19 @@ import { bounded, identifier, literal } from './sql.js';
 
 const NAME = 'raftbeat_records';
 
-/** The errors that `CREATE TABLE IF NOT EXISTS` can still raise when another session creates the table at the same moment. */
+/**
+ * The errors that `CREATE TABLE IF NOT EXISTS` can still raise when another session creates the table at the
+ * same moment.
+ */
 const CREATED_CONCURRENTLY = ['23505', '42P07', '42710'];
 
 const create = (table: string): string =>
   `CREATE TABLE IF NOT EXISTS ${table} (name text PRIMARY KEY, value text NOT NULL)`;
 
-/** Selects the schema in which the search path finds the table (`found`), and the schema in which to create a missing table (`fallback`). */
+/**
+ * Selects the schema in which the search path finds the table (`found`), and the schema in which to create a
+ * missing table (`fallback`).
+ */
 const locate = (preferred: string): string => `SELECT
   (SELECT nspname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE pg_class.oid = to_regclass('${NAME}')) AS found,
   coalesce((SELECT nspname FROM pg_namespace WHERE nspname = ${literal(preferred)}), current_schema())::text AS fallback`;
@@ -26,8 +32,8 @@ const locate = (preferred: string): string => `SELECT
 type Run = (text: string) => Promise<Rows>;
 
 /**
- * The table of records. Its schema is pinned once it is known: a search path can change, or leak from another client of PgBouncer, and a
- * second table would hold a second election.
+ * The table of records. Its schema is pinned once it is known: a search path can change, or leak from another
+ * client of PgBouncer, and a second table would hold a second election.
  */
 export class Table {
   #schema: string | null;
@@ -36,7 +42,8 @@ export class Table {
 
   /**
    * @param schema a schema that never changes. By default, the search path decides
-   * @param known returns the schema in which this process has already found the table, or null if there is none to reuse
+   * @param known returns the schema in which this process has already found the table, or null if there is
+   *   none to reuse
    */
   constructor(schema: string | undefined, known: () => string | null) {
     this.#schema = schema ?? null;
@@ -53,7 +60,10 @@ export class Table {
     this.#schema = schema;
   }
 
-  /** Returns the schema in which a connection's search path finds the row `name`, or null. It neither creates the table nor pins the schema. */
+  /**
+   * Returns the schema in which a connection's search path finds the row `name`, or null. It neither creates
+   * the table nor pins the schema.
+   */
   static async findRow(name: string, run: Run): Promise<string | null> {
     try {
       const [{ found = null } = {}] = await run(locate(''));
@@ -110,7 +120,10 @@ export class Table {
     return run(statement(qualified(this.#schema)));
   }
 
-  /** Looks for the table, which may have been moved to another schema. If it is missing, it is created in its previous schema, even if the search path has changed since. */
+  /**
+   * Looks for the table, which may have been moved to another schema. If it is missing, it is created in its
+   * previous schema, even if the search path has changed since.
+   */
   async #findOrCreate(run: Run): Promise<void> {
     const [{ found = null, fallback = null } = {}] = this.#isFixed
       ? [{ fallback: this.#schema }]

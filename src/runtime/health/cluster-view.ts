@@ -16,9 +16,15 @@ export interface ClusterView {
   readonly jobFaults: readonly JobFault[];
   /** The voters that hold up the first election, if the cluster may be new. */
   readonly awaited?: readonly AwaitedVoter[];
-  /** Set if this node lost its store and founded a second cluster. It names the leader of the original cluster. */
+  /**
+   * Set if this node lost its store and founded a second cluster. It names the leader of the original
+   * cluster.
+   */
   readonly supersededBy?: string | undefined;
-  /** Set if this observer no longer takes data from its leader, a sole voter that lost its store. It names that leader. */
+  /**
+   * Set if this observer no longer takes data from its leader, a sole voter that lost its store. It names
+   * that leader.
+   */
   readonly followsWithoutData?: string | undefined;
 }
 

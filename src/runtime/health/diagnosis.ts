@@ -9,7 +9,10 @@ interface Diagnosis {
   readonly advice: readonly string[];
 }
 
-/** Finds the reason why there is no leader. Recovery can lose writes, so it is never suggested while a peer has a leader. */
+/**
+ * Finds the reason why there is no leader. Recovery can lose writes, so it is never suggested while a peer
+ * has a leader.
+ */
 export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   const { self, peers, isHost, supersededBy } = view;
   const { voters, available, nonVoting, quorum } = votes;
@@ -52,7 +55,10 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   };
 }
 
-/** Whether a voter could win an election. It cannot if too many voters have newer data, because they would deny their votes. */
+/**
+ * Whether a voter could win an election. It cannot if too many voters have newer data, because they would
+ * deny their votes.
+ */
 function canWin({ priority, revision }: MemberStatus, { available, quorum }: Votes): boolean {
   const supporters = available.filter(
     (voter) => !revision || !voter.revision || compareRevisions(revision, voter.revision) >= 0,
@@ -60,7 +66,10 @@ function canWin({ priority, revision }: MemberStatus, { available, quorum }: Vot
   return priority > 0 && supporters.length >= quorum;
 }
 
-/** Advises how to get a node that can lead. With a registry, editing the `members` option does not help, because the priorities are stored with the data. */
+/**
+ * Advises how to get a node that can lead. With a registry, editing the `members` option does not help,
+ * because the priorities are stored with the data.
+ */
 function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
   const start = 'Start an up-to-date voter with a priority above 0';
   return votes.voters.some(hasRegistryState)
@@ -68,7 +77,10 @@ function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
     : [`${start}, or raise the priority of one`];
 }
 
-/** Diagnoses a new cluster by naming the nodes that it is waiting for. It never advises recovery, because there is nothing to recover. */
+/**
+ * Diagnoses a new cluster by naming the nodes that it is waiting for. It never advises recovery, because
+ * there is nothing to recover.
+ */
 function diagnoseFirstStart({ self, peers, isHost, awaited = [] }: ClusterView): Diagnosis | null {
   if (awaited.length === 0) return null;
   const absent = awaited.filter(({ isRunning }) => !isRunning);
@@ -100,7 +112,8 @@ function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
   // Requests time out on a slow event loop even though every peer is running.
   if (view.self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT')) return [];
   const start = adviseStart(voters);
-  // Suggest `bootstrap` only if the cluster may be new. If it already exists, `bootstrap` could create a second cluster.
+  // Suggest `bootstrap` only if the cluster may be new. If it already exists, `bootstrap` could create a
+  // second cluster.
   const mayBeNew = voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
   if (mayBeNew) return [...start, describeFirstStart(view.isHost)];
   return start.length === 0

@@ -6,11 +6,15 @@ import { RpcClient } from '../rpc-client.js';
 
 type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'random'>;
 
-/** The probe's deadline. It is long because a busy machine can take seconds to reply, and the check is not repeated while there is a leader. */
+/**
+ * The probe's deadline. It is long because a busy machine can take seconds to reply, and the check is not
+ * repeated while there is a leader.
+ */
 const DEADLINE_MS = 10_000;
 
 /**
- * Detects another process with this node's id. The node sends a probe to its own id. If it gets a reply without having received the probe, another process has replied.
+ * Detects another process with this node's id. The node sends a probe to its own id. If it gets a reply
+ * without having received the probe, another process has replied.
  */
 export class DuplicateIdDetector {
   readonly #ip: string;
@@ -33,7 +37,8 @@ export class DuplicateIdDetector {
     this.#rpc = new RpcClient(transport, clock, DEADLINE_MS);
     this.#id = Math.floor(random() * 2 ** 48);
     const request = { type: 'peer', id: this.#id } as const;
-    // A host accepts `peer` requests only inside a batch, and replies to the batch even if it has no such group.
+    // A host accepts `peer` requests only inside a batch, and replies to the batch even if it has no such
+    // group.
     this.#probe = isHost ? { type: 'groups', requests: [{ group: 'raftbeat:probe', request }] } : request;
   }
 

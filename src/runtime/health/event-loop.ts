@@ -2,7 +2,9 @@ import { leaseMs, MAX_MS, type Timing } from '../../core/timing.js';
 import type { EventLoopDelay } from '../../wire/metrics-reply.js';
 import type { Clock } from '../clock.js';
 
-/** Between busy processes, sending a heartbeat and reading its reply takes up to this many event loop turns. */
+/**
+ * Between busy processes, sending a heartbeat and reading its reply takes up to this many event loop turns.
+ */
 const TURNS_PER_RENEWAL = 8;
 
 /** Shorter delays are timer jitter: Windows timers have a resolution of 16 ms. */
@@ -14,8 +16,8 @@ const QUIET_MS = 60_000;
 /**
  * Detects event loop delay that threatens a lease: one long block, or many slow turns.
  *
- * A timer samples the loop five times per election timeout. When it runs late, the following turns are timed as well, because the
- * two kinds of delay need very different timeouts.
+ * A timer samples the loop five times per election timeout. When it runs late, the following turns are timed
+ * as well, because the two kinds of delay need very different timeouts.
  */
 export class EventLoopMonitor {
   readonly #clock: Clock;
@@ -73,7 +75,8 @@ export class EventLoopMonitor {
     const { leaderTimeoutMs, heartbeatMs } = this.#timing;
     const longestMs = Math.max(...turns);
     const typicalMs = (sum(turns) - longestMs) / Math.max(1, turns.length - 1);
-    // Assume the worst case: the block began a whole sampling interval before the timer was due, and just before a heartbeat.
+    // Assume the worst case: the block began a whole sampling interval before the timer was due, and just
+    // before a heartbeat.
     const blockMs = longestMs + this.#intervalMs;
     const isBlocked = longestMs > JITTER_MS && blockMs >= leaseMs(this.#timing) - heartbeatMs;
     const renewalMs = TURNS_PER_RENEWAL * typicalMs;

@@ -23,7 +23,10 @@ export function stoppedHealth(ip: string): Health {
   };
 }
 
-/** Removes the messages of job errors from a reply. They may contain credentials, and state and metrics can be read over the network without the secret. */
+/**
+ * Removes the messages of job errors from a reply. They may contain credentials, and state and metrics can be
+ * read over the network without the secret.
+ */
 export function redactJobErrors<Reply extends { readonly health: Health }>(reply: Reply): Reply {
   const jobFaults = reply.health.jobFaults.map((fault) => ({
     ...fault,
@@ -76,7 +79,10 @@ function assessAsLeader(input: HealthInput): Assessment {
   return { failuresTolerated, missing, nonVoting, sentences };
 }
 
-/** Whether the leader should report a peer as missing. One lost heartbeat is not enough, unless the peer has never replied to this leader. */
+/**
+ * Whether the leader should report a peer as missing. One lost heartbeat is not enough, unless the peer has
+ * never replied to this leader.
+ */
 function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: HealthInput): boolean {
   const { silentMs, problem } = peer;
   if (isUnreachable(peer) && (silentMs === null || silentMs > leadingMs)) return true;

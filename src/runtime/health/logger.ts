@@ -73,7 +73,9 @@ export class LogWriter {
     }
   }
 
-  /** Like `write`, with a rate limit for each event and code, so that a burst of one kind cannot hide another. */
+  /**
+   * Like `write`, with a rate limit for each event and code, so that a burst of one kind cannot hide another.
+   */
   writeLimited(level: keyof Logger, fields: LogFields, message: string, onFailure?: () => void): void {
     const kind = `${fields.event} ${fields.code}`;
     const now = this.#clock.now();

@@ -30,7 +30,8 @@ export function withPollResult(
   const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
   if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
   const difference = findMismatch(status, peer, self);
-  // Ignore the member list of a peer that restarted with an empty store. It gets the current list only from a leader.
+  // Ignore the member list of a peer that restarted with an empty store. It gets the current list only from a
+  // leader.
   const isWiped = hasData(self) && status.revision?.seq === 0 && noVoteReason(status) !== null;
   const hasLostList = isWiped && difference?.code === 'UNKNOWN_PEER';
   const mismatch = hasLostList ? null : difference;
@@ -45,7 +46,10 @@ export function withPollResult(
   };
 }
 
-/** Whether a peer lists itself as the only voter. It may have founded a second cluster, whose revisions cannot be compared with ours. */
+/**
+ * Whether a peer lists itself as the only voter. It may have founded a second cluster, whose revisions cannot
+ * be compared with ours.
+ */
 function isSoleVoter({ members }: VotingStatus): boolean {
   return members?.filter(({ observer }) => !observer).length === 1;
 }
@@ -73,7 +77,8 @@ function findMismatch(
     ({ ip, observer }) => observer && voters.some((voter) => isSameNodeId(voter.ip, ip)),
   );
   if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
-  // This is not a configuration mismatch: a node that has left its second cluster rejects even the nodes that it lists.
+  // This is not a configuration mismatch: a node that has left its second cluster rejects even the nodes that
+  // it lists.
   if (votes === false && peer.problem?.code === 'UNKNOWN_PEER') return peer.problem;
   // Keep reporting these rejections, because a peer can reply to a poll and still reject election requests.
   return peer.problem?.code === 'UNSUPPORTED' || peer.problem?.code === 'DUPLICATE_PEER'
@@ -126,7 +131,10 @@ export function describeMissing(peer: MemberStatus, viewpoint: Viewpoint): strin
   }
 }
 
-/** Explains that a peer does not list this node. The advice depends on the data: once the registry holds any, the `members` option no longer changes the list. */
+/**
+ * Explains that a peer does not list this node. The advice depends on the data: once the registry holds any,
+ * the `members` option no longer changes the list.
+ */
 function describeUnlisted({ ip, revision }: MemberStatus, detail: string, { self, role }: Viewpoint): string {
   const cause = `${ip} does not list this node as a member`;
   if (!hasData(self)) return `${cause}: give all members the same list (${detail})`;

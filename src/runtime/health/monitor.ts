@@ -73,7 +73,8 @@ export class HealthMonitor {
     this.#isRunning = true;
     this.#startupWaitEnd =
       clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
-    // Monitor the event loop only on the real clock. With a fake clock, a test that skips ahead would look like a block.
+    // Monitor the event loop only on the real clock. With a fake clock, a test that skips ahead would look
+    // like a block.
     if (clock === systemClock)
       this.#eventLoop = new EventLoopMonitor(clock, timing, (message) => {
         if (this.#usesLeases) this.#owner.warn({ code: 'EVENT_LOOP_DELAY', message });
@@ -112,7 +113,10 @@ export class HealthMonitor {
     this.#duplicateId.onPeerRequest(id);
   }
 
-  /** Warns if requests keep coming from a sender that is not a member; `raw` is the same request before decoding. */
+  /**
+   * Warns if requests keep coming from a sender that is not a member; `raw` is the same request before
+   * decoding.
+   */
   checkSender(request: RaftRequest, raw: unknown): void {
     const sender = senderOf(request);
     const members = this.#owner.members();
@@ -157,7 +161,10 @@ export class HealthMonitor {
     return this.#otherMembers.filter(({ observer }) => !observer);
   }
 
-  /** The members to poll. With a registry this includes observers, because one of them may hold the newest data. */
+  /**
+   * The members to poll. With a registry this includes observers, because one of them may hold the newest
+   * data.
+   */
   get #polledMembers(): readonly Member[] {
     return this.#owner.hasRegistry ? this.#otherMembers : this.#otherVoters;
   }

@@ -1,10 +1,14 @@
 import type { Clock } from '../clock.js';
 
-// The following delays are in election timeouts. Most elections succeed within one timeout, and need neither a diagnosis nor a warning.
+// The following delays are in election timeouts. Most elections succeed within one timeout, and need neither
+// a diagnosis nor a warning.
 const DIAGNOSE_AFTER = 2;
 const WARN_AFTER = 5;
 
-/** How long to wait for replies after a node with an empty store has queried its peers, which it does after one timeout. */
+/**
+ * How long to wait for replies after a node with an empty store has queried its peers, which it does after
+ * one timeout.
+ */
 const FIRST_START_GRACE = 0.25;
 
 const BACKOFF_FACTOR = 4;
@@ -13,12 +17,18 @@ const MAX_BACKOFF_MS = 3_600_000;
 export interface NoLeaderHooks {
   /** Called once per election timeout while an election is overdue. */
   readonly diagnose?: () => void;
-  /** Whether a new cluster is waiting for a node that does not respond. That is reported without the usual delay. */
+  /**
+   * Whether a new cluster is waiting for a node that does not respond. That is reported without the usual
+   * delay.
+   */
   readonly isFirstStartBlocked?: () => boolean;
   readonly warn: () => void;
 }
 
-/** Tracks how long groups have had no leader, with one timer and one warning for all of them. A node is a single group. */
+/**
+ * Tracks how long groups have had no leader, with one timer and one warning for all of them. A node is a
+ * single group.
+ */
 export class NoLeaderWatch {
   readonly #clock: Clock;
   readonly #timeoutMs: number;

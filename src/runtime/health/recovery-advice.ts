@@ -3,9 +3,11 @@ import type { ClusterView, Votes } from './cluster-view.js';
 import { hasData, type MemberStatus } from './member-status.js';
 
 /**
- * Describes the whole recovery procedure. Without registry data, `recover` cannot change the member list, so every member has to run.
+ * Describes the whole recovery procedure. Without registry data, `recover` cannot change the member list, so
+ * every member has to run.
  *
- * With data, this node's member list may be outdated and omit the best survivor, so the operator has to confirm the choice.
+ * With data, this node's member list may be outdated and omit the best survivor, so the operator has to
+ * confirm the choice.
  */
 export function describeRecovery(view: ClusterView, votes: Votes): string {
   const { self } = view;
@@ -23,7 +25,10 @@ export function describeRecovery(view: ClusterView, votes: Votes): string {
   return `${check}stop every node, ${command}, start it, and add the others with \`raftbeat members\``;
 }
 
-/** The voters that have a store, and any other node that holds data, such as an observer or a peer with another member list. */
+/**
+ * The voters that have a store, and any other node that holds data, such as an observer or a peer with
+ * another member list.
+ */
 function findSurvivors(
   { self, peers }: ClusterView,
   { available, nonVoting }: Votes,

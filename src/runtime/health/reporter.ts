@@ -18,8 +18,9 @@ export interface ReporterOptions {
 export type ScheduleLog = (schedule: string, message: string) => void;
 
 /**
- * Logs leader changes, warnings and errors. A warning or an error that reaches neither a logger nor a listener goes to stderr.
- * The owner calls `report` from its `emit`, so emitting the event is all it takes to report a problem.
+ * Logs leader changes, warnings and errors. A warning or an error that reaches neither a logger nor a
+ * listener goes to stderr. The owner calls `report` from its `emit`, so emitting the event is all it takes to
+ * report a problem.
  */
 export class Reporter {
   readonly #ip: string;
@@ -32,7 +33,10 @@ export class Reporter {
     this.#stderr = new StderrFallback(ip);
   }
 
-  /** Logs a line about a schedule. It is undefined without a logger, so that callers can skip composing the message. */
+  /**
+   * Logs a line about a schedule. It is undefined without a logger, so that callers can skip composing the
+   * message.
+   */
   get scheduleLog(): ScheduleLog | undefined {
     const log = this.#log;
     if (log === null) return undefined;
@@ -73,7 +77,8 @@ export class Reporter {
     if (this.#log === null) return;
     const fields = { ...this.#fields(event, group), leader: leader.ip, term };
     const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
-    // Rate-limit only the entries of groups. One host failure changes the leader of thousands of groups, whereas a node has few changes.
+    // Rate-limit only the entries of groups. One host failure changes the leader of thousands of groups,
+    // whereas a node has few changes.
     if (group === undefined) this.#log.write('info', fields, message);
     else this.#log.writeLimited('info', fields, `${message} of group ${group}`);
   }
@@ -83,7 +88,9 @@ export class Reporter {
   }
 }
 
-/** Only the stack of a cause is logged: database and broker clients attach credentials to their error objects. */
+/**
+ * Only the stack of a cause is logged: database and broker clients attach credentials to their error objects.
+ */
 function stackOf(problem: RaftWarning | RaftError): Pick<LogFields, 'stack'> {
   const stack = errorField((problem as RaftError).cause, 'stack');
   return stack === undefined ? {} : { stack };

@@ -2,10 +2,15 @@ import { MAX_IP_LENGTH } from '../../core/membership.js';
 import { Fields } from '../../wire/fields.js';
 import { REJOIN_STEPS } from './warnings.js';
 
-/** How many unknown senders to report. The limit is needed because, without a secret, a client can use any number of names. */
+/**
+ * How many unknown senders to report. The limit is needed because, without a secret, a client can use any
+ * number of names.
+ */
 const MAX_REPORTED = 20;
 
-/** A member that was just added is briefly unknown to some nodes, so the first rejections are not reported. */
+/**
+ * A member that was just added is briefly unknown to some nodes, so the first rejections are not reported.
+ */
 const WARN_AT_REJECTION = 3;
 
 const IF_WIPED = `If this node belonged to that cluster and has lost its store, ${REJOIN_STEPS}`;

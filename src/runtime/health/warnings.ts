@@ -1,40 +1,56 @@
 /** A condition that needs an operator's attention, although no call has failed. */
 export interface RaftWarning {
   /**
-   * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership change.
+   * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership
+   *   change.
    * - `EMPTY_STORE`: a durable store was empty at startup.
-   * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer election timeout.
-   * - `JOB_NOT_AWAITED`: a handover skipped the job from whose async context it was requested, and that job kept running.
-   * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its aborted signal.
-   *   A follower warns too if that job is a scheduled run.
+   * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer
+   *   election timeout.
+   * - `JOB_NOT_AWAITED`: a handover skipped the job from whose async context it was requested, and that job
+   *   kept running.
+   * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
+   *   aborted signal. A follower warns too if that job is a scheduled run.
    * - `LARGE_RECORD`: too many schedules share one record, all of which every run rewrites.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
-   * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote until it is readmitted.
-   * - `MEMBERS_IGNORED`: the `members` option differs from the registry's stored member list, which takes precedence.
-   * - `NACOS_LACKS`: this node cannot fetch some of the leader's data, and will not become the leader without it.
+   * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote until it
+   *   is readmitted.
+   * - `MEMBERS_IGNORED`: the `members` option differs from the registry's stored member list, which takes
+   *   precedence.
+   * - `NACOS_LACKS`: this node cannot fetch some of the leader's data, and will not become the leader without
+   *   it.
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
    * - `NO_AUTHENTICATION`: the transport listens beyond loopback without a secret or client certificates.
-   * - `NO_LEADER`: there has been no leader for several election timeouts, or a new cluster is waiting for a node. The message says why and what to do.
+   * - `NO_LEADER`: there has been no leader for several election timeouts, or a new cluster is waiting for a
+   *   node. The message says why and what to do.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
-   * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport` relies on.
+   * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport`
+   *   relies on.
    * - `RECONNECT_FAILED`: a `Replica` cannot open a new database connection, and keeps using its old one.
-   * - `RECORD_MISPLACED`: the lease of a `Replica` stays in a schema other than the one that the pool's `verify` hook selects.
+   * - `RECORD_MISPLACED`: the lease of a `Replica` stays in a schema other than the one that the pool's
+   *   `verify` hook selects.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
-   * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the database's error.
-   * - `SCHEDULE_AMBIGUOUS`: a cron expression or time zone is valid, but probably does not mean what was intended.
+   * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the
+   *   database's error.
+   * - `SCHEDULE_AMBIGUOUS`: a cron expression or time zone is valid, but probably does not mean what was
+   *   intended.
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
-   * - `SCHEDULE_CONFLICT`: another service has a schedule of the same name in the same record, and took a run.
+   * - `SCHEDULE_CONFLICT`: another service has a schedule of the same name in the same record, and took a
+   *   run.
    * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover, and will be retried.
    * - `SCHEDULE_OVERDUE`: a due run has not started although there is a leader.
    * - `SCHEDULE_SKIPPED`: missed runs will not be made up, usually because of `catchUp`.
-   * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped leading permanently.
-   *   Or this node is an observer of such a node, and its data is no longer updated.
+   * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped
+   *   leading permanently. Or this node is an observer of such a node, and its data is no longer updated.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `START_DELAYED`: a pm2 worker is waiting for another process to release its store or port.
-   * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a replica's Kubernetes Lease.
-   * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an unexpanded variable.
-   * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is misspelled.
-   * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the quorum and the data.
+   * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
+   *   replica's Kubernetes Lease.
+   * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
+   *   unexpanded variable.
+   * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is
+   *   misspelled.
+   * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the
+   *   quorum and the data.
    */
   readonly code:
     | 'DISCOVERY_STALLED'

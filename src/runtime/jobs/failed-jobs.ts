@@ -12,7 +12,10 @@ export interface FailedJob {
   mayBeReplaced: boolean;
 }
 
-/** The jobs that threw without `retry`. Each is a fault until the application registers it again or aborts its signal. */
+/**
+ * The jobs that threw without `retry`. Each is a fault until the application registers it again or aborts its
+ * signal.
+ */
 export class FailedJobs {
   #jobs: FailedJob[] = [];
 
@@ -40,7 +43,10 @@ export class FailedJobs {
     else this.#jobs = this.#jobs.filter((failed) => failed !== same);
   }
 
-  /** Records that the application has registered different work, which may be a fallback for the failed jobs. Their faults are still reported, but no longer cause a failover. */
+  /**
+   * Records that the application has registered different work, which may be a fallback for the failed jobs.
+   * Their faults are still reported, but no longer cause a failover.
+   */
   onOtherWork(): void {
     for (const failed of this.#jobs) failed.mayBeReplaced = true;
   }
@@ -50,7 +56,10 @@ export class FailedJobs {
   }
 }
 
-/** Compares two job functions by their source, because an inline function or a bound method is a new object each time. All bound functions have the same source, so those are compared by name. */
+/**
+ * Compares two job functions by their source, because an inline function or a bound method is a new object
+ * each time. All bound functions have the same source, so those are compared by name.
+ */
 function isSameCode(a: JobFunction, b: JobFunction): boolean {
   const source = String(a);
   return source === String(b) && (a.name === b.name || !source.includes('[native code]'));

@@ -5,7 +5,10 @@ import type { JobOwner, JobRunnerOptions } from './types.js';
 
 type HandoverOwner = Pick<JobOwner, 'label' | 'warn'>;
 
-/** One planned handover. Concurrent `resign()`, `removePeer()` and `stop()` calls share it, and with it one `handoverMs` deadline. */
+/**
+ * One planned handover. Concurrent `resign()`, `removePeer()` and `stop()` calls share it, and with it one
+ * `handoverMs` deadline.
+ */
 export class Handover {
   /** Resolves when all jobs have ended, or after `handoverMs`. */
   readonly drained: Promise<void>;
@@ -31,7 +34,10 @@ export class Handover {
     if (--this.#transfers === 0) this.#onLastTransfer();
   }
 
-  /** Waits for the jobs, and then for pending transfers. The transfers get one election timeout, so that a stalled disk cannot block a stop. */
+  /**
+   * Waits for the jobs, and then for pending transfers. The transfers get one election timeout, so that a
+   * stalled disk cannot block a stop.
+   */
   async finished(): Promise<void> {
     const { clock, timing } = this.#options;
     await this.drained;
@@ -45,7 +51,10 @@ export class Handover {
     });
   }
 
-  /** Waits for the jobs. However short `handoverMs` is, a schedule gets one heartbeat interval to record the handover. Otherwise its interrupted run would count as a crash. */
+  /**
+   * Waits for the jobs. However short `handoverMs` is, a schedule gets one heartbeat interval to record the
+   * handover. Otherwise its interrupted run would count as a crash.
+   */
   async #drain(running: RunningJobs, owner: HandoverOwner): Promise<void> {
     const { handoverMs, timing } = this.#options;
     await this.#waitForJobs(running, owner);

@@ -11,7 +11,10 @@ export class IdleWarnings {
   readonly #owner: JobOwner;
   readonly #options: JobRunnerOptions;
   readonly #failed: FailedJobs;
-  /** A hung job is not reported until `handoverMs` after the election. The cause of the hang, such as a database outage, often ends just before the election. */
+  /**
+   * A hung job is not reported until `handoverMs` after the election. The cause of the hang, such as a
+   * database outage, often ends just before the election.
+   */
   readonly #graceUntil: number;
   readonly #quietUntil = new WeakMap<JobFault, number>();
 

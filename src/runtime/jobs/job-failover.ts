@@ -1,21 +1,27 @@
 import { Turns } from './turns.js';
 import type { Election, JobOwner, JobRunnerOptions } from './types.js';
 
-/** The cooldown after a failover, as a multiple of the time for which the failover interrupted the other jobs. */
+/**
+ * The cooldown after a failover, as a multiple of the time for which the failover interrupted the other jobs.
+ */
 const COOLDOWN_FACTOR = 40;
 
 /** The longest cooldown after a failover, in election timeouts. */
 const MAX_COOLDOWN = 60;
 
-/** The first interval between failovers for a job that is not retried, in election timeouts. It doubles each time. */
+/**
+ * The first interval between failovers for a job that is not retried, in election timeouts. It doubles each
+ * time.
+ */
 const FIRST_REPEAT = 20;
 
 /** How many recent leaders to remember. This exceeds the number of voters in any practical cluster. */
 const MAX_RECENT_LEADERS = 32;
 
 /**
- * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether a failure is local, so every node
- * gets a turn. Once a job with `retry` has failed everywhere, leadership stays put, so that the other jobs can finish their work.
+ * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether a failure is
+ * local, so every node gets a turn. Once a job with `retry` has failed everywhere, leadership stays put, so
+ * that the other jobs can finish their work.
  */
 export class JobFailover {
   readonly turns: Turns;
@@ -48,7 +54,10 @@ export class JobFailover {
     this.#startedAt = null;
   }
 
-  /** Decides whether to hand over now, because a job with `retry` has just failed. If it returns true, the caller must hand over. */
+  /**
+   * Decides whether to hand over now, because a job with `retry` has just failed. If it returns true, the
+   * caller must hand over.
+   */
   tryBegin(election: Election): boolean {
     return election.liveSuccessors().some((ip) => this.#deservesTurn(ip)) && this.#begin();
   }
@@ -83,12 +92,18 @@ export class JobFailover {
     return true;
   }
 
-  /** Whether a peer should get the job: either it has not had its turn, or it no longer reports a failure because it has restarted or run the job successfully. */
+  /**
+   * Whether a peer should get the job: either it has not had its turn, or it no longer reports a failure
+   * because it has restarted or run the job successfully.
+   */
   #deservesTurn(ip: string): boolean {
     return !this.turns.has(ip) || !this.#owner.peerHasFailedJob(ip);
   }
 
-  /** Returns the live peer whose turn was longest ago. The core's default successor could bounce between two broken nodes and skip a healthy third. */
+  /**
+   * Returns the live peer whose turn was longest ago. The core's default successor could bounce between two
+   * broken nodes and skip a healthy third.
+   */
   #successor(election: Election): string | undefined {
     const rank = (ip: string): number =>
       this.#recentLeaders.indexOf(ip) +

@@ -11,7 +11,8 @@
  *   │     started
  *   └───────────── failed ◄──── stopped by an error, from any state
  *
- * Each `whileLeader` call is a `Job`. It ends when its caller aborts it, the runner stops, or it throws without `retry`.
+ * Each `whileLeader` call is a `Job`. It ends when its caller aborts it, the runner stops, or it throws
+ * without `retry`.
  *
  *                leading             returns                 leadership ends
  *   ┌─► waiting ────────► running ─┬────────────► returned ────────────────────┐
@@ -62,7 +63,10 @@ type State =
   | { readonly name: 'stopping'; readonly handover: Handover | null; readonly finished: Promise<void> }
   | { readonly name: 'failed'; readonly error: RaftError };
 
-/** How many faults health lists. It is limited because health is sent over the network, and an outage can affect thousands of schedules. */
+/**
+ * How many faults health lists. It is limited because health is sent over the network, and an outage can
+ * affect thousands of schedules.
+ */
 const MAX_LISTED_FAULTS = 100;
 
 /** A pending `whileLeader` or `schedule` call. */
@@ -82,7 +86,10 @@ export class JobRunner {
   readonly #failover: JobFailover;
   readonly #failed = new FailedJobs();
   readonly #calls = new Set<Call>();
-  /** The `whileLeader` jobs among the tasks. They are kept separately, because there can be thousands of schedules. */
+  /**
+   * The `whileLeader` jobs among the tasks. They are kept separately, because there can be thousands of
+   * schedules.
+   */
   readonly #jobs = new Set<Job>();
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
   readonly #leadershipWaiters = new Waiters<void>();
@@ -99,12 +106,17 @@ export class JobRunner {
     this.#failover = new JobFailover(owner, options);
   }
 
-  /** Whether a handover or stop is in progress. The owner must not act as the leader then, even though it holds the lease. */
+  /**
+   * Whether a handover or stop is in progress. The owner must not act as the leader then, even though it
+   * holds the lease.
+   */
   get isHandingOver(): boolean {
     return 'handover' in this.#state;
   }
 
-  /** Returns the faults of jobs and schedules. The faults that keep work from running on this node come first. */
+  /**
+   * Returns the faults of jobs and schedules. The faults that keep work from running on this node come first.
+   */
   faults(): readonly JobFault[] {
     const faults = this.#blockingFaults();
     for (const { task } of this.#calls) {
@@ -119,13 +131,19 @@ export class JobRunner {
     return this.#failed.needsFailover || this.#taskFaults().length > 0;
   }
 
-  /** Whether a job with `retry` has failed on this node in the current round of failovers (see `Turns`), and has not run successfully since. */
+  /**
+   * Whether a job with `retry` has failed on this node in the current round of failovers (see `Turns`), and
+   * has not run successfully since.
+   */
   get hasFailedJob(): boolean {
     for (const job of this.#jobs) if (job.hasFailed) return this.#failover.turns.has(this.#options.ip);
     return false;
   }
 
-  /** A counter that changes when the owner begins to stop or to leave its group. All calls made before that will end. */
+  /**
+   * A counter that changes when the owner begins to stop or to leave its group. All calls made before that
+   * will end.
+   */
   get generation(): number {
     return this.#cancellations + this.#stops;
   }
@@ -154,12 +172,17 @@ export class JobRunner {
     if (this.#state.name === 'leading') this.#enter({ name: 'following' });
   }
 
-  /** Aborts the jobs at once, waits for them, and calls `transfer`. The core gives up leadership even if `transfer` fails. */
+  /**
+   * Aborts the jobs at once, waits for them, and calls `transfer`. The core gives up leadership even if
+   * `transfer` fails.
+   */
   handOver<T>(election: Election, transfer: () => Promise<T>): Promise<T> {
     return this.exemptCaller(detached(() => this.#handOver(election, transfer)));
   }
 
-  /** Whether a stop would wait for the jobs, because the owner holds the lease or is already handing it over. */
+  /**
+   * Whether a stop would wait for the jobs, because the owner holds the lease or is already handing it over.
+   */
   get drainsOnStop(): boolean {
     return this.#handover !== null || this.#owner.election()?.holdsLease() === true;
   }
@@ -196,7 +219,8 @@ export class JobRunner {
   }
 
   #onElected(term: number): void {
-    // If leadership returns before the reply to the transfer, the handover is over. A handover that is still waiting for jobs continues, and transfers the new term.
+    // If leadership returns before the reply to the transfer, the handover is over. A handover that is still
+    // waiting for jobs continues, and transfers the new term.
     if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
     if (!this.#owner.isLeader()) return;
     const leadership = new Leadership(term, () => this.#owner.isLeader());
@@ -216,7 +240,8 @@ export class JobRunner {
     try {
       return await transfer();
     } finally {
-      // Step down if the transfer failed, because the jobs have been aborted and the leader would be idle. Do so only when no other transfer is pending, since that one may succeed.
+      // Step down if the transfer failed, because the jobs have been aborted and the leader would be idle. Do
+      // so only when no other transfer is pending, since that one may succeed.
       if (isCurrent() && handover.transfers === 1) await election.stepDown(isCurrent);
       handover.endTransfer();
       if (isCurrent() && handover.transfers === 0) this.#enter({ name: 'following' });
@@ -248,7 +273,10 @@ export class JobRunner {
     return this.#running.exemptCaller(call);
   }
 
-  /** Resolves with the next leader. @throws RaftError `ABORTED`, `NOT_RUNNING`, or the failure that stopped the owner */
+  /**
+   * Resolves with the next leader.
+   * @throws RaftError `ABORTED`, `NOT_RUNNING`, or the failure that stopped the owner
+   */
   async nextLeader(signal?: AbortSignal): Promise<PeerSnapshot> {
     if (this.#owner.pendingStart() !== null) await this.#nextStart(signal);
     this.#throwIfFailed();
@@ -282,7 +310,10 @@ export class JobRunner {
     });
   }
 
-  /** Runs a task of another kind, and settles like `whileLeader`. The task must close itself when `signal` is aborted. */
+  /**
+   * Runs a task of another kind, and settles like `whileLeader`. The task must close itself when `signal` is
+   * aborted.
+   */
   runTask(signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task): Promise<void> {
     return this.#call(signal, (hooks) => {
       this.#failed.onOtherWork();
@@ -324,7 +355,10 @@ export class JobRunner {
     if (call.stoppedBy !== null && signal?.aborted !== true) throw call.stoppedBy;
   }
 
-  /** Waits until a requested start begins. A group may wait twice: for its host to start, and then for the host to rejoin it. */
+  /**
+   * Waits until a requested start begins. A group may wait twice: for its host to start, and then for the
+   * host to rejoin it.
+   */
   async #nextStart(signal: AbortSignal | undefined): Promise<void> {
     const cancellations = this.#cancellations;
     for (let start = this.#owner.pendingStart(); start !== null; start = this.#owner.pendingStart()) {
@@ -356,7 +390,10 @@ export class JobRunner {
 
   // ---- Supervision
 
-  /** Checks the lease and the jobs of a leader. It has its own timer, so that no save or message can delay the end of the lease. */
+  /**
+   * Checks the lease and the jobs of a leader. It has its own timer, so that no save or message can delay the
+   * end of the lease.
+   */
   #supervise(): void {
     const election = this.#owner.election();
     if (election === null || !this.#owner.isLeader() || this.#state.name !== 'leading') return;
@@ -370,7 +407,8 @@ export class JobRunner {
       return;
     }
     const { clock, timing } = this.#options;
-    // After a failure, look for a successor at every heartbeat. Otherwise check once per timeout, even on an infinite lease, which becomes finite when a second voter joins.
+    // After a failure, look for a successor at every heartbeat. Otherwise check once per timeout, even on an
+    // infinite lease, which becomes finite when a second voter joins.
     const intervalMs = hasJustFailed ? timing.heartbeatMs : timing.leaderTimeoutMs;
     const waitMs = Math.min(this.#owner.leaseLeftMs(), intervalMs);
     this.#cancelTimer();
@@ -383,7 +421,10 @@ export class JobRunner {
     this.#supervise();
   }
 
-  /** Handles a job that failed without `retry`. It hands over regardless of any cooldown, because the process is likely to exit when `whileLeader` rejects. */
+  /**
+   * Handles a job that failed without `retry`. It hands over regardless of any cooldown, because the process
+   * is likely to exit when `whileLeader` rejects.
+   */
   async #onFailure(work: JobFunction, { signal }: JobOptions, cause: unknown): Promise<void> {
     this.#failed.add(work, signal, cause);
     this.#failover.resetRepeats();
@@ -394,7 +435,10 @@ export class JobRunner {
     if (!this.#running.includesCaller) await handedOver;
   }
 
-  /** Hands over because a job has failed. A failed transfer needs no handling: the core has stepped down, and an election follows. */
+  /**
+   * Hands over because a job has failed. A failed transfer needs no handling: the core has stepped down, and
+   * an election follows.
+   */
   async #failOver(election: Election): Promise<void> {
     await detached(() => this.#handOver(election, () => this.#failover.transfer(election))).catch(() => {});
   }

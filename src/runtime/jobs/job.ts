@@ -10,7 +10,10 @@ import type { JobFunction, JobOptions, LeaderContext, Task, TaskHooks } from './
 const MIN_BACKOFF = 2;
 const MAX_BACKOFF = 20;
 
-/** A retry fault expires after this many backoff periods. A follower cannot clear it by retrying, and balancing would otherwise never give it the group again. */
+/**
+ * A retry fault expires after this many backoff periods. A follower cannot clear it by retrying, and
+ * balancing would otherwise never give it the group again.
+ */
 const FAULT_LIFETIME = 10;
 
 /** One execution of the job, with a signal of its own. */
@@ -45,7 +48,9 @@ export class Job implements Task {
   #state: JobState = { name: 'waiting' };
   #isClosed = false;
   #backoffMs = 0;
-  /** How long the last failed attempt ran. Null until one fails, and again once the job has run successfully. */
+  /**
+   * How long the last failed attempt ran. Null until one fails, and again once the job has run successfully.
+   */
   #failedAfterMs: number | null = null;
   #retryFault: { readonly fault: JobFault; readonly expiresAt: number } | null = null;
   #cancelTimer: () => void = () => {};
@@ -58,9 +63,13 @@ export class Job implements Task {
     this.#hooks = hooks;
   }
 
-  /** Runs the job once per leadership until it is closed. This loop keeps the async context of the `whileLeader` call. */
+  /**
+   * Runs the job once per leadership until it is closed. This loop keeps the async context of the
+   * `whileLeader` call.
+   */
   async run(): Promise<void> {
-    // Listen on a derived signal: Node warns about more than ten listeners, and many jobs may share one signal.
+    // Listen on a derived signal: Node warns about more than ten listeners, and many jobs may share one
+    // signal.
     const cancelled = this.#callerSignal && AbortSignal.any([this.#callerSignal]);
     const close = (): void => this.close();
     cancelled?.addEventListener('abort', close);
@@ -68,7 +77,8 @@ export class Job implements Task {
       // The job may refer to the result of `whileLeader`, so let that call return first.
       await Promise.resolve();
       while (!this.#isClosed && this.#callerSignal?.aborted !== true) {
-        // Do not await between this check and the start of the job, or a handover could begin without waiting for the job.
+        // Do not await between this check and the start of the job, or a handover could begin without waiting
+        // for the job.
         const leadership = this.#hooks.leadership();
         if (leadership !== null && this.#state.name === 'waiting') await this.#attempt(leadership);
         else await this.#nextUpdate();
@@ -101,12 +111,18 @@ export class Job implements Task {
     return this.#hooks.options.clock.now() < this.#retryFault.expiresAt ? this.#retryFault.fault : null;
   }
 
-  /** Whether the job has failed on this node, and has not run successfully since. Unlike a fault, this does not expire. */
+  /**
+   * Whether the job has failed on this node, and has not run successfully since. Unlike a fault, this does
+   * not expire.
+   */
   get hasFailed(): boolean {
     return !this.#isClosed && this.#failedAfterMs !== null;
   }
 
-  /** Whether the job is backing off from a failure during `leadership`, so that no other node has had a turn since. */
+  /**
+   * Whether the job is backing off from a failure during `leadership`, so that no other node has had a turn
+   * since.
+   */
   hasFailedIn(leadership: LeaderContext): boolean {
     return !this.#isClosed && this.#state.name === 'backoff' && this.#state.failedIn === leadership;
   }
@@ -201,7 +217,8 @@ export class Job implements Task {
   }
 
   async #nextUpdate(): Promise<void> {
-    // Do not wait if the job is closed. The preceding lease check runs abort listeners, which may have closed it.
+    // Do not wait if the job is closed. The preceding lease check runs abort listeners, which may have closed
+    // it.
     if (this.#isClosed) return;
     await new Promise<void>((resolve) => {
       this.#wake = resolve;
@@ -209,7 +226,10 @@ export class Job implements Task {
   }
 }
 
-/** Stops any work that a failed attempt left behind, which would otherwise overlap with a retry in the same term. */
+/**
+ * Stops any work that a failed attempt left behind, which would otherwise overlap with a retry in the same
+ * term.
+ */
 function abortFailed({ controller }: Attempt, cause: unknown): void {
   if (!controller.signal.aborted)
     controller.abort(new RaftError('JOB_FAILED', 'the whileLeader job failed', { cause }));

@@ -2,13 +2,16 @@ import { RaftError } from '../../core/errors.js';
 import { detached } from '../async-context.js';
 
 /**
- * An `AbortController` whose signal is refreshed on every read. A paused process resumes in the middle of its job, before any timer
- * could abort an ordinary signal.
+ * An `AbortController` whose signal is refreshed on every read. A paused process resumes in the middle of its
+ * job, before any timer could abort an ordinary signal.
  */
 export class LeaseAbortController {
   readonly signal: AbortSignal;
   readonly #controller = new AbortController();
-  /** This flag is set before the signal is aborted, because Deno's `abort()` reads `signal.aborted`, which must not call `abort` again. */
+  /**
+   * This flag is set before the signal is aborted, because Deno's `abort()` reads `signal.aborted`, which
+   * must not call `abort` again.
+   */
   #isAborted = false;
 
   /** @param refresh calls `abort` if the signal should be aborted by now */
@@ -52,7 +55,8 @@ function refreshOnRead(signal: AbortSignal, refresh: () => void): AbortSignal {
   return Object.defineProperties(signal, {
     aborted: { get: () => read('aborted') },
     reason: { get: () => read('reason') },
-    // Override this too, because Node's own implementation reads an internal field and would skip the lease check.
+    // Override this too, because Node's own implementation reads an internal field and would skip the lease
+    // check.
     throwIfAborted: {
       value: () => {
         if (signal.aborted) throw signal.reason;

@@ -3,24 +3,31 @@ import type { Clock } from '../clock.js';
 
 /** One invocation of a job function. */
 interface Invocation {
-  /** How many `stop()`, `resign()` and similar calls the job has pending. While there is one, waiting for the job would deadlock. */
+  /**
+   * How many `stop()`, `resign()` and similar calls the job has pending. While there is one, waiting for the
+   * job would deadlock.
+   */
   handoverCalls: number;
   /** Set if a handover went ahead without this job. It is called if the job outlives its handover calls. */
   onOverlap?: (() => void) | undefined;
 }
 
-/** Tracks which job the current code belongs to, and the jobs that enclose it. Browsers cannot track this, so there a job that awaits its own handover blocks it for `handoverMs`. */
+/**
+ * Tracks which job the current code belongs to, and the jobs that enclose it. Browsers cannot track this, so
+ * there a job that awaits its own handover blocks it for `handoverMs`.
+ */
 const callers = createContextStorage<readonly Invocation[]>();
 
 /** The running invocations of all nodes and groups in this process. */
 const runningInProcess = new Set<Invocation>();
 
 /**
- * Calls `call` as if from outside any job, so that a `stop()`, `resign()`, `leave()` or `removePeer()` in it waits for every job:
- * `await outsideJob(() => raft.stop())`.
+ * Calls `call` as if from outside any job, so that a `stop()`, `resign()`, `leave()` or `removePeer()` in it
+ * waits for every job: `await outsideJob(() => raft.stop())`.
  *
- * Use it in code that can inherit a job's async context without being part of the job, such as an `unhandledRejection` handler or a
- * server that the job opened. If the job itself awaits such a call, the handover takes the full `handoverMs`.
+ * Use it in code that can inherit a job's async context without being part of the job, such as an
+ * `unhandledRejection` handler or a server that the job opened. If the job itself awaits such a call, the
+ * handover takes the full `handoverMs`.
  */
 export function outsideJob<T>(call: () => T): T {
   return callers?.getStore() === undefined ? call() : callers.run([], call);
@@ -58,14 +65,18 @@ export class RunningJobs {
       await (callers === null ? work() : callers.run([...callersAmong(runningInProcess), invocation], work));
     } finally {
       runningInProcess.delete(invocation);
-      // Disable the storage when no job runs. Before Node 24, an enabled storage slows down every promise in the process.
+      // Disable the storage when no job runs. Before Node 24, an enabled storage slows down every promise in
+      // the process.
       if (runningInProcess.size === 0) callers?.disable();
       this.#running.delete(invocation);
       this.#notify();
     }
   }
 
-  /** Makes a drain wait until the returned function is called. It is for the library's own work, and tracks no async context. */
+  /**
+   * Makes a drain wait until the returned function is called. It is for the library's own work, and tracks no
+   * async context.
+   */
   hold(): () => void {
     const hold = {};
     this.#holds.add(hold);
@@ -75,7 +86,10 @@ export class RunningJobs {
     };
   }
 
-  /** Until `call` settles, no drain waits for the calling job or its enclosing jobs, even a drain that began earlier. */
+  /**
+   * Until `call` settles, no drain waits for the calling job or its enclosing jobs, even a drain that began
+   * earlier.
+   */
   exemptCaller<T>(call: Promise<T>): Promise<T> {
     const exempt = callersAmong(this.#running);
     if (exempt.length === 0) return call;
@@ -88,7 +102,10 @@ export class RunningJobs {
     });
   }
 
-  /** Records that a handover has skipped the exempt jobs. Calls `onOverlap` for each one that keeps running after its call. */
+  /**
+   * Records that a handover has skipped the exempt jobs. Calls `onOverlap` for each one that keeps running
+   * after its call.
+   */
   skipExempt(onOverlap: () => void): void {
     for (const invocation of this.#running)
       if (invocation.handoverCalls > 0) invocation.onOverlap = onOverlap;

@@ -3,15 +3,24 @@ import type { Timing } from '../../core/timing.js';
 /** A run counts as successful once it has lasted for this many election timeouts. */
 const GOOD_RUN = 20;
 
-/** After a failure, a run must also last twice as long as the failed one to count as successful. This constant caps that time. */
+/**
+ * After a failure, a run must also last twice as long as the failed one to count as successful. This constant
+ * caps that time.
+ */
 const MAX_SLOW_FAILURE_MS = 600_000;
 
-/** Whether a run that lasted `ms` counts as successful. `failedAfterMs` is how long the previous failed run lasted. */
+/**
+ * Whether a run that lasted `ms` counts as successful. `failedAfterMs` is how long the previous failed run
+ * lasted.
+ */
 export function isGoodRun(ms: number, failedAfterMs: number, { leaderTimeoutMs }: Timing): boolean {
   return ms > Math.max(GOOD_RUN * leaderTimeoutMs, Math.min(2 * failedAfterMs, MAX_SLOW_FAILURE_MS));
 }
 
-/** A failing job moves from node to node in rounds, in which each node gets one turn. This tracks the nodes that have had theirs. */
+/**
+ * A failing job moves from node to node in rounds, in which each node gets one turn. This tracks the nodes
+ * that have had theirs.
+ */
 export class Turns {
   readonly #self: string;
   readonly #timing: Timing;
@@ -28,7 +37,10 @@ export class Turns {
     return this.#taken.has(ip);
   }
 
-  /** Records a new leader's turn. If the previous leader was a peer that led for long, it may have run the job successfully, so a new round begins. */
+  /**
+   * Records a new leader's turn. If the previous leader was a peer that led for long, it may have run the job
+   * successfully, so a new round begins.
+   */
   onLeader(ip: string, now: number): void {
     const previous = this.#current;
     const ledMs = previous === null || previous.ip === this.#self ? 0 : now - previous.since;
@@ -37,7 +49,10 @@ export class Turns {
     this.#current = { ip, since: now };
   }
 
-  /** @param isFirst whether this is the job's first failure since it last ran successfully. If so, a new round begins */
+  /**
+   * @param isFirst whether this is the job's first failure since it last ran successfully. If so, a new round
+   *   begins
+   */
   onFailure(afterMs: number, isFirst: boolean): void {
     this.#failedAfterMs = afterMs;
     if (isFirst) this.#taken.clear();

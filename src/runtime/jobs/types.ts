@@ -7,12 +7,15 @@ import type { RunningJobs } from './running-jobs.js';
 /** The argument of a `whileLeader` job, and the result of `elect`. */
 export interface LeaderContext {
   /**
-   * Aborted as soon as leadership is lost or a handover begins, and after the job throws. `aborted` and `throwIfAborted()` check the
-   * lease on every call, so they are correct even in the first statement after a process pause. `fetch`, timers and derived signals
-   * rely on the `abort` event, which comes slightly later.
+   * Aborted as soon as leadership is lost or a handover begins, and after the job throws. `aborted` and
+   * `throwIfAborted()` check the lease on every call, so they are correct even in the first statement after a
+   * process pause. `fetch`, timers and derived signals rely on the `abort` event, which comes slightly later.
    */
   readonly signal: AbortSignal;
-  /** The term of this leadership. Send it with each write, so that the receiver can reject writes from an earlier leader. */
+  /**
+   * The term of this leadership. Send it with each write, so that the receiver can reject writes from an
+   * earlier leader.
+   */
   readonly fencingToken: number;
 }
 
@@ -24,9 +27,10 @@ export interface WaitOptions {
 /** Options of `whileLeader`. */
 export interface JobOptions extends WaitOptions {
   /**
-   * Whether to run the job again after it throws. Either way, leadership is handed over so that every node gets a turn. With `false`,
-   * `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`) reports the failure, and this node does not run the job for 2
-   * election timeouts, doubling with each failure up to 20. The node can still lead and run its other jobs during that backoff.
+   * Whether to run the job again after it throws. Either way, leadership is handed over so that every node
+   * gets a turn. With `false`, `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`) reports
+   * the failure, and this node does not run the job for 2 election timeouts, doubling with each failure up to 20.
+   * The node can still lead and run its other jobs during that backoff.
    *
    * @default false
    */
@@ -48,7 +52,10 @@ export interface Election {
   liveSuccessors(): readonly string[];
   /** Gives up leadership without waiting for jobs, preferably to `to`. */
   transfer(to?: string): Promise<unknown>;
-  /** Steps down if this node still leads. `isWanted` is checked just before, because a save can delay the call. */
+  /**
+   * Steps down if this node still leads. `isWanted` is checked just before, because a save can delay the
+   * call.
+   */
   stepDown(isWanted: () => boolean): Promise<void>;
 }
 
@@ -61,7 +68,10 @@ export interface JobOwner {
   /** Whether it may act as the leader right now. If not, it calls `JobRunner.onLeadershipLost`. */
   isLeader(): boolean;
   leaseLeftMs(): number;
-  /** Returns the waiters for a start that was requested but has not begun, or null. Calls made in that time wait for that start. */
+  /**
+   * Returns the waiters for a start that was requested but has not begun, or null. Calls made in that time
+   * wait for that start.
+   */
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` is known to have a job fault. */
   peerHasFault?(ip: string): boolean;
@@ -80,9 +90,15 @@ export interface Task {
   /** Called when leadership begins or ends, and when a peer is elected. */
   update(): void;
   close(): void;
-  /** Returns the fault that keeps the task from doing its work, or null. A `hung` fault is the same object for as long as it lasts. */
+  /**
+   * Returns the fault that keeps the task from doing its work, or null. A `hung` fault is the same object for
+   * as long as it lasts.
+   */
   fault(isLeader: boolean): JobFault | null;
-  /** Returns a late or lost run, if any. It appears only in health, because the task emits its own warning, and it never causes a failover. */
+  /**
+   * Returns a late or lost run, if any. It appears only in health, because the task emits its own warning,
+   * and it never causes a failover.
+   */
   runFault?(): JobFault | null;
 }
 

@@ -5,7 +5,10 @@ import { type Base, NO_DATA, type StoredData, type StoredDatum } from '../../cor
 import { Datums } from '../../core/registry/datums.js';
 import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
 
-/** An upper bound on the changes that this store may have missed: ten thousand per second for three years. It is used if the clock is behind. */
+/**
+ * An upper bound on the changes that this store may have missed: ten thousand per second for three years. It
+ * is used if the clock is behind.
+ */
 const MISSED = 2 ** 40;
 
 /** The contents of a store after recovery. */
@@ -16,11 +19,12 @@ export interface Recovery {
 }
 
 /**
- * Makes `ip` the only member after a permanent loss of quorum (section 4). All its data is treated as committed, because any of
- * it may have been acknowledged.
+ * Makes `ip` the only member after a permanent loss of quorum (section 4). All its data is treated as
+ * committed, because any of it may have been acknowledged.
  *
- * The term, revision and timestamps are raised above any that a lost node or an earlier recovery could have used. They derive
- * from the wall clock, since no cluster sustains an election per millisecond or a write per microsecond.
+ * The term, revision and timestamps are raised above any that a lost node or an earlier recovery could have
+ * used. They derive from the wall clock, since no cluster sustains an election per millisecond or a write per
+ * microsecond.
  */
 export function recover(
   ip: string,
@@ -29,12 +33,16 @@ export function recover(
   data?: StoredData,
 ): Recovery {
   const state = { term: beyond(term, now), voteFor: ip, promisedMs };
-  // Only a node with a registry becomes a learner, so this one has a registry even if it has received no data yet.
+  // Only a node with a registry becomes a learner, so this one has a registry even if it has received no data
+  // yet.
   const held = data ?? (learner === undefined ? undefined : NO_DATA);
   return held === undefined ? { state } : { state, base: rewritten(ip, state.term, now * 1_000, held) };
 }
 
-/** Returns a number above any value that the counter can have on a lost node, whether it started at 0 or at an earlier recovery. */
+/**
+ * Returns a number above any value that the counter can have on a lost node, whether it started at 0 or at an
+ * earlier recovery.
+ */
 function beyond(known: number, now: number): number {
   return known < now ? now : known + MISSED;
 }

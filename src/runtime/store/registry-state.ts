@@ -63,7 +63,9 @@ export function checkChanges(changes: DataChanges, committedSeq: number, lastSeq
   for (const { revision } of append) assert(revision.seq === ++seq, 'appended batches must be consecutive');
 }
 
-/** A store's in-memory copy of the registry: a snapshot and a log. It takes ownership of the snapshot's map. */
+/**
+ * A store's in-memory copy of the registry: a snapshot and a log. It takes ownership of the snapshot's map.
+ */
 export class RegistryState {
   #base: OwnBase;
   readonly #tail: Batch[] = [];
@@ -98,7 +100,10 @@ export class RegistryState {
     checkChanges(changes, this.#committedSeq, this.#lastSeq);
   }
 
-  /** Applies changes that have passed `check`. Returns a new instance if they replace the snapshot, otherwise `this`. */
+  /**
+   * Applies changes that have passed `check`. Returns a new instance if they replace the snapshot, otherwise
+   * `this`.
+   */
   change({ base, cutFrom, append = [] }: OwnChanges): RegistryState {
     const data = base === undefined ? this : new RegistryState(base);
     if (cutFrom !== undefined) data.#tail.splice(cutFrom - data.#base.revision.seq - 1);

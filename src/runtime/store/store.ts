@@ -16,28 +16,29 @@ export interface RaftStore {
    * Opens the store for the node `ip` and loads its contents.
    *
    * @param lost call this if the store detects that another process has taken it over; the node then stops
-   * @returns the saved contents, or null for an empty store. The snapshot (`base`) may predate the last `fold`,
-   *   provided that the log (`tail`) continues from it
-   * @throws RaftError `STORE_CORRUPT`, `STORE_IN_USE`, `STORE_MISMATCH` (it belongs to another node), `STORE_TOO_NEW`
-   *   (written by a newer raftbeat), `STORE_FAILED`
+   * @returns the saved contents, or null for an empty store. The snapshot (`base`) may predate the last
+   *   `fold`, provided that the log (`tail`) continues from it
+   * @throws RaftError `STORE_CORRUPT`, `STORE_IN_USE`, `STORE_MISMATCH` (it belongs to another node),
+   *   `STORE_TOO_NEW` (written by a newer raftbeat), `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null>;
 
   /**
-   * Replaces the state and applies `data`. It must not resolve until both are durable: a lost vote can cause split
-   * brain.
+   * Replaces the state and applies `data`. It must not resolve until both are durable: a lost vote can cause
+   * split brain.
    *
-   * The state and the data must each be updated atomically, and a failure or crash must never leave new data with the
-   * old state. Calls never overlap. `data` is passed only to stores that implement `fold`.
+   * The state and the data must each be updated atomically, and a failure or crash must never leave new data
+   * with the old state. Calls never overlap. `data` is passed only to stores that implement `fold`.
    *
    * @throws RaftError `STORE_FAILED`
    */
   save(state: StoredState, data?: DataChanges): Promise<void>;
 
   /**
-   * Tells the store that the batches up to `seq` are committed, so it may compact them from the log (`tail`) into the
-   * snapshot (`base`). Compaction can be lazy, but a batch must stay in the log until a snapshot that includes it is
-   * durable. This method must not throw; report failures from the next `save`. Only the registry requires it.
+   * Tells the store that the batches up to `seq` are committed, so it may compact them from the log (`tail`)
+   * into the snapshot (`base`). Compaction can be lazy, but a batch must stay in the log until a snapshot
+   * that includes it is durable. This method must not throw; report failures from the next `save`. Only the
+   * registry requires it.
    */
   fold?(seq: number): void;
 

@@ -3,7 +3,8 @@ import type { FileHandle } from 'node:fs/promises';
 import { open, replaceFile, supportsDsync } from './files.js';
 
 /**
- * The file grows in zero-filled steps of this size. Most appends then leave its length unchanged, which saves a metadata write.
+ * The file grows in zero-filled steps of this size. Most appends then leave its length unchanged, which saves
+ * a metadata write.
  */
 const PREALLOCATE_BYTES = 256 * 1024;
 

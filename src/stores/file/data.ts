@@ -22,9 +22,9 @@ export interface DataOptions {
 }
 
 /**
- * A `FileStore`'s registry data: a snapshot (the base file) and a log (the tail file), to which each save appends one line.
- * Compaction starts a new generation, whose log receives the saves while its snapshot is written in the background. Older
- * generations are deleted once that snapshot is durable.
+ * A `FileStore`'s registry data: a snapshot (the base file) and a log (the tail file), to which each save
+ * appends one line. Compaction starts a new generation, whose log receives the saves while its snapshot is
+ * written in the background. Older generations are deleted once that snapshot is durable.
  */
 export class DataFiles {
   readonly #options: DataOptions;
@@ -59,8 +59,8 @@ export class DataFiles {
   }
 
   /**
-   * Loads the data and rewrites the logs, which a killed process may have left unsynced. Rewriting also fences off a process
-   * that lost the lock: its open descriptor refers to the old file.
+   * Loads the data and rewrites the logs, which a killed process may have left unsynced. Rewriting also
+   * fences off a process that lost the lock: its open descriptor refers to the old file.
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the files unchanged
    */
@@ -68,7 +68,8 @@ export class DataFiles {
     const { path, ip } = options;
     const { data, nextSequence, snapshotBytes, first, tails } = await readData(path, ip);
     await checkLock();
-    // Delete obsolete files before rewriting the logs, because an unfinished snapshot may have filled the disk.
+    // Delete obsolete files before rewriting the logs, because an unfinished snapshot may have filled the
+    // disk.
     await removeObsolete(path, first);
     for (const [at, lines] of tails.slice(0, -1).entries())
       await replaceFile(logPath(path, first + at), [lines], checkLock);
@@ -136,7 +137,10 @@ export class DataFiles {
     await this.#writeSnapshot();
   }
 
-  /** Creates the next log. The log is created before its snapshot, so that a snapshot never exists without a log. */
+  /**
+   * Creates the next log. The log is created before its snapshot, so that a snapshot never exists without a
+   * log.
+   */
   async #beginGeneration(): Promise<void> {
     const former = this.#log;
     this.#log = await createLog(this.#options, this.#generation + 1);

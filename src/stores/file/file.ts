@@ -24,7 +24,10 @@ import {
 } from './files.js';
 import { removeUnused } from './generations.js';
 
-/** State file formats. Format 2 means that data files exist. An older version, which would ignore those files, rejects that format. */
+/**
+ * State file formats. Format 2 means that data files exist. An older version, which would ignore those files,
+ * rejects that format.
+ */
 const FORMATS = { withoutData: 1, withData: 2 };
 const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;
 
@@ -39,16 +42,19 @@ interface Opened {
 }
 
 /**
- * Stores a node's term and vote in one checksummed file, and its registry data in files next to it. A crash leaves either the
- * old state or the new one. A damaged file is reported, and never mistaken for an empty store.
+ * Stores a node's term and vote in one checksummed file, and its registry data in files next to it. A crash
+ * leaves either the old state or the new one. A damaged file is reported, and never mistaken for an empty
+ * store.
  *
- * The state file is replaced atomically. Registry data consists of a snapshot, `<path>.base.<n>`, and a log, `<path>.tail.<n>`,
- * to which each save appends one line with one sync. These files form a unit: never delete one or restore one from a backup.
+ * The state file is replaced atomically. Registry data consists of a snapshot, `<path>.base.<n>`, and a log,
+ * `<path>.tail.<n>`, to which each save appends one line with one sync. These files form a unit: never delete
+ * one or restore one from a backup.
  *
- * An open store holds the lock file `<path>.lock` and touches it once a second. A dead process's lock is taken over
- * immediately, or after 5 s without a touch if the process cannot be checked (another container or host, or after a reboot). A
- * store that loses its lock, for example during a long pause, rejects further saves, and its node stops. Terminating a worker
- * thread that has the store open can leave it locked until the process exits.
+ * An open store holds the lock file `<path>.lock` and touches it once a second. A dead process's lock is
+ * taken over immediately, or after 5 s without a touch if the process cannot be checked (another container or
+ * host, or after a reboot). A store that loses its lock, for example during a long pause, rejects further
+ * saves, and its node stops. Terminating a worker thread that has the store open can leave it locked until
+ * the process exits.
  *
  * The file system must support hard links.
  */
@@ -58,9 +64,9 @@ export class FileStore implements RaftStore {
   readonly #locked: LockedPath<Opened>;
 
   /**
-   * @param path the state file, not a directory or a symbolic link. `open` creates missing parent directories. The store also
-   *   uses `<path>.tmp` and names starting with `<path>.lock`, `<path>.tail.` or `<path>.base.`. On Windows, a colon in a name
-   *   becomes `%3A`.
+   * @param path the state file, not a directory or a symbolic link. `open` creates missing parent
+   *   directories. The store also uses `<path>.tmp` and names starting with `<path>.lock`, `<path>.tail.` or
+   *   `<path>.base.`. On Windows, a colon in a name becomes `%3A`.
    * @throws RaftError `BAD_OPTION` for an empty path or an invalid option
    */
   constructor(path: string, options: FileStoreOptions = {}) {
@@ -77,8 +83,8 @@ export class FileStore implements RaftStore {
    * Locks and loads the store. The result is durable, even if the previous process was killed during a save.
    *
    * @returns the last saved state, or null for a new store
-   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner), `STORE_CORRUPT`,
-   *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
+   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner),
+   *   `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<Stored | null> {
     return this.#locked.open(async (checkLock) => {
@@ -96,8 +102,9 @@ export class FileStore implements RaftStore {
   /**
    * Writes the state and then the data changes, and resolves once both are durable.
    *
-   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a failed data
-   *   write; `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed batches or leave a gap
+   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a
+   *   failed data write; `INTERNAL` if saves overlap, `state` is invalid, or `data` would drop committed
+   *   batches or leave a gap
    */
   save(state: StoredState, data?: DataChanges): Promise<void> {
     return this.#locked.save(state, data, async (opened, kept, changes) => {
@@ -115,7 +122,10 @@ export class FileStore implements RaftStore {
     });
   }
 
-  /** Marks batches up to `seq` as committed, so that the next background compaction applies them to the snapshot. */
+  /**
+   * Marks batches up to `seq` as committed, so that the next background compaction applies them to the
+   * snapshot.
+   */
   fold(seq: number): void {
     this.#locked.opened?.data?.fold(seq);
   }
@@ -143,7 +153,8 @@ async function load(path: string, ip: string): Promise<Content | null> {
   const bytes = await readFileOrNull(path);
   const content = bytes === null ? null : decode(bytes.toString(), path);
   if (content !== null) checkOwner(path, content.ip, ip);
-  // If a process was killed between rename and sync, its state is readable but not durable. Sync it before peers rely on it.
+  // If a process was killed between rename and sync, its state is readable but not durable. Sync it before
+  // peers rely on it.
   await syncDirectory(dirname(path));
   return content;
 }

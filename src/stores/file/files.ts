@@ -13,8 +13,8 @@ const RETRY_MS = 20;
 /** Options for `FileStore` and `FileGroupStore`. */
 export interface FileStoreOptions {
   /**
-   * The log size in bytes, 0 or more, that triggers compaction. The log must also be larger than the compacted data. A higher
-   * value means fewer writes, but more disk space and a slower start.
+   * The log size in bytes, 0 or more, that triggers compaction. The log must also be larger than the
+   * compacted data. A higher value means fewer writes, but more disk space and a slower start.
    *
    * @default 4 MiB
    */
@@ -50,7 +50,8 @@ export async function retryWhileBusy<T>(action: () => T | Promise<T>): Promise<T
 /** Reads a file, or its first `length` bytes. Returns null if it does not exist. */
 export async function readFileOrNull(path: string, length?: number): Promise<Buffer | null> {
   try {
-    // Reject symbolic links: the first save would replace the link, and a dangling one would look like an empty store.
+    // Reject symbolic links: the first save would replace the link, and a dangling one would look like an
+    // empty store.
     const file = await open(path, constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0));
     try {
       if (length === undefined) return await file.readFile();
@@ -98,8 +99,8 @@ export async function replaceFile(
 }
 
 /**
- * Does the same as `replaceFile`, but takes four event-loop turns instead of eight. An election waits for this write, and one turn of a saturated
- * service can take hundreds of milliseconds.
+ * Does the same as `replaceFile`, but takes four event-loop turns instead of eight. An election waits for
+ * this write, and one turn of a saturated service can take hundreds of milliseconds.
  */
 export async function replaceSmallFile(path: string, text: string): Promise<void> {
   if (!supportsDsync()) {
@@ -111,7 +112,8 @@ export async function replaceSmallFile(path: string, text: string): Promise<void
     open(tempPath(path), O_WRONLY | O_CREAT | O_TRUNC | O_SYNC),
     open(dirname(path), O_RDONLY),
   ] as const;
-  // Wait for both opens even if one fails. Otherwise the other could still be truncating the file during the next save.
+  // Wait for both opens even if one fails. Otherwise the other could still be truncating the file during the
+  // next save.
   const opened = await Promise.allSettled(handles);
   try {
     const [file, parent] = await Promise.all(handles);
@@ -124,7 +126,9 @@ export async function replaceSmallFile(path: string, text: string): Promise<void
   }
 }
 
-/** `O_DSYNC` writes and syncs in one call. Outside Linux, the flag is missing or weaker than an explicit sync. */
+/**
+ * `O_DSYNC` writes and syncs in one call. Outside Linux, the flag is missing or weaker than an explicit sync.
+ */
 export function supportsDsync(): boolean {
   return process.platform === 'linux';
 }
@@ -168,8 +172,8 @@ export function corrupt(path: string, reason: string, cause?: unknown): RaftErro
 }
 
 /**
- * Checks a file's format number. Files use the lowest format that can hold their contents, so a downgrade works until a newer
- * feature is used. A field that older versions may ignore and drop needs no new format.
+ * Checks a file's format number. Files use the lowest format that can hold their contents, so a downgrade
+ * works until a newer feature is used. A field that older versions may ignore and drop needs no new format.
  *
  * All formats share the same framing, so that a file in a newer format can be told apart from a corrupt file.
  *

@@ -7,8 +7,8 @@ import { corrupt, removeFiles } from './files.js';
 import { encodeHeader, encodeList, LineReader } from './lines.js';
 
 /**
- * Each generation has a snapshot of the data at its start (the base file) and a log with one line per save (the tail file).
- * Generation 1 starts empty and has no snapshot.
+ * Each generation has a snapshot of the data at its start (the base file) and a log with one line per save
+ * (the tail file). Generation 1 starts empty and has no snapshot.
  */
 const NAME = /^(?<kind>base|tail)\.(?<generation>[1-9]\d*)(?<isUnfinished>\.tmp)?$/;
 
@@ -53,7 +53,8 @@ export interface ReadData extends Checkpoint {
 }
 
 /**
- * Yields the lines of a snapshot. It includes uncommitted batches, so that all older generations can be deleted.
+ * Yields the lines of a snapshot. It includes uncommitted batches, so that all older generations can be
+ * deleted.
  *
  * @throws the abort reason of `signal`
  */
@@ -79,7 +80,8 @@ export function* snapshotLines(
 }
 
 /**
- * Loads the newest snapshot and replays the logs, yielding to the event loop regularly. A torn last line is ignored.
+ * Loads the newest snapshot and replays the logs, yielding to the event loop regularly. A torn last line is
+ * ignored.
  *
  * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`
  */

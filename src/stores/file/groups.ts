@@ -13,9 +13,9 @@ import { encodeHeader, encodeLine, encodeList, type LineId, LineReader } from '.
 export type FileGroupStoreOptions = FileStoreOptions;
 
 /**
- * Stores the terms and votes of many groups in one log, `<directory>/groups`. Each save appends one line, atomically and
- * durably. A damaged log is reported, and never mistaken for an empty store. After a failed write, saves are rejected until the
- * store is reopened.
+ * Stores the terms and votes of many groups in one log, `<directory>/groups`. Each save appends one line,
+ * atomically and durably. A damaged log is reported, and never mistaken for an empty store. After a failed
+ * write, saves are rejected until the store is reopened.
  *
  * Locking works as in `FileStore`. The store also uses `groups.tmp` and names starting with `groups.lock`.
  */
@@ -40,11 +40,11 @@ export class FileGroupStore implements GroupStore {
   }
 
   /**
-   * Locks, loads and compacts the log, and records `ip` as its owner. The result is durable, even if the previous process was
-   * killed during a save.
+   * Locks, loads and compacts the log, and records `ip` as its owner. The result is durable, even if the
+   * previous process was killed during a save.
    *
-   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner), `STORE_CORRUPT`,
-   *   `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
+   * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner),
+   *   `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`
    */
   open(ip: string, lost?: (error: RaftError) => void): Promise<ReadonlyMap<string, StoredState>> {
     return this.#locked.open(async (checkLock) => {
@@ -61,8 +61,8 @@ export class FileGroupStore implements GroupStore {
   /**
    * Saves all of `states` atomically.
    *
-   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a failed write;
-   *   `INTERNAL`, without saving anything, if a name or state is invalid
+   * @throws RaftError `STORE_FAILED` on an I/O error, if the store is closed or has lost its lock, or after a
+   *   failed write; `INTERNAL`, without saving anything, if a name or state is invalid
    */
   async save(states: ReadonlyMap<string, StoredState>): Promise<void> {
     for (const [name, state] of states) {
@@ -93,7 +93,10 @@ interface LogOptions {
 /** The open log. It is compacted when the appended saves outgrow the current states. */
 class GroupLog {
   readonly #options: LogOptions;
-  /** Each group's latest entry. It is kept in memory because votes wait for a compaction, and rereading the log would delay them. */
+  /**
+   * Each group's latest entry. It is kept in memory because votes wait for a compaction, and rereading the
+   * log would delay them.
+   */
   readonly #newest = new Map<string, Entry>();
   #file: AppendOnlyFile | null = null;
   #nextSequence = 1;
@@ -104,8 +107,8 @@ class GroupLog {
   }
 
   /**
-   * Loads and rewrites the log. Rewriting makes an unsynced last save durable, and fences off a process that lost the lock but
-   * still has the old file open.
+   * Loads and rewrites the log. Rewriting makes an unsynced last save durable, and fences off a process that
+   * lost the lock but still has the old file open.
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the log unchanged
    */
@@ -124,7 +127,10 @@ class GroupLog {
     this.#file = await AppendOnlyFile.create(path, linesOf(ip, this.#newest, this.#nextSequence), checkLock);
   }
 
-  /** Appends one save. After a failed write it always rejects, because a retried sync can succeed even though the data was lost. */
+  /**
+   * Appends one save. After a failed write it always rejects, because a retried sync can succeed even though
+   * the data was lost.
+   */
   async append(entries: readonly Entry[]): Promise<void> {
     if (this.#failure !== null) throw earlierWriteFailed(this.#options.path, this.#failure);
     try {

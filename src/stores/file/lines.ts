@@ -26,8 +26,8 @@ export interface LineId {
 }
 
 /**
- * Encodes a line as `<CRC-32> <generation> <sequence> <JSON length> <JSON>`. The content never includes a newline or a zero
- * byte, so a newline always ends the line and zeros always mean unwritten space.
+ * Encodes a line as `<CRC-32> <generation> <sequence> <JSON length> <JSON>`. The content never includes a
+ * newline or a zero byte, so a newline always ends the line and zeros always mean unwritten space.
  */
 export function encodeLine(id: LineId, content: unknown): Buffer {
   return encodeJson(id, JSON.stringify(content));
@@ -130,8 +130,8 @@ export class LineReader {
   }
 
   /**
-   * Distinguishes an interrupted write from later corruption: a torn line is the last one, and is either truncated or has an
-   * unwritten sector.
+   * Distinguishes an interrupted write from later corruption: a torn line is the last one, and is either
+   * truncated or has an unwritten sector.
    */
   #isTorn(): boolean {
     const rest = this.#bytes.subarray(this.position);

@@ -6,8 +6,9 @@
  * promised the leader not to vote for another node.
  * - `S3`: a node's term never decreases, and is at least the term of any heartbeat it accepts.
  * - `S4`: a node votes once per term, and persists its state before sending it.
- * - `L1`: within six election timeouts after the faults end, all running members agree on a leader, even if a minority
- * stays down. If a wiped founder has started a second cluster, it has stopped leading that cluster by then.
+ * - `L1`: within six election timeouts after the faults end, all running members agree on a leader, even if a
+ *   minority stays down. If a wiped founder has started a second cluster, it has stopped leading that cluster
+ *   by then.
  * - `L2`: only a transfer or a pre-vote quorum starts a new term, and a vote request never deposes a leader.
  * - `JOB`: a job step starts only under the lease, and a handover waits for the running step.
  * - `HEALTH`: once the faults end, each node's reported health matches the real state.
@@ -19,8 +20,8 @@
  * same order, after a quorum has persisted them. Every later leader has them, and no node discards them.
  * - `BASE`: equal revisions hold equal data, committed data never rolls back, and reads match what the node
  * persisted and committed.
- * - `OUTCOME`: an acknowledged write is committed, a write that was reported as failed is not in any batch, and no
- * write appears in two batches.
+ * - `OUTCOME`: an acknowledged write is committed, a write that was reported as failed is not in any batch,
+ *   and no write appears in two batches.
  * - `LISTEN`: listeners receive the current data, then each committed change once, in order.
  * - `LINEAR`: the history of each key is linearizable.
  * - `L3`: after the faults end, writes succeed, the data converges, and wiped voters are readmitted.

@@ -32,7 +32,10 @@ export interface DataReport {
 type Call = Pick<RegistryOperation, 'type' | 'client' | 'key'> & { readonly value?: string } & WriteOptions;
 type Publication = Call & { readonly value: string };
 
-/** How long a client waits for a reply before it makes its next call. A reply that arrives later is still recorded. */
+/**
+ * How long a client waits for a reply before it makes its next call. A reply that arrives later is still
+ * recorded.
+ */
 const CALL_TIMEOUT_MS = 3_000;
 
 /** The retry interval for writes that must eventually succeed. */
@@ -85,7 +88,10 @@ export class Clients {
     this.#isRunning = false;
   }
 
-  /** Stops the workload and starts a probe write on each node. Returns a function that checks that the probes succeeded and the data converged (L3). */
+  /**
+   * Stops the workload and starts a probe write on each node. Returns a function that checks that the probes
+   * succeeded and the data converged (L3).
+   */
   startProbes(): () => void {
     this.stop();
     const waiting = new Set<string>();
@@ -211,7 +217,10 @@ export class Clients {
     });
   }
 
-  /** Checks that a local read returns committed data. The read is left out of the linearizability history, because it may be stale. */
+  /**
+   * Checks that a local read returns committed data. The read is left out of the linearizability history,
+   * because it may be stale.
+   */
   async #localRead({ ip }: Process, node: SimNode, client: number, key: string): Promise<void> {
     const datum = node.getDatum(key);
     this.#timestamps.set(`${client} ${key}`, datum?.timestamp ?? 0);

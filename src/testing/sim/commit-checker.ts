@@ -91,7 +91,10 @@ export class CommitChecker {
       );
   }
 
-  /** Records that a voter persisted changes. For a learner that was just promoted, the caller passes everything on its disk. */
+  /**
+   * Records that a voter persisted changes. For a learner that was just promoted, the caller passes
+   * everything on its disk.
+   */
   onDurable(ip: string, { base, append = [] }: DataChanges): void {
     if (base !== undefined) this.#baseSeqs.set(ip, Math.max(this.#baseSeqOf(ip), base.revision.seq));
     for (const { revision } of append) this.#known.get(nameOf(revision))?.holders.add(ip);
@@ -117,7 +120,10 @@ export class CommitChecker {
       );
   }
 
-  /** Checks leader completeness: the winner of an election must hold everything that was committed in earlier terms. */
+  /**
+   * Checks leader completeness: the winner of an election must hold everything that was committed in earlier
+   * terms.
+   */
   onWin(name: string, term: number, { revision, tail }: HeldData): void {
     const last = this.#entries.findLast((entry) => entry.term < term)?.revision ?? this.#start;
     if (last.seq <= revision.seq) return;
@@ -132,7 +138,10 @@ export class CommitChecker {
       this.#report('OUTCOME', ip, `acknowledges ${value} in ${nameOf(revision)}, which is not committed`);
   }
 
-  /** Records that a client was told that its write of `value` definitely failed, and checks that no batch contains the value. */
+  /**
+   * Records that a client was told that its write of `value` definitely failed, and checks that no batch
+   * contains the value.
+   */
   onWriteFailed(ip: string, value: string, code: string): void {
     this.#failed.add(value);
     const revision = this.#values.get(value);

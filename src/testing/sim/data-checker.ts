@@ -9,7 +9,10 @@ import type { CommitChecker } from './commit-checker.js';
 import { type Changes, HeldData, nameOf } from './held-data.js';
 import type { SimNode } from './subjects.js';
 
-/** Derives from a process's saves which data it should hold, and compares that data with what its reads return and its listeners receive. Checks COMMIT, BASE and LISTEN (see `CheckName`). */
+/**
+ * Derives from a process's saves which data it should hold, and compares that data with what its reads return
+ * and its listeners receive. Checks COMMIT, BASE and LISTEN (see `CheckName`).
+ */
 export class DataChecker {
   held: HeldData = new HeldData();
   readonly #name: string;
@@ -33,7 +36,10 @@ export class DataChecker {
     this.#replaceData(stored?.data ?? NO_DATA, stored?.term ?? 0);
   }
 
-  /** Called when a save fails. Later notifications are not checked, because the stopping node may emit committed changes that it never persisted. */
+  /**
+   * Called when a save fails. Later notifications are not checked, because the stopping node may emit
+   * committed changes that it never persisted.
+   */
   onFailure(): void {
     this.#hasFailed = true;
   }

@@ -13,7 +13,10 @@ export interface DataPlan {
   readonly lagging: number;
   /** The number of nodes that join later. Any value above 0 enables membership changes. */
   readonly joiners: number;
-  /** Whether heartbeats omit data while nothing is written. If so, the clients stop halfway through each fault phase, so that the run includes such heartbeats. */
+  /**
+   * Whether heartbeats omit data while nothing is written. If so, the clients stop halfway through each fault
+   * phase, so that the run includes such heartbeats.
+   */
   readonly sendBeatOnly: boolean;
 }
 
@@ -27,7 +30,8 @@ export function drawData(seed: number, voters: number, isNew: boolean): DataPlan
   };
   const isPreloaded = random.chance(0.2) && !isNew;
   const preloaded = isPreloaded ? random.pick([3, 120, 1_100]) : 0;
-  // Raise the message size limit for large snapshots. At one key per message, copying a snapshot would outlast the fault-free phase.
+  // Raise the message size limit for large snapshots. At one key per message, copying a snapshot would
+  // outlast the fault-free phase.
   limits.maxMessageSize = Math.max(limits.maxMessageSize, 2 * preloaded);
   return {
     limits: isSmall ? limits : {},

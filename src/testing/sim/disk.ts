@@ -21,7 +21,9 @@ export class SimDisk {
   readonly #states = new Map<string, StoredState>();
   /** Durable registry data, if any. The snapshot may lag behind the commit point. */
   data: HeldData | null;
-  /** If set, the next write fails. The value says whether the disk then holds the former state or the new one. */
+  /**
+   * If set, the next write fails. The value says whether the disk then holds the former state or the new one.
+   */
   nextWriteFailure: 'keepsFormer' | 'keepsNew' | null = null;
   /** Called when a state becomes durable. `group` is empty for a `RaftNode`. */
   onDurable: (group: string, former: StoredState | null, state: StoredState, changes?: DataChanges) => void =
@@ -62,7 +64,10 @@ export class SimDisk {
     return this.#write !== null;
   }
 
-  /** Returns a store on this disk. It notifies `dataChecker` of everything that the process loads, saves and commits. */
+  /**
+   * Returns a store on this disk. It notifies `dataChecker` of everything that the process loads, saves and
+   * commits.
+   */
   open(runtime: SimRuntime, dataChecker: DataChecker | null): RaftStore {
     return {
       durable: true,
@@ -133,7 +138,10 @@ export class SimDisk {
     return this.data === null ? { ...state } : { ...state, data: this.data.copy() };
   }
 
-  /** Waits for the write in flight. Closing a store must do so, or the write could land after the next process has read the disk. */
+  /**
+   * Waits for the write in flight. Closing a store must do so, or the write could land after the next process
+   * has read the disk.
+   */
   async #waitForWrites(): Promise<void> {
     while (this.#write !== null) await this.#written;
   }

@@ -2,7 +2,10 @@ import type { VoteReply } from '../../core/messages.js';
 import type { Report } from './checks.js';
 import type { GroupMember } from './state.js';
 
-/** Checks that a candidate starts a new term only after a pre-vote quorum or a leadership transfer (L2), and that each term has at most one winner, elected by a quorum (S1). */
+/**
+ * Checks that a candidate starts a new term only after a pre-vote quorum or a leadership transfer (L2), and
+ * that each term has at most one winner, elected by a quorum (S1).
+ */
 export class ElectionChecker {
   readonly #report: Report;
   readonly #votersOf: (member: GroupMember) => ReadonlySet<string>;
@@ -24,7 +27,10 @@ export class ElectionChecker {
       member.round = { number, term, openedAt: now, grants: new Set([member.name]) };
   }
 
-  /** Cancels any pre-vote round that the node opened before `now`. Called when it accepts a heartbeat or grants a vote. */
+  /**
+   * Cancels any pre-vote round that the node opened before `now`. Called when it accepts a heartbeat or
+   * grants a vote.
+   */
   cancelPreVoteRound(member: GroupMember, now: number): void {
     if (member.round !== null && member.round.openedAt < now) member.round = null;
   }
@@ -71,7 +77,8 @@ export class ElectionChecker {
     if (winner === name) return;
     if (winner !== undefined) this.#report('S1', name, `won term ${term}, which ${winner} also won`);
     this.#winners.set(term, name);
-    // A sole voter sends no vote requests, so the checker never sees its campaign and must count its own vote here.
+    // A sole voter sends no vote requests, so the checker never sees its campaign and must count its own vote
+    // here.
     const votes =
       member.candidateTerm === term ? member.votes.size : Number(this.#votersOf(member).has(name));
     const majority = this.#majorityOf(member);

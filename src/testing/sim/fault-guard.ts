@@ -1,15 +1,21 @@
 import type { CommitChecker } from './commit-checker.js';
 import type { Machine, SimState } from './state.js';
 
-/** How many election timeouts a leader may take to append or reject a membership change, including a handover. */
+/**
+ * How many election timeouts a leader may take to append or reject a membership change, including a handover.
+ */
 const MAX_CHANGE_TIMEOUTS = 5;
 
 /**
- * Decides whether a fault stays within the protocol's assumptions: a quorum must keep its disks, stay in each group, and come back after the faults.
- * A fault that would break them is skipped, so a missing leader after the faults is always a violation.
+ * Decides whether a fault stays within the protocol's assumptions: a quorum must keep its disks, stay in each
+ * group, and come back after the faults. A fault that would break them is skipped, so a missing leader after
+ * the faults is always a violation.
  */
 export class FaultGuard {
-  /** The time until which a requested membership change may still be appended. Until then, the future voters are unknown. */
+  /**
+   * The time until which a requested membership change may still be appended. Until then, the future voters
+   * are unknown.
+   */
   #changingUntil = -Infinity;
   readonly #state: SimState;
   readonly #commits: CommitChecker | null;
@@ -19,7 +25,9 @@ export class FaultGuard {
     this.#commits = commits;
   }
 
-  /** Whether the node's disk holds its past terms and votes. This is false after a wipe, and for a learner. */
+  /**
+   * Whether the node's disk holds its past terms and votes. This is false after a wipe, and for a learner.
+   */
   hasVotingHistory({ disk }: Machine): boolean {
     return this.#state.groups.every((group) => {
       const state = disk.stateOf(group);
@@ -41,8 +49,9 @@ export class FaultGuard {
   }
 
   /**
-   * Whether this node may stay down for good. The other voters must include a quorum of nodes that were never wiped or have recovered from a wipe.
-   * Such a node counts even if it considers itself empty or a learner. The exception is `bootstrap`, under which a node that starts late is not a founder.
+   * Whether this node may stay down for good. The other voters must include a quorum of nodes that were never
+   * wiped or have recovered from a wipe. Such a node counts even if it considers itself empty or a learner.
+   * The exception is `bootstrap`, under which a node that starts late is not a founder.
    */
   mayAbandon(machine: Machine): boolean {
     const { options, machines } = this.#state;
@@ -55,8 +64,8 @@ export class FaultGuard {
   }
 
   /**
-   * Whether a quorum of stores stays intact without this node's store (see "Empty store" in the specification). A node
-   * with a clone counts as wiped, because the clone replies from an empty disk.
+   * Whether a quorum of stores stays intact without this node's store (see "Empty store" in the
+   * specification). A node with a clone counts as wiped, because the clone replies from an empty disk.
    */
   mayBeEmpty(machine: Machine): boolean {
     const isKept = (one: Machine): boolean =>
@@ -68,7 +77,9 @@ export class FaultGuard {
     return this.#voterLists().every((voters) => this.#isMajority(voters, isKept));
   }
 
-  /** Whether the node would treat its store as empty, because `bootstrap` is on and it has seen no election. */
+  /**
+   * Whether the node would treat its store as empty, because `bootstrap` is on and it has seen no election.
+   */
   #wouldBootstrap({ disk }: Machine): boolean {
     return (
       this.#state.options.bootstrap && this.#state.groups.some((group) => disk.stateOf(group)?.term === 0)
@@ -102,7 +113,10 @@ export class FaultGuard {
   }
 }
 
-/** Whether the machine stays out of the cluster after the faults end, because it was abandoned or runs a second cluster. */
+/**
+ * Whether the machine stays out of the cluster after the faults end, because it was abandoned or runs a
+ * second cluster.
+ */
 export function isGone({ blockedBy }: Machine): boolean {
   return blockedBy !== null && blockedBy !== 'late';
 }

@@ -73,7 +73,9 @@ export interface Fault {
   readonly other: number;
   /** Delays the fault until the node performs this action. The fault still ends at `at + ms`. */
   readonly when?: FaultTrigger;
-  /** A number in [0, 1) that selects the details, such as the partition's sides or the size of a clock jump. */
+  /**
+   * A number in [0, 1) that selects the details, such as the partition's sides or the size of a clock jump.
+   */
   readonly choice: number;
   readonly weather?: LinkWeather;
 }

@@ -4,7 +4,10 @@ import { SimRandom } from './random.js';
 /** How many election timeouts apart the nodes of a new cluster may start. */
 const MAX_STAGGER_TIMEOUTS = 4;
 
-/** Draws the faults of a cluster's first start: nodes start late and restart, and the first leader may crash as soon as it is elected. */
+/**
+ * Draws the faults of a cluster's first start: nodes start late and restart, and the first leader may crash
+ * as soon as it is elected.
+ */
 export function drawFirstStart({
   seed,
   peers,

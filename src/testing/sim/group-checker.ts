@@ -103,7 +103,8 @@ export class GroupChecker {
     const { ip, name } = from;
     const { lastSent } = arrival;
     const before = lastSent?.has(this.group) ? lastSent.get(this.group) : this.terms.lastSentBy(name);
-    // A node that is recovering from an empty store reports the highest term that it has seen, without having entered or saved that term.
+    // A node that is recovering from an empty store reports the highest term that it has seen, without having
+    // entered or saved that term.
     const isRelayed = request.type === 'peer' && 'rejoinId' in reply && reply.voteFor === null;
     const term = isRelayed ? 0 : reply.term;
     this.terms.onSent(name, { term, voteFor: reply.voteFor }, from.stored, before);
@@ -129,7 +130,8 @@ export class GroupChecker {
     this.terms.onSent(name, { term, voteFor }, from.stored, before);
     this.elections.checkTermExists(name, term);
     this.#recordPromise(from.ip, ip, leaderTimeoutMs, arrival);
-    // Allow a higher term, because the term may have advanced while the batched reply waited for other groups.
+    // Allow a higher term, because the term may have advanced while the batched reply waited for other
+    // groups.
     const isShown = from.isOpen && !process.isStopping;
     this.#checkFollowsTerm(from, term, isShown ? Math.min(peer.term, term) : term, arrival);
   }
@@ -157,7 +159,10 @@ export class GroupChecker {
     this.#trigger(from, 'votes');
   }
 
-  /** Cancels the node's pre-vote round. A host batches its replies, so it may have voted as early as the request arrived, and a round opened since then stays open. */
+  /**
+   * Cancels the node's pre-vote round. A host batches its replies, so it may have voted as early as the
+   * request arrived, and a round opened since then stays open.
+   */
   #cancelPreVoteRound(from: GroupMember, { at }: Arrival): void {
     this.elections.cancelPreVoteRound(from, this.group === '' ? this.#now : at);
   }
@@ -201,7 +206,10 @@ export class GroupChecker {
     member.wonTerm = term;
   }
 
-  /** Checks that a quorum's promises cover the leader. This must also hold during a handover, when `isLeader()` is false but heartbeats continue until the job ends. */
+  /**
+   * Checks that a quorum's promises cover the leader. This must also hold during a handover, when
+   * `isLeader()` is false but heartbeats continue until the job ends.
+   */
   #checkLease({ ip, process }: GroupMember): void {
     this.promises.checkLease(ip, this.#state.votersOf(process), this.#now);
   }

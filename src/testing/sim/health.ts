@@ -5,7 +5,10 @@ import type { Machine } from './state.js';
 
 type HealthFacts = Pick<Health, 'ok' | 'failuresTolerated' | 'missing' | 'nonVoting'>;
 
-/** Checks that the health reported by every member matches the real state of the machines and their disks. Called after the faults end. */
+/**
+ * Checks that the health reported by every member matches the real state of the machines and their disks.
+ * Called after the faults end.
+ */
 export function checkHealth(sim: Simulation): void {
   for (const machine of sim.liveMembers) {
     const health = machine.process?.runner.metrics?.().health;

@@ -69,7 +69,10 @@ export class HeldData {
     return batches.map((batch) => ({ revision: batch.revision, changes: this.#fold(batch) }));
   }
 
-  /** Applies one batch to the snapshot. This deliberately duplicates the core's logic, because a checker that reused the core would share its bugs. */
+  /**
+   * Applies one batch to the snapshot. This deliberately duplicates the core's logic, because a checker that
+   * reused the core would share its bugs.
+   */
   #fold({ revision, ops }: Batch): Changes {
     this.revision = revision;
     const changes: Changes = new Map();

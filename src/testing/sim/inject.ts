@@ -52,7 +52,8 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
     const undo = crash(sim, [machine], true);
     sim.wipe(machine);
     if (!isSoleFounder(sim, machine)) return undo;
-    // A sole founder cannot tell that it was wiped, so it starts a second cluster unless the operator has emptied its `members` option. Simulate both cases.
+    // A sole founder cannot tell that it was wiped, so it starts a second cluster unless the operator has
+    // emptied its `members` option. Simulate both cases.
     const listsOnlyItself = sim.state.machines.every((other) => other === machine || other.isJoiner);
     machine.hasEmptyMemberList = !listsOnlyItself || fault.choice < 0.3;
     if (machine.hasEmptyMemberList) return undo;
@@ -109,7 +110,9 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
     machine.process?.runtime.wall.change({ rate: machine.rates.wall });
     return undefined;
   },
-  /** The clone exits before its startup wait ends, because the protocol does not cover two voters with one id. */
+  /**
+   * The clone exits before its startup wait ends, because the protocol does not cover two voters with one id.
+   */
   clone: async ({ sim, machine, fault, clockError }) => {
     if (isSoleFounder(sim, machine)) return undefined;
     if (!sim.checker.faultGuard.mayBeEmpty(machine) || sim.checker.faultGuard.hasClone(machine))
@@ -222,7 +225,8 @@ export function inject(sim: Simulation, schedule: readonly Fault[], clockError: 
     for (const fault of waiting) {
       const isTarget = fault.peer === 'leader' || sim.state.machines[fault.peer] === machine;
       if (fault.when !== trigger || !isTarget) continue;
-      // A transfer fault stays armed and fires on every trigger, so that leadership keeps moving while the fault lasts.
+      // A transfer fault stays armed and fires on every trigger, so that leadership keeps moving while the
+      // fault lasts.
       const isLasting = fault.kind === 'transfer';
       if (!isLasting) waiting.delete(fault);
       const delayMs = isLasting ? fault.choice ** 2 * 60 : Math.max(0, fault.choice - 0.5) * 4;

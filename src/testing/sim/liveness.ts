@@ -9,10 +9,16 @@ import type { Simulation } from './simulation.js';
 
 /** The deadline for a stable leader after the faults, in multiples of the longest election timeout. */
 const HEAL_DEADLINE_TIMEOUTS = 6;
-/** The deadline for a stable leader when hosts rebalance leadership, in multiples of the longest election timeout. */
+/**
+ * The deadline for a stable leader when hosts rebalance leadership, in multiples of the longest election
+ * timeout.
+ */
 const BALANCE_DEADLINE_TIMEOUTS = 11;
 
-/** Runs the fault-free phase and checks that the cluster recovers (L1). Returns the time in ms until the nodes of every group agreed on a stable leader, or NaN if some group never did. */
+/**
+ * Runs the fault-free phase and checks that the cluster recovers (L1). Returns the time in ms until the nodes
+ * of every group agreed on a stable leader, or NaN if some group never did.
+ */
 export async function heal(
   sim: Simulation,
   clients: Clients | null,
@@ -33,13 +39,17 @@ export async function heal(
   const nextFaultsAt = from + HEAL_PHASE_TIMEOUTS * leaderTimeoutMs;
   await sim.runUntil(Math.max(nextFaultsAt, settled), update);
   if (!sim.state.isOver) check?.();
-  // Skip the health check if the next faults begin before the deadline for rebalancing, because leadership may still be moving.
+  // Skip the health check if the next faults begin before the deadline for rebalancing, because leadership
+  // may still be moving.
   if (!sim.state.isOver && sim.state.violations.length === 0 && settled <= nextFaultsAt) checkHealth(sim);
   if (!sim.state.isOver) checkReadmitted(sim);
   return Math.max(...views.map(({ since }) => since)) - from;
 }
 
-/** Checks that every voter that lost its disk was readmitted automatically (L3). Custom node classes are skipped, because they may predate readmission or turn it off. */
+/**
+ * Checks that every voter that lost its disk was readmitted automatically (L3). Custom node classes are
+ * skipped, because they may predate readmission or turn it off.
+ */
 function checkReadmitted(sim: Simulation): void {
   if (sim.state.options.nodes !== RaftNode) return;
   for (const machine of sim.liveMembers)
@@ -47,7 +57,10 @@ function checkReadmitted(sim: Simulation): void {
       sim.state.report('L3', machine.ip, 'lost its disk and was not readmitted');
 }
 
-/** Checks that a wiped founder no longer leads a second cluster. A founder that the original cluster has removed in the meantime is exempt. */
+/**
+ * Checks that a wiped founder no longer leads a second cluster. A founder that the original cluster has
+ * removed in the meantime is exempt.
+ */
 function checkSecondClusters(sim: Simulation): void {
   for (const { ip, blockedBy } of sim.state.machines)
     if (
@@ -86,7 +99,10 @@ class Agreement {
     if (now > this.#settled) this.#report('the leader changed');
   }
 
-  /** Reports a violation if the members disagree on the leader. While hosts are rebalancing, a handover may be in progress, so it is enough that they agreed earlier. */
+  /**
+   * Reports a violation if the members disagree on the leader. While hosts are rebalancing, a handover may be
+   * in progress, so it is enough that they agreed earlier.
+   */
   check(): void {
     const isMoving = this.#sim.state.scheduler.now < this.#settled;
     if (!(isMoving ? this.#wasKnown : this.#leader !== null))

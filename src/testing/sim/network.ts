@@ -24,7 +24,10 @@ export interface Flight {
   /** The request or reply, or null for a "connection refused" error. */
   readonly message: RaftRequest | RaftReply | null;
   readonly sentAt: number;
-  /** The arrival time, which a caller may postpone while the message is in flight. Infinity means that the message is lost. */
+  /**
+   * The arrival time, which a caller may postpone while the message is in flight. Infinity means that the
+   * message is lost.
+   */
   arrivesAt: number;
 }
 

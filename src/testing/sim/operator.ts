@@ -4,7 +4,10 @@ import type { Simulation } from './simulation.js';
 import type { Machine, Process } from './state.js';
 import type { SimNode } from './subjects.js';
 
-/** The range of the pause between membership calls. Long pauses are needed because some faults are skipped while a membership change may be pending. */
+/**
+ * The range of the pause between membership calls. Long pauses are needed because some faults are skipped
+ * while a membership change may be pending.
+ */
 const MIN_PAUSE_MS = 2;
 const MAX_PAUSE_MS = 12_000;
 
@@ -15,14 +18,23 @@ interface Change {
   readonly ip: string;
 }
 
-/** Makes random membership calls on random nodes at random times. It neither waits for earlier calls nor checks that a change is safe. */
+/**
+ * Makes random membership calls on random nodes at random times. It neither waits for earlier calls nor
+ * checks that a change is safe.
+ */
 export class Operator {
   readonly #sim: Simulation;
   readonly #commits: CommitChecker;
   readonly #random: SimRandom;
-  /** The probability that a call removes a member when it could have added or promoted one. A low value lets the cluster grow. */
+  /**
+   * The probability that a call removes a member when it could have added or promoted one. A low value lets
+   * the cluster grow.
+   */
   readonly #removalShare: number;
-  /** The number of the current fault phase, or null between phases. A call that was scheduled in an earlier phase is dropped. */
+  /**
+   * The number of the current fault phase, or null between phases. A call that was scheduled in an earlier
+   * phase is dropped.
+   */
   #phase: number | null = null;
   #phases = 0;
 
@@ -66,7 +78,10 @@ export class Operator {
     });
   }
 
-  /** Draws a membership change. Most changes are valid for the committed member list, because invalid ones are rejected at once and test little. */
+  /**
+   * Draws a membership change. Most changes are valid for the committed member list, because invalid ones are
+   * rejected at once and test little.
+   */
   #drawChange(): Change {
     const { machines } = this.#sim.state;
     const { members, voters } = this.#commits;

@@ -93,7 +93,8 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
     .filter((kind) => kind !== 'abandon' || abandons)
     .filter((kind) => kind !== 'wipe' || cluster.hasWipes)
     .filter((kind) => kind !== 'leave' || groups !== null)
-    // Do not change priorities on hosts that rebalance: hosts that disagree about priorities would transfer leadership back and forth forever.
+    // Do not change priorities on hosts that rebalance: hosts that disagree about priorities would transfer
+    // leadership back and forth forever.
     .filter((kind) => kind !== 'priority' || !groups?.options.balance);
   const peers = machines.length;
   const optionsOf = (phase: number): ScheduleOptions => {

@@ -82,7 +82,8 @@ export class ProcessFactory {
     runner.on('warning', ({ message }: Error) => this.#state.timeline.add(name, `warning: ${message}`));
     if (dataChecker !== null) {
       node?.listen({ prefix: '' }, (datum, key) => {
-        // Ignore notifications while the node stops, because stop() emits committed changes even if they are not yet persisted.
+        // Ignore notifications while the node stops, because stop() emits committed changes even if they are
+        // not yet persisted.
         if (!process.isStopping) dataChecker.onNotification(key, datum);
       });
     }

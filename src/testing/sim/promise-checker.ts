@@ -14,7 +14,10 @@ interface VotePromise {
   readonly order: number;
 }
 
-/** Checks the leases that prevent split brain (S2). A voter that acknowledges a heartbeat promises not to elect another leader for a while, and this class tracks those promises in real time. */
+/**
+ * Checks the leases that prevent split brain (S2). A voter that acknowledges a heartbeat promises not to
+ * elect another leader for a while, and this class tracks those promises in real time.
+ */
 export class PromiseChecker {
   readonly #report: Report;
   readonly #clockDrift: number;
@@ -58,7 +61,8 @@ export class PromiseChecker {
   }
 
   /**
-   * Checks that a vote, pre-vote or candidacy does not break the voter's promise. Not called for a leadership transfer.
+   * Checks that a vote, pre-vote or candidacy does not break the voter's promise. Not called for a leadership
+   * transfer.
    *
    * @param order The request's arrival order. Promises made after it do not apply.
    */

@@ -56,7 +56,10 @@ export class SimRuntime implements Clock {
   readonly wall: SimClock;
   /** False once the process has crashed or exited. */
   isAlive = true;
-  /** Whether the machine is suspended. The checkers call `isLeader()` on a blocked process, but not on a suspended one. */
+  /**
+   * Whether the machine is suspended. The checkers call `isLeader()` on a blocked process, but not on a
+   * suspended one.
+   */
   isSuspended = false;
   /** Whether messages that queued up during a stall are still being processed. */
   hasQueuedMessages = false;
@@ -162,8 +165,8 @@ export class SimRuntime implements Clock {
   }
 
   /**
-   * Whether the process has read its clocks since the last jump or suspension. Until it has, further clock faults are skipped,
-   * because two in a row could cancel out in a way that no program can detect.
+   * Whether the process has read its clocks since the last jump or suspension. Until it has, further clock
+   * faults are skipped, because two in a row could cancel out in a way that no program can detect.
    */
   get hasSeenClocks(): boolean {
     return this.#clocksSeen && !this.isSuspended;

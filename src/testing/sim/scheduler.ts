@@ -57,7 +57,9 @@ const { setImmediate: immediate, process: nodeProcess, MessageChannel } = global
 
 const deferTask: Defer = immediate ?? deferByMessage() ?? ((run) => void setTimeout(run, 0));
 
-/** Defers through a `MessageChannel`, because browsers clamp nested timers to 4 ms but do not delay messages. */
+/**
+ * Defers through a `MessageChannel`, because browsers clamp nested timers to 4 ms but do not delay messages.
+ */
 function deferByMessage(): Defer | null {
   if (MessageChannel === undefined) return null;
   const { port1, port2 } = new MessageChannel();
@@ -69,7 +71,10 @@ function deferByMessage(): Defer | null {
   };
 }
 
-/** Defers until the microtask queue is empty. When called from a microtask, `nextTick` does so without an event loop turn. */
+/**
+ * Defers until the microtask queue is empty. When called from a microtask, `nextTick` does so without an
+ * event loop turn.
+ */
 const deferTick: Defer = nodeProcess?.nextTick ?? deferTask;
 
 /** Resolves once the microtask queue is empty. Must be called from a microtask, such as after an `await`. */

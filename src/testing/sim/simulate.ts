@@ -164,7 +164,8 @@ async function reportingRejections<T>(
   const traced = Error as { stackTraceLimit?: number };
   const { stackTraceLimit } = traced;
   nodeProcess?.on?.('unhandledRejection', note);
-  // Turn off stack traces: simulations create so many errors that capturing their stacks would take much of the run time.
+  // Turn off stack traces: simulations create so many errors that capturing their stacks would take much of
+  // the run time.
   if (!keepsStacks && stackTraceLimit !== undefined) traced.stackTraceLimit = 0;
   try {
     await yieldToEventLoop();

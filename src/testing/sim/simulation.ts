@@ -5,14 +5,17 @@ import { ProcessFactory } from './process-factory.js';
 import { settle, yieldToEventLoop } from './scheduler.js';
 import type { GroupMember, Machine, Process, SimState } from './state.js';
 
-/** How many events run between yields to the real event loop. Counting events instead of time keeps runs deterministic. */
+/**
+ * How many events run between yields to the real event loop. Counting events instead of time keeps runs
+ * deterministic.
+ */
 const YIELD_EVERY = 16;
 
 /**
  * Runs the event queue, and starts, stops and crashes processes.
  *
- * A simulation has three components: `state` holds the machines and virtual time, `network` carries the messages, and
- * `checker` observes both and reports violations.
+ * A simulation has three components: `state` holds the machines and virtual time, `network` carries the
+ * messages, and `checker` observes both and reports violations.
  */
 export class Simulation {
   readonly state: SimState;
@@ -136,7 +139,10 @@ export class Simulation {
     await this.#launch(machine.blockedBy);
   }
 
-  /** Restarts a machine that was abandoned. If the machine runs a second cluster, restarts it with an empty member list instead, as an operator would. */
+  /**
+   * Restarts a machine that was abandoned. If the machine runs a second cluster, restarts it with an empty
+   * member list instead, as an operator would.
+   */
   async repair(machine: Machine): Promise<void> {
     const { blockedBy } = machine;
     if (blockedBy === null || blockedBy === 'late') return;

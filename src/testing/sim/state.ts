@@ -28,7 +28,10 @@ export interface Process {
   readonly groupMembers: Map<string, GroupMember>;
   /** Checks the process's registry data. Null without a registry. */
   readonly dataChecker: DataChecker | null;
-  /** Whether the process is a wiped founder that has started a second cluster. It is exempt from the checks on the original cluster. */
+  /**
+   * Whether the process is a wiped founder that has started a second cluster. It is exempt from the checks on
+   * the original cluster.
+   */
   readonly isSecondCluster: boolean;
   /** Whether the process is stopping or has failed, which exempts it from the data checks. */
   isStopping: boolean;
@@ -51,7 +54,10 @@ export class GroupMember {
   ledTerm = -1;
   lostTerm = -1;
   wonTerm = -1;
-  /** This member's open pre-vote round, the term of its last candidacy, and the votes that it received in that term. */
+  /**
+   * This member's open pre-vote round, the term of its last candidacy, and the votes that it received in that
+   * term.
+   */
   round: Round | null = null;
   candidateTerm = -1;
   readonly votes: Set<string> = new Set();
@@ -110,11 +116,16 @@ export interface Machine extends Omit<MachineOptions, 'stored'> {
   member: Required<Member>;
   rates: ClockRates;
   process: Process | null;
-  /** Whether the node's `members` option is empty, because it is a joiner or was reconfigured after a wipe. */
+  /**
+   * Whether the node's `members` option is empty, because it is a joiner or was reconfigured after a wipe.
+   */
   hasEmptyMemberList: boolean;
   /** Whether the disk was wiped and the node has not become a voter again since. */
   isWiped: boolean;
-  /** What prevents the node from starting: a `late` or `abandon` fault, or a process that runs a second cluster at its address. */
+  /**
+   * What prevents the node from starting: a `late` or `abandon` fault, or a process that runs a second
+   * cluster at its address.
+   */
   blockedBy: 'late' | 'abandon' | Process | null;
   /** The groups that the host has temporarily left. */
   readonly left: Set<string>;
@@ -138,7 +149,10 @@ export interface SimulationConfig {
   /** The minimum one-way latency. Without faults, the maximum is four times this. */
   readonly latencyMs: number;
   readonly maxAgeMs: number;
-  /** Whether the checker calls `isLeader()` after every event, instead of only when two nodes are in the LEADER state. */
+  /**
+   * Whether the checker calls `isLeader()` after every event, instead of only when two nodes are in the
+   * LEADER state.
+   */
   readonly alwaysCallsIsLeader: boolean;
   /** Whether every process runs a `whileLeader` job. */
   readonly runsJobs: boolean;

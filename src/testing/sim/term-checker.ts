@@ -5,7 +5,10 @@ export interface TermAndVote {
   readonly voteFor: string | null;
 }
 
-/** Checks that a node's term never decreases (S3) and that it votes only once per term (S4), both on disk and in messages. */
+/**
+ * Checks that a node's term never decreases (S3) and that it votes only once per term (S4), both on disk and
+ * in messages.
+ */
 export class TermChecker {
   readonly #report: Report;
   readonly #lastSent = new Map<string, TermAndVote>();
@@ -21,7 +24,8 @@ export class TermChecker {
   /**
    * Checks the term and vote in a message against earlier messages and the `stored` state.
    *
-   * @param before The term and vote that the node had last sent when it created this message. Newer messages may have been sent since.
+   * @param before The term and vote that the node had last sent when it created this message. Newer messages
+   *   may have been sent since.
    */
   onSent(
     ip: string,

@@ -41,7 +41,8 @@ export class PeerAgent extends Agent {
   constructor(tls: ConnectionOptions | null, idleMs: number) {
     super({ keepAlive: true, timeout: idleMs, scheduling: 'lifo' });
     this.#tls = tls;
-    // Lift the listener limit: every attempt adds a listener, and Node would warn about a leak at the eleventh.
+    // Lift the listener limit: every attempt adds a listener, and Node would warn about a leak at the
+    // eleventh.
     setMaxListeners(0, this.#destroyed.signal);
   }
 

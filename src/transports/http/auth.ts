@@ -61,7 +61,8 @@ export class HttpAuth {
   }
 
   /**
-   * Returns null unless the request is signed with one of the secrets. Does not check for replays; see {@link admit}.
+   * Returns null unless the request is signed with one of the secrets. Does not check for replays; see
+   * {@link admit}.
    */
   verify(request: Signable, header: string): Verified | null {
     const [, time, nonce, digest] = /^t=(\d{1,16}),n=([\da-f]{24}),s=([\da-f]{64})$/.exec(header) ?? [];
@@ -88,7 +89,8 @@ export class HttpAuth {
           `${this.#windowMs}); synchronize the clocks`,
       );
     }
-    // Reject a request that is older than this instance. Allow 1 ms more, because both wall-clock times are truncated.
+    // Reject a request that is older than this instance. Allow 1 ms more, because both wall-clock times are
+    // truncated.
     if (now - verified.timeMs > performance.now() - this.#createdAt + 1)
       throw new RaftError('UNAUTHORIZED', 'request was signed before this node started');
     this.#rotateCache(now);

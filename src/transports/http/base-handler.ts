@@ -58,8 +58,8 @@ export abstract class BaseHandler {
     if (!this.#lastResponses.has(socket)) socket.once('close', () => this.#lastResponses.delete(socket));
     this.#lastResponses.set(socket, res);
     try {
-      // Browsers send Origin with every method except GET and HEAD. Rejecting such requests stops a page that appears to be
-      // same-origin (DNS rebinding) from acting as a peer.
+      // Browsers send Origin with every method except GET and HEAD. Rejecting such requests stops a page that
+      // appears to be same-origin (DNS rebinding) from acting as a peer.
       if (req.headers.origin !== undefined && req.method !== 'GET' && req.method !== 'HEAD')
         throw new RaftError('UNAUTHORIZED', 'requests with an Origin header must use GET or HEAD');
       const reply = await this.answer(req, res, type);
@@ -77,7 +77,8 @@ export abstract class BaseHandler {
     const failPending = (): void => {
       for (const [, res] of open) this.#sendError(res, stopped);
     };
-    // Destroy the socket as a last resort. Even the error response can stall, if the client does not read or an earlier response is pending.
+    // Destroy the socket as a last resort. Even the error response can stall, if the client does not read or
+    // an earlier response is pending.
     const destroyStalled = (): void => {
       for (const [socket, res] of open) if (!res.writableFinished) socket.destroy();
     };

@@ -5,7 +5,8 @@ import { RaftError } from '../../core/errors.js';
 import { isShort, parseJsonIncrementally } from '../../wire/parse-json.js';
 
 /**
- * The memory budget, as a multiple of the body limit. It applies separately to the bodies being read and to those queued for parsing.
+ * The memory budget, as a multiple of the body limit. It applies separately to the bodies being read and to
+ * those queued for parsing.
  */
 const BUDGET_BODIES = 8;
 /** A body may arrive in this many chunks, plus one for every `MIN_CHUNK_BYTES` of its length. */

@@ -28,7 +28,9 @@ export function foreignReply(to: string, response: IncomingMessage): RaftError {
 }
 
 /**
- * The error for a raftbeat reply without a valid signature. Even a peer with the right secret sends an unsigned reply if it rejects a request before verifying it. The body is unauthenticated, so it is used only to choose the error, and is never passed on as a reply.
+ * The error for a raftbeat reply without a valid signature. Even a peer with the right secret sends an
+ * unsigned reply if it rejects a request before verifying it. The body is unauthenticated, so it is used only
+ * to choose the error, and is never passed on as a reply.
  */
 export function unsignedReply(to: string, status: number, body: Buffer): RaftError {
   const { code, message } = Object(tryParseJson(body.toString()));

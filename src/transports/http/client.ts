@@ -114,7 +114,8 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       const onAbort = (): void => {
         const error = aborted(to, signal.reason);
         reject(error);
-        // A request without a socket has sent nothing, so it can be closed. The agent passes its connection attempt on to the next request.
+        // A request without a socket has sent nothing, so it can be closed. The agent passes its connection
+        // attempt on to the next request.
         if (closeOnAbort || request.socket === null) fail(error);
         else permit.markOverdue(() => fail(error));
       };
@@ -151,7 +152,8 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       agent: this.#agent,
       requestSignal: signal,
     };
-    // With TLS, bypass `http.request`. Packages such as global-agent patch it to replace our agent, which provides the TLS, so the request would be sent in clear text.
+    // With TLS, bypass `http.request`. Packages such as global-agent patch it to replace our agent, which
+    // provides the TLS, so the request would be sent in clear text.
     const request = this.options.tls === null ? http.request(options) : new http.ClientRequest(options);
     return request.end(body);
   }

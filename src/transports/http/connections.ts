@@ -2,7 +2,10 @@ import type { IncomingMessage, RequestListener, ServerResponse } from 'node:http
 import type { Socket } from 'node:net';
 import { remoteAddressOf } from './base-handler.js';
 
-/** The connection limit. It is more than any cluster needs, but low enough to leave file descriptors for the store. */
+/**
+ * The connection limit. It is more than any cluster needs, but low enough to leave file descriptors for the
+ * store.
+ */
 export const MAX_CONNECTIONS = 2_000;
 /** The limit on pipelined requests per connection. Peers never pipeline. */
 const MAX_PIPELINED = 16;
@@ -23,8 +26,8 @@ export class ConnectionTracker {
   readonly #handler: RequestListener;
   readonly #max: number;
   /**
-   * All connections, least recently used first. They are keyed by remote address, because with TLS a request's socket is not the socket of
-   * the `connection` event.
+   * All connections, least recently used first. They are keyed by remote address, because with TLS a
+   * request's socket is not the socket of the `connection` event.
    */
   readonly #all = new Map<string, Connection>();
 
@@ -57,7 +60,8 @@ export class ConnectionTracker {
       if (connection.pipelined <= MAX_PIPELINED) return this.#handler(req, response);
       connection.socket.destroy();
     }
-    // Destroy the request now. A client may pipeline thousands, and Node would capture a stack trace for each one that is still open when the socket closes.
+    // Destroy the request now. A client may pipeline thousands, and Node would capture a stack trace for each
+    // one that is still open when the socket closes.
     req.destroy();
   };
 
@@ -81,7 +85,10 @@ export class ConnectionTracker {
   }
 }
 
-/** Whether a connection is upgraded or is waiting for a response. A partly received request does not count, or slow clients could occupy every connection. */
+/**
+ * Whether a connection is upgraded or is waiting for a response. A partly received request does not count, or
+ * slow clients could occupy every connection.
+ */
 function isInUse({ response, isUpgraded }: Connection): boolean {
   return isUpgraded || (response?.req.complete === true && !response.writableEnded);
 }

@@ -4,7 +4,10 @@ import type { TLSSocket, TlsOptions } from 'node:tls';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { isLoopback } from './wire.js';
 
-/** Returns the address of a server that listens beyond loopback without requiring client certificates, or null. */
+/**
+ * Returns the address of a server that listens beyond loopback without requiring client certificates, or
+ * null.
+ */
 export function exposedAddressOfServer(server: Server): string | null {
   const bound = server.address();
   // A string is the path of a Unix socket.
@@ -13,7 +16,10 @@ export function exposedAddressOfServer(server: Server): string | null {
   return requestCert && rejectUnauthorized ? null : unlessLoopback(bound.address, bound.port);
 }
 
-/** Like `exposedAddressOfServer`, but for one connection. A transport that is mounted as a handler does not know its server. */
+/**
+ * Like `exposedAddressOfServer`, but for one connection. A transport that is mounted as a handler does not
+ * know its server.
+ */
 export function exposedAddressOfSocket(socket: Socket): string | null {
   const { localAddress, localPort, authorized } = socket as Partial<TLSSocket>;
   if (authorized || localAddress === undefined || localPort === undefined) return null;

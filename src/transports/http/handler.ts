@@ -74,7 +74,8 @@ export class HttpHandler extends BaseHandler {
   }
 
   /**
-   * A newer peer may send an unknown request type. Verify its signature anyway, because only then can the 404 be signed, and the peer trusts only signed replies.
+   * A newer peer may send an unknown request type. Verify its signature anyway, because only then can the 404
+   * be signed, and the peer trusts only signed replies.
    */
   async #rejectUnknown(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
     const { auth, path } = this.#options;
@@ -82,7 +83,10 @@ export class HttpHandler extends BaseHandler {
     return jsonResponse({ code: 'UNSUPPORTED', message: `no such endpoint: ${path}/${type}` }, 404);
   }
 
-  /** Answers the load balancer check. The check needs no secret, so it reveals only whether this node is the leader. It uses a `metrics` request, which, unlike `state`, never waits behind a slow disk write. */
+  /**
+   * Answers the load balancer check. The check needs no secret, so it reveals only whether this node is the
+   * leader. It uses a `metrics` request, which, unlike `state`, never waits behind a slow disk write.
+   */
   async #checkLeader(req: IncomingMessage): Promise<HttpReply> {
     const reply = await this.#options.receive({ type: 'metrics' }, remoteAddressOf(req.socket));
     const isLeader = 'isLeader' in reply && reply.isLeader;

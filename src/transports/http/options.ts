@@ -55,14 +55,17 @@ export interface HttpTransportOptions {
   readonly address?: (ip: string) => string;
 
   /**
-   * A shared secret of at least 16 characters, unique to the cluster. Requests and replies between nodes are signed with it (HMAC-SHA256),
-   * but not encrypted. Each request is accepted once, and only within `authWindowMs`.
+   * A shared secret of at least 16 characters, unique to the cluster. Requests and replies between nodes are
+   * signed with it (HMAC-SHA256), but not encrypted. Each request is accepted once, and only within
+   * `authWindowMs`.
    *
-   * With a list, the node signs its requests with the first secret and accepts any of them. To rotate a secret without downtime, deploy
-   * `[old, new]`, then `[new, old]`, then `[new]`, finishing each rollout before you begin the next.
+   * With a list, the node signs its requests with the first secret and accepts any of them. To rotate a
+   * secret without downtime, deploy `[old, new]`, then `[new, old]`, then `[new]`, finishing each rollout
+   * before you begin the next.
    *
-   * Without a secret, anyone who can reach the port can act as a member. Even with one, the read-only `GET` endpoints stay open, except for
-   * the status page (`ui`), and reveal the members and the leader. To hide them, or to encrypt traffic, use `tls` with `requestCert`.
+   * Without a secret, anyone who can reach the port can act as a member. Even with one, the read-only `GET`
+   * endpoints stay open, except for the status page (`ui`), and reveal the members and the leader. To hide
+   * them, or to encrypt traffic, use `tls` with `requestCert`.
    *
    * @default none
    */

@@ -1,8 +1,14 @@
 import { aborted, stopped } from '../shared/rpc-channel.js';
 
-/** With this many overdue requests, a peer is throttled: new requests wait for one of its connections instead of opening another. */
+/**
+ * With this many overdue requests, a peer is throttled: new requests wait for one of its connections instead
+ * of opening another.
+ */
 export const THROTTLE_AT = 4;
-/** How often a throttled peer still gets a new connection, in ms. It needs one because all of its existing connections may be dead. */
+/**
+ * How often a throttled peer still gets a new connection, in ms. It needs one because all of its existing
+ * connections may be dead.
+ */
 export const PROBE_MS = 1_000;
 /** How long an overdue request stays open before its connection is presumed dead, in ms. */
 export const OVERDUE_MS = 10_000;
@@ -11,7 +17,10 @@ export const MAX_OVERDUE = 16;
 
 /** Permission to keep one request open. */
 export interface Permit {
-  /** Reports that the caller has stopped waiting. `close` is called if the request must not stay open any longer. */
+  /**
+   * Reports that the caller has stopped waiting. `close` is called if the request must not stay open any
+   * longer.
+   */
   markOverdue(close: () => void): void;
   /** Ends the request. Idempotent. @param isReusable whether its connection returns to the pool */
   release(isReusable: boolean): void;
@@ -25,11 +34,13 @@ interface Waiter {
 /**
  * Bounds the open requests to one slow peer.
  *
- * HTTP/1.1 can only cancel a request by closing its connection, and a busy Node server accepts one connection per event loop turn. If every
- * late heartbeat caused a reconnect, the accept queue would grow until vote requests waited in it for tens of seconds. So an overdue request
- * keeps its connection until the reply arrives.
+ * HTTP/1.1 can only cancel a request by closing its connection, and a busy Node server accepts one connection
+ * per event loop turn. If every late heartbeat caused a reconnect, the accept queue would grow until vote
+ * requests waited in it for tens of seconds. So an overdue request keeps its connection until the reply
+ * arrives.
  *
- * Throttled requests wait instead of failing, because `releaseOnDisconnect` would mistake a failed request for a crash of the peer.
+ * Throttled requests wait instead of failing, because `releaseOnDisconnect` would mistake a failed request
+ * for a crash of the peer.
  */
 export class RequestLimiter {
   readonly #peer: string;

@@ -9,7 +9,8 @@ import type { HttpTransportOptions } from './options.js';
 import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 
 /**
- * The timeout for receiving a request or completing a TLS handshake, in ms. It can be short because a heartbeat is only a few hundred bytes.
+ * The timeout for receiving a request or completing a TLS handshake, in ms. It can be short because a
+ * heartbeat is only a few hundred bytes.
  */
 const SLOW_CLIENT_MS = 5_000;
 
@@ -130,14 +131,18 @@ const sharedServers = new WeakMap<Server | TlsServer, SharedServer>();
 class SharedServer {
   readonly #server: Server | TlsServer;
   readonly #mounted = new Map<string, Mounted>();
-  /** Receives the upgrades that no transport took, and rejects them unless the application listens for upgrades too. */
+  /**
+   * Receives the upgrades that no transport took, and rejects them unless the application listens for
+   * upgrades too.
+   */
   readonly #onUpgrade = (...[, socket]: Parameters<UpgradeHandler>): void => {
     if (this.#server.listenerCount('upgrade') === 1) rejectUpgrade(socket, UNKNOWN_UPGRADE);
   };
 
   /**
-   * Wraps `emit` to intercept requests and upgrades. A listener could not hide them from the application's own handler or `WebSocketServer`,
-   * which would respond as well. The wrapper is never removed, because other code may wrap `emit` later; without a transport it does nothing.
+   * Wraps `emit` to intercept requests and upgrades. A listener could not hide them from the application's
+   * own handler or `WebSocketServer`, which would respond as well. The wrapper is never removed, because
+   * other code may wrap `emit` later; without a transport it does nothing.
    */
   constructor(server: Server | TlsServer) {
     this.#server = server;

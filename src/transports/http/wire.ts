@@ -11,7 +11,8 @@ import type { RaftRequest } from '../../core/messages.js';
 export const CONTENT_TYPE = 'application/vnd.raftbeat+json';
 
 /**
- * The intended recipient. If the recipient's address now belongs to another node, that node rejects the request, so that its vote is not counted twice.
+ * The intended recipient. If the recipient's address now belongs to another node, that node rejects the
+ * request, so that its vote is not counted twice.
  */
 export const TO_HEADER = 'x-raftbeat-to';
 

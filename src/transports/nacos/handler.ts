@@ -7,7 +7,9 @@ import { mediaType } from '../http/wire.js';
 import { writeRefusal, writeReply } from './replies.js';
 import { FORWARDED_HEADER, methodsOf, readRequest } from './requests.js';
 
-/** Body limits by route, before and after decompression. A heartbeat lists every key; a datum is one value. */
+/**
+ * Body limits by route, before and after decompression. A heartbeat lists every key; a datum is one value.
+ */
 const LIMITS_BYTES: Readonly<Partial<Record<string, number>>> = {
   beat: Infinity,
   datum: 4_194_304,

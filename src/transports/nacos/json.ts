@@ -1,8 +1,8 @@
 import type { PeerSnapshot } from '../../core/peer.js';
 
 /**
- * Serializes `value` so that URL decoding leaves it unchanged, because Nacos decodes most bodies once or twice before parsing
- * them. `%` and `+` are escaped in strings, and `+` is dropped from exponents.
+ * Serializes `value` so that URL decoding leaves it unchanged, because Nacos decodes most bodies once or
+ * twice before parsing them. `%` and `+` are escaped in strings, and `+` is dropped from exponents.
  */
 export function urlProofJson(value: unknown): string {
   return JSON.stringify(value).replaceAll(/"(?:[^"\\]|\\.)*"|\+/g, (part) =>
@@ -10,7 +10,10 @@ export function urlProofJson(value: unknown): string {
   );
 }
 
-/** Formats a node's state like Nacos 1.3.2: the same field order, integer times, and no `voteFor` before a vote. */
+/**
+ * Formats a node's state like Nacos 1.3.2: the same field order, integer times, and no `voteFor` before a
+ * vote.
+ */
 export function wirePeer(peer: PeerSnapshot): object {
   const { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state } = peer;
   return {

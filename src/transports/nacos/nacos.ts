@@ -11,7 +11,10 @@ import { writeRequest } from './requests.js';
 
 export { NacosDatumFiles } from '../../stores/nacos-files.js';
 
-/** The limit on URL plus headers, as Nacos's startup script sets it. A Nacos server fetches 50 keys in one URL, however long they are. */
+/**
+ * The limit on URL plus headers, as Nacos's startup script sets it. A Nacos server fetches 50 keys in one
+ * URL, however long they are.
+ */
 const MAX_HEADER_BYTES = 512 * 1024;
 
 /** Options for {@link NacosTransport}: the `HttpTransport` options that work with Nacos servers. */
@@ -25,8 +28,8 @@ export interface NacosTransportOptions
   readonly path?: string;
 
   /**
-   * The maximum body size in bytes, before and after decompression; a positive integer. A heartbeat needs about 85 bytes per
-   * key.
+   * The maximum body size in bytes, before and after decompression; a positive integer. A heartbeat needs
+   * about 85 bytes per key.
    *
    * @default 8_388_608
    */
@@ -34,11 +37,11 @@ export interface NacosTransportOptions
 }
 
 /**
- * Implements the Nacos 1.x peer protocol, so that a node with `rules: 'nacos'` can join a Nacos cluster. The protocol has no
- * authentication: anyone who can reach the port can act as a member.
+ * Implements the Nacos 1.x peer protocol, so that a node with `rules: 'nacos'` can join a Nacos cluster. The
+ * protocol has no authentication: anyone who can reach the port can act as a member.
  *
- * If you mount it on your own server, create that server with `maxHeaderSize: 512 * 1024`, because Nacos sends long URLs.
- * Integers above 2^53 lose precision when they pass through a raftbeat node.
+ * If you mount it on your own server, create that server with `maxHeaderSize: 512 * 1024`, because Nacos
+ * sends long URLs. Integers above 2^53 lose precision when they pass through a raftbeat node.
  */
 export class NacosTransport extends BaseHttpTransport {
   /** @internal */

@@ -39,8 +39,8 @@ export function writeReply(type: RaftRequest['type'], reply: RaftReply): HttpRep
 }
 
 /**
- * Encodes an error like Nacos: 400 with the plain message for an invalid argument, and 500 with `caused: <message>;` for an
- * unparsable request or an error without a status of its own.
+ * Encodes an error like Nacos: 400 with the plain message for an invalid argument, and 500 with
+ * `caused: <message>;` for an unparsable request or an error without a status of its own.
  */
 export function writeRefusal({
   code,

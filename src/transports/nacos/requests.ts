@@ -135,7 +135,10 @@ function urlEncode(text: string): string {
   return encodeURIComponent(text.replaceAll(/\p{Surrogate}/gu, '?'));
 }
 
-/** Escapes the characters that a header cannot carry. This is safe because Nacos repeats the key in a header, but reads it from the body. */
+/**
+ * Escapes the characters that a header cannot carry. This is safe because Nacos repeats the key in a header,
+ * but reads it from the body.
+ */
 function keyHeader(key: string): string {
   return key.replaceAll(/[^ -~]+/g, urlEncode);
 }

@@ -7,8 +7,8 @@ import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 /** How often to check the liveness of peers with pending requests, in ms. */
 const LIVENESS_CHECK_MS = 250;
 /**
- * Requests to a peer fail after this many liveness checks without a message from it. A peer known to be running may just be busy, so it
- * gets ten seconds.
+ * Requests to a peer fail after this many liveness checks without a message from it. A peer known to be
+ * running may just be busy, so it gets ten seconds.
  */
 const MAX_SILENT_CHECKS = 2;
 const MAX_SILENT_CHECKS_IF_ALIVE = 40;
@@ -222,8 +222,8 @@ export class BusTransport implements Transport {
   }
 
   /**
-   * Checks the peers with pending requests, and evicts idle peers. Sender ids are unauthenticated, so the map could otherwise grow without
-   * bound.
+   * Checks the peers with pending requests, and evicts idle peers. Sender ids are unauthenticated, so the map
+   * could otherwise grow without bound.
    */
   #checkLiveness(): void {
     if (this.#running === null) return;
@@ -236,7 +236,10 @@ export class BusTransport implements Transport {
   }
 }
 
-/** Records the sender's spelling of its id, and whether it is running. Only peers that this node has sent requests to are tracked, because anyone on the bus can use any name. */
+/**
+ * Records the sender's spelling of its id, and whether it is running. Only peers that this node has sent
+ * requests to are tracked, because anyone on the bus can use any name.
+ */
 function trackSender({ names, alive }: Running, { from, frame }: BusMessage): void {
   const key = nodeIdKey(from);
   if (!names.has(key)) return;

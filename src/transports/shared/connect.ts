@@ -4,9 +4,15 @@ import * as tls from 'node:tls';
 import type { Endpoint } from '../http/wire.js';
 import { addressesOf } from './dns.js';
 
-/** Timeout of a TCP connection attempt, in ms. It is short because a new attempt succeeds sooner than an old one when a partition heals. */
+/**
+ * Timeout of a TCP connection attempt, in ms. It is short because a new attempt succeeds sooner than an old
+ * one when a partition heals.
+ */
 const CONNECT_MS = 1_000;
-/** Timeout of a TLS or WebSocket handshake, in ms. It is longer than the TCP timeout because these handshakes need several turns of the peer's event loop, which may be busy. */
+/**
+ * Timeout of a TLS or WebSocket handshake, in ms. It is longer than the TCP timeout because these handshakes
+ * need several turns of the peer's event loop, which may be busy.
+ */
 export const HANDSHAKE_MS = 5_000;
 
 /**
@@ -21,7 +27,9 @@ export async function connect(
 ): Promise<net.Socket> {
   const addresses = await addressesOf(host);
   signal.throwIfAborted();
-  // The callback must be asynchronous. Otherwise, if there is no route to the host, `tls.connect` throws before it returns the socket. The socket's error would then have no listener, and would crash the process.
+  // The callback must be asynchronous. Otherwise, if there is no route to the host, `tls.connect` throws
+  // before it returns the socket. The socket's error would then have no listener, and would crash the
+  // process.
   const lookup: net.LookupFunction = (_host, { all }, done) => {
     if (all) process.nextTick(done, null, [...addresses]);
     else process.nextTick(done, null, addresses[0]?.address ?? '', addresses[0]?.family);
@@ -49,7 +57,10 @@ export async function connect(
   }
 }
 
-/** Starts a timeout and returns a function that cancels it. Pending I/O is handled before the socket is destroyed, because the delay may be due to this process's own blocked event loop. */
+/**
+ * Starts a timeout and returns a function that cancels it. Pending I/O is handled before the socket is
+ * destroyed, because the delay may be due to this process's own blocked event loop.
+ */
 function destroyAfter(socket: net.Socket, ms: number): () => void {
   let immediate: NodeJS.Immediate | undefined;
   const timer = setTimeout(() => {

@@ -7,7 +7,8 @@ import type { RaftReply } from '../../wire/replies.js';
 const MAX_INBOUND = 1_000;
 
 /**
- * A request (`q`), reply (`a`) or cancellation (`x`). Whichever of these fields is set holds the request id, and `m` holds the payload.
+ * A request (`q`), reply (`a`) or cancellation (`x`). Whichever of these fields is set holds the request id,
+ * and `m` holds the payload.
  */
 export interface Frame {
   readonly q?: number;

@@ -155,7 +155,10 @@ export class Link extends RpcChannel {
     this.#options.budget.remove(this);
   }
 
-  /** Charges the budget for the incomplete message that `ws` is buffering. Its size is the number of bytes received since the last message, minus control frames. */
+  /**
+   * Charges the budget for the incomplete message that `ws` is buffering. Its size is the number of bytes
+   * received since the last message, minus control frames.
+   */
   #meterIncoming(): void {
     const { stream, budget, isDialed } = this.#options;
     // Frames from the dialing end carry a four-byte mask.
@@ -201,7 +204,8 @@ export class Link extends RpcChannel {
   }
 
   #onMessage(data: RawData, isBinary: boolean): void {
-    // Ignore messages while closing: no reply can be sent, and after a protocol error the stream may have a gap.
+    // Ignore messages while closing: no reply can be sent, and after a protocol error the stream may have a
+    // gap.
     if (!this.isOpen) return;
     this.#silentChecks = 0;
     const { signer } = this.#options;
@@ -211,7 +215,10 @@ export class Link extends RpcChannel {
     else this.#enqueueLong(text);
   }
 
-  /** Queues a long message for incremental parsing. Nothing more is read from this connection until it is parsed. */
+  /**
+   * Queues a long message for incremental parsing. Nothing more is read from this connection until it is
+   * parsed.
+   */
   #enqueueLong(text: string): void {
     const { budget } = this.#options;
     this.#socket.pause();
@@ -256,7 +263,10 @@ export class Link extends RpcChannel {
     else this.#sendReply(message);
   }
 
-  /** Sends a reply and charges it to the shared budget, because any client can cause replies. Requests are not charged: they go only to members, so the limit per connection is enough. */
+  /**
+   * Sends a reply and charges it to the shared budget, because any client can cause replies. Requests are not
+   * charged: they go only to members, so the limit per connection is enough.
+   */
   #sendReply(message: string): void {
     const { budget } = this.#options;
     const bytes = heapBytesOf(message);

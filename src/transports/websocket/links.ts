@@ -7,7 +7,10 @@ import type { Link } from './link.js';
 const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 250;
 
-/** The connection limit, which is more than any cluster needs. Without a secret, any client can open connections. */
+/**
+ * The connection limit, which is more than any cluster needs. Without a secret, any client can open
+ * connections.
+ */
 const MAX_LINKS = 2_000;
 
 export type Dial = (to: string, signal: AbortSignal) => Promise<Link>;
@@ -149,7 +152,9 @@ export class Links {
 }
 
 /**
- * Whether this end is responsible for closing `other`. If both connections join the same two processes, the end that dialed `better` closes it, because that end can tell when both have switched. Otherwise the end that dialed `other` closes it.
+ * Whether this end is responsible for closing `other`. If both connections join the same two processes, the
+ * end that dialed `better` closes it, because that end can tell when both have switched. Otherwise the end
+ * that dialed `other` closes it.
  */
 function shouldClose(better: Link, other: Link): boolean {
   return better.peer.process === other.peer.process ? better.isDialed : other.isDialed;

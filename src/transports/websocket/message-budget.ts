@@ -1,6 +1,9 @@
 /** The memory for the messages of all connections, as a multiple of the largest message. */
 const BUDGET_MESSAGES = 64;
-/** A small `bodyLimitBytes` does not shrink the budget below this, because a single read from a socket can hold many messages. */
+/**
+ * A small `bodyLimitBytes` does not shrink the budget below this, because a single read from a socket can
+ * hold many messages.
+ */
 const MIN_BUDGET_BYTES = 4 * 1_048_576;
 
 /** A connection that buffers messages. */
@@ -10,8 +13,9 @@ export interface BudgetHolder {
 }
 
 /**
- * Limits the memory that all connections of a transport use for messages: those partly received, those waiting to be parsed, and replies
- * that the other end has not read. A WebSocket cannot skip a message, so the connection that holds the most is terminated.
+ * Limits the memory that all connections of a transport use for messages: those partly received, those
+ * waiting to be parsed, and replies that the other end has not read. A WebSocket cannot skip a message, so
+ * the connection that holds the most is terminated.
  */
 export class MessageBudget {
   readonly #limitBytes: number;
@@ -46,7 +50,10 @@ export class MessageBudget {
     largest.terminate();
   }
 
-  /** Runs `parse` after all earlier ones. Parsed JSON can be many times larger than its source, so long messages are parsed one at a time. */
+  /**
+   * Runs `parse` after all earlier ones. Parsed JSON can be many times larger than its source, so long
+   * messages are parsed one at a time.
+   */
   enqueueParse(parse: () => Promise<void>): void {
     this.#lastParse = this.#lastParse.then(parse);
   }

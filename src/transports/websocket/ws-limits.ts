@@ -1,12 +1,18 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { WebSocketServer } from '../../workarounds/esbuild/ws.js';
 
-/** Limits on the fragments and packets of one message, because each takes memory, however small it is. Peers send a message as one frame, which the network splits into packets. */
+/**
+ * Limits on the fragments and packets of one message, because each takes memory, however small it is. Peers
+ * send a message as one frame, which the network splits into packets.
+ */
 const MAX_FRAGMENTS = 1_024;
 const MAX_PACKETS = 16_384;
 const MIN_PACKET_BYTES = 256;
 
-/** The limits that older versions of `ws` lack. `wsLimits` sets the first two, and leaves `maxPendingAutoPongs` at its default. */
+/**
+ * The limits that older versions of `ws` lack. `wsLimits` sets the first two, and leaves
+ * `maxPendingAutoPongs` at its default.
+ */
 const REQUIRED_LIMITS = ['maxFragments', 'maxBufferedChunks', 'maxPendingAutoPongs'];
 
 interface WsLimits {
@@ -28,7 +34,10 @@ export function wsLimits(maxMessageBytes: number): WsLimits {
   };
 }
 
-/** Warns if the installed `ws` lacks a limit. Checks its default options, because a bundle has no `package.json` to read a version from. */
+/**
+ * Warns if the installed `ws` lacks a limit. Checks its default options, because a bundle has no
+ * `package.json` to read a version from.
+ */
 export function warnIfWsIsOutdated(warn: (warning: RaftWarning) => void): void {
   const { options } = new WebSocketServer({ noServer: true });
   const missing = REQUIRED_LIMITS.filter((name) => !(name in options));

@@ -1,8 +1,8 @@
 /**
  * Installs a temporary global `require` for Node.js built-ins, and returns a function that removes it.
  *
- * `debug` and `ws` are CommonJS and require built-ins at load time. In an esbuild ESM bundle those calls need a global
- * `require`, or the process crashes with `Dynamic require of "tty" is not supported`.
+ * `debug` and `ws` are CommonJS and require built-ins at load time. In an esbuild ESM bundle those calls need
+ * a global `require`, or the process crashes with `Dynamic require of "tty" is not supported`.
  */
 export function lendRequire(): () => void {
   // Browsers have no process.

@@ -16,9 +16,15 @@ export interface Result {
   readonly runs: number;
   /** The longest event loop delay from the election until every run is recorded. */
   readonly longestTurnMs: number;
-  /** The delay until the last run started. It is measured from the scheduled time, or from the election if that came later. */
+  /**
+   * The delay until the last run started. It is measured from the scheduled time, or from the election if
+   * that came later.
+   */
   readonly lastStartMs: number;
-  /** The median duration of a `schedule` call, first when all calls share a cron expression, and then when each call has a new one. */
+  /**
+   * The median duration of a `schedule` call, first when all calls share a cron expression, and then when
+   * each call has a new one.
+   */
   readonly registrationMs: number;
   readonly validationMs: number;
 }

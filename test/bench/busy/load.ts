@@ -2,9 +2,11 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 
 /**
- * Runs `clients` keep-alive connections, each with one request in flight. `stop` returns the throughput in requests per second.
+ * Runs `clients` keep-alive connections, each with one request in flight. `stop` returns the throughput in
+ * requests per second.
  *
- * The connections are raw sockets, because Node's HTTP client is slower than the server and would limit the rate. The server sends each response in one small write, so no parser is needed.
+ * The connections are raw sockets, because Node's HTTP client is slower than the server and would limit the
+ * rate. The server sends each response in one small write, so no parser is needed.
  */
 export function startLoad(url: string, clients: number): { stop(): Promise<number> } {
   const { hostname, port, pathname } = new URL(url);

@@ -6,7 +6,9 @@ export interface Program {
   readonly start: () => Promise<unknown>;
   /** Whether this process currently claims leadership. */
   readonly leads: () => boolean;
-  /** Resolves when all of the process's connections are open. If omitted, the process is ready immediately. */
+  /**
+   * Resolves when all of the process's connections are open. If omitted, the process is ready immediately.
+   */
   readonly isReady?: () => Promise<unknown>;
   readonly resign?: () => Promise<unknown>;
   /** Reports each new leader with an increasing term. Omit if followers are not notified. */
@@ -61,7 +63,9 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
     },
     /** Resolves with the time at which this process became the leader, waiting for a time later than `at`. */
     leadsAfter: (at: number): Promise<number> => beliefs.beginsAfter(at),
-    /** Resolves when this process learns of a leader after `at`, or with null if followers are not notified. */
+    /**
+     * Resolves when this process learns of a leader after `at`, or with null if followers are not notified.
+     */
     knowsAfter: async (at: number): Promise<Heard | null> =>
       onLeader === undefined ? null : leaders.after(at),
     /** Returns this process's leadership intervals since `at`. */

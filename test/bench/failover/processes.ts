@@ -24,7 +24,10 @@ export interface Service {
 export interface ProcessesOptions {
   readonly name: string;
   readonly timeoutMs: number;
-  /** The program that each process runs. Its arguments are the process's address, all addresses, the directory, and `options`. */
+  /**
+   * The program that each process runs. Its arguments are the process's address, all addresses, the
+   * directory, and `options`.
+   */
   readonly program: URL;
   readonly directory: string;
   /** The number of processes. @default 3 */

@@ -12,7 +12,8 @@ serveMember(
     start: () => raft.start().then(() => raft.waitForLeader()),
     leads: () => raft.isLeader(),
     resign: () => raft.resign(),
-    // Report the number of leader changes instead of the term, because a replica derives its terms from the time of day.
+    // Report the number of leader changes instead of the term, because a replica derives its terms from the
+    // time of day.
     onLeader: (heard) => raft.on('makeLeader', () => heard(raft.metrics().leaderChanges)),
   },
   directory,

@@ -53,7 +53,10 @@ export class Leaders {
 const LOOK_EVERY_MS = 1;
 const KEPT = 1_000;
 
-/** Polls every millisecond whether this process claims leadership. Polling is CPU-intensive, so it starts only when `watch` is called. */
+/**
+ * Polls every millisecond whether this process claims leadership. Polling is CPU-intensive, so it starts only
+ * when `watch` is called.
+ */
 export class Beliefs {
   readonly #leads: () => boolean;
   readonly #began = new Later<{ readonly at: number }>();

@@ -29,7 +29,10 @@ host.on('error', (error) => {
 const led = new Map<string, number>();
 let leaderless = Number(count);
 let allLedAt = Number.NaN;
-/** Updates a host's count of led groups. The counts come from events, because polling each group would wake the idle ones. */
+/**
+ * Updates a host's count of led groups. The counts come from events, because polling each group would wake
+ * the idle ones.
+ */
 const counts = (ip: string, by: number): void => {
   led.set(ip, (led.get(ip) ?? 0) + by);
   leaderless -= by;

@@ -1,4 +1,6 @@
-/** A microbenchmark. Each case has its own loop, so that JIT feedback from one case does not affect another. */
+/**
+ * A microbenchmark. Each case has its own loop, so that JIT feedback from one case does not affect another.
+ */
 export interface Case {
   readonly name: string;
   readonly run: (times: number) => void;
@@ -9,7 +11,10 @@ export interface Case {
 /** Rounds are short so that most of them finish without being preempted. */
 const ROUND_MS = 1;
 const WARM_UP_ROUNDS = 200;
-/** The number of calls over which allocations are measured. It is low enough that no garbage collection runs in between. */
+/**
+ * The number of calls over which allocations are measured. It is low enough that no garbage collection runs
+ * in between.
+ */
 const COUNTED_CALLS = 2_000;
 
 /**

@@ -24,7 +24,10 @@ const VOTERS = 3;
 const PROGRAM = new URL('large/peers.mjs', import.meta.url);
 const WARM_UP_MS = 3_000;
 
-/** Starts three voters, each in its own process, and spreads the observers over `processes` further processes. Measures the cluster for `ms`. */
+/**
+ * Starts three voters, each in its own process, and spreads the observers over `processes` further processes.
+ * Measures the cluster for `ms`.
+ */
 export async function connected(
   directory: string,
   observers: number,

@@ -41,8 +41,8 @@ class CountingChecker extends InvariantChecker {
   }
 
   /**
-   * Checks for split brain only while two processes are in the LEADER state. The check visits every node, and the
-   * leader runs one task per reply, so checking after each task would make a heartbeat round quadratic.
+   * Checks for split brain only while two processes are in the LEADER state. The check visits every node, and
+   * the leader runs one task per reply, so checking after each task would make a heartbeat round quadratic.
    */
   override afterTask(process: Process): void {
     this.#leaders.add(process);
@@ -52,7 +52,9 @@ class CountingChecker extends InvariantChecker {
   }
 }
 
-/** A simulated cluster that counts its messages. It has no faults, other than those that the caller injects. */
+/**
+ * A simulated cluster that counts its messages. It has no faults, other than those that the caller injects.
+ */
 export class CountedSimulation extends Simulation {
   declare readonly checker: CountingChecker;
   readonly #voters: readonly Machine[];
@@ -112,8 +114,9 @@ export class CountedSimulation extends Simulation {
   }
 
   /**
-   * Whether all running nodes agree on an active leader in a term above `term`. This is called after every event,
-   * so it looks for the leader only among the voters, and first rechecks the node that disagreed last time.
+   * Whether all running nodes agree on an active leader in a term above `term`. This is called after every
+   * event, so it looks for the leader only among the voters, and first rechecks the node that disagreed last
+   * time.
    */
   hasLeaderAboveTerm(term: number): boolean {
     const leading = this.#voters.find(({ process }) => process?.node?.state === 'LEADER');

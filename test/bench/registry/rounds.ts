@@ -22,7 +22,10 @@ const SHARE = 0.8;
 const ETCD = fileURLToPath(new URL('registry/etcd-side.mjs', import.meta.url));
 const WARM_UP = { writers: 16, ms: 500 };
 
-/** Runs a load test for each combination of `Side` and number of writers. All tests together take about `seconds`. */
+/**
+ * Runs a load test for each combination of `Side` and number of writers. All tests together take about
+ * `seconds`.
+ */
 export async function rounds(
   directory: string,
   seconds: number,

@@ -39,7 +39,10 @@ function nameOf({ pid, local, remote }: Socket): string {
   return `${pid} ${local} ${remote}`;
 }
 
-/** Counts the connections between the processes. Returns the total, and the most that one process has opened to another. */
+/**
+ * Counts the connections between the processes. Returns the total, and the most that one process has opened
+ * to another.
+ */
 export function connections(sockets: readonly Socket[]): { readonly all: number; readonly most: number } {
   const owners = new Map(sockets.map(({ local, pid }) => [local, pid]));
   const ways = new Map<string, number>();

@@ -11,7 +11,10 @@ export function residentBytes(pid: number): number {
   return 1_024 * Number(kilobytes);
 }
 
-/** Returns a thread's CPU time from the scheduler's statistics, because `/proc/PID/stat` has a resolution of only 10 ms. */
+/**
+ * Returns a thread's CPU time from the scheduler's statistics, because `/proc/PID/stat` has a resolution of
+ * only 10 ms.
+ */
 function ranMs(task: string): number {
   const [nanoseconds] = readFileSync(`${task}/schedstat`, 'utf8').split(' ');
   return Number(nanoseconds) / 1e6;

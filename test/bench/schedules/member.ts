@@ -43,7 +43,10 @@ async function cpuMs(ms: number): Promise<number> {
   return (user + system) / 1_000;
 }
 
-/** Measures how late raftbeat and croner start their runs. They fire in alternate seconds, so that neither delays the other. */
+/**
+ * Measures how late raftbeat and croner start their runs. They fire in alternate seconds, so that neither
+ * delays the other.
+ */
 async function latenessMs(ms: number): Promise<Record<'raftbeat' | 'croner', number[]>> {
   const samples = { raftbeat: [] as number[], croner: [] as number[] };
   const plain = new Cron('1-59/2 * * * * *', () => {

@@ -10,7 +10,10 @@ import { Run, until } from '../../support/runs.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 
-/** The environment of child processes. It turns off telemetry and update checks, and unsets the variables that Vitest sets. */
+/**
+ * The environment of child processes. It turns off telemetry and update checks, and unsets the variables that
+ * Vitest sets.
+ */
 const ENV = {
   DENO_NO_UPDATE_CHECK: '1',
   DO_NOT_TRACK: '1',
@@ -38,7 +41,10 @@ export class Project {
     rmSync(this.root, { recursive: true, force: true });
   }
 
-  /** Runs a command in the project and resolves with its output. If the command fails, the error contains the output. */
+  /**
+   * Runs a command in the project and resolves with its output. If the command fails, the error contains the
+   * output.
+   */
   async exec(command: string, ...args: readonly string[]): Promise<string> {
     const options = { cwd: this.root, env: { ...process.env, ...ENV }, timeout: 280_000 };
     const { stdout, stderr } = await promisify(execFile)(command, args, options).catch((error) => {
@@ -101,7 +107,9 @@ export class Project {
   }
 }
 
-/** Waits until one of the instances prints `pattern`, and returns that instance and the remaining instances. */
+/**
+ * Waits until one of the instances prints `pattern`, and returns that instance and the remaining instances.
+ */
 export async function splitBy(instances: readonly Instance[], pattern: RegExp) {
   const found = await until(
     () => instances.find(({ run }) => pattern.test(run.output)) ?? null,

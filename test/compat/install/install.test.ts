@@ -1,4 +1,5 @@
-// Installs the package the ways users do. The Windows and macOS smoke jobs run this file too, so it must stay portable.
+// Installs the package the ways users do. The Windows and macOS smoke jobs run this file too, so it must stay
+// portable.
 import { execFile } from 'node:child_process';
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -18,7 +19,10 @@ async function run(cwd: string, command: string, ...args: string[]): Promise<str
   return (await promisify(execFile)(command, args, { cwd, timeout: 280_000 })).stdout.trim();
 }
 
-/** On Windows, `npm` is a batch file that only a shell can start, so prefer the script that is running the tests. */
+/**
+ * On Windows, `npm` is a batch file that only a shell can start, so prefer the script that is running the
+ * tests.
+ */
 function npm(cwd: string, ...args: string[]): Promise<string> {
   const script = process.env['npm_execpath'];
   return script === undefined ? run(cwd, 'npm', ...args) : run(cwd, process.execPath, script, ...args);
@@ -92,7 +96,8 @@ test.runIf(await isInstalled('git'))('installs from a git URL and elects a leade
 });
 
 test('works with the lowest supported version of each optional peer dependency', async () => {
-  // The peer range allows any version of croner, so its lowest supported version is given here. raftbeat/schedule checks it at run time.
+  // The peer range allows any version of croner, so its lowest supported version is given here.
+  // raftbeat/schedule checks it at run time.
   const lowest = Object.entries<string>({ ...peerDependencies, croner: '11.0.1' }).map(
     ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
   );

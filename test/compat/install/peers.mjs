@@ -1,4 +1,5 @@
-// Exercises each optional peer dependency: a cluster replicates a write over WebSocket into LMDB, runs a schedule and exports metrics.
+// Exercises each optional peer dependency: a cluster replicates a write over WebSocket into LMDB, runs a
+// schedule and exports metrics.
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { metrics } from '@opentelemetry/api';

@@ -14,7 +14,10 @@ export const META = 'com.alibaba.nacos.naming.domains.meta.public##';
 
 /** The request timeout. */
 const REQUEST_TIMEOUT_MS = 10_000;
-/** The stores are on a RAM disk if possible, so that concurrent writes are sent in quick succession and can be reordered. */
+/**
+ * The stores are on a RAM disk if possible, so that concurrent writes are sent in quick succession and can be
+ * reordered.
+ */
 const DISKS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 /** A build of raftbeat to use instead of these sources. */
 const { RAFTBEAT_DIST = '' } = process.env;

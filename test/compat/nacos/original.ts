@@ -52,7 +52,8 @@ function load(): World {
 }
 
 /**
- * Runs one step, persists its changes and sends its requests. Commit and delete requests are not sent here: `change` sends them while it holds the lock.
+ * Runs one step, persists its changes and sends its requests. Commit and delete requests are not sent here:
+ * `change` sends them while it holds the lock.
  */
 function runStep(operation: Operation, transport: Step['transport'] = {}): Outcome {
   const draws = Array.from({ length: 8 }, () => Math.floor(Math.random() * 5_000));
@@ -116,7 +117,10 @@ function bodyOf({ what, peer, about }: Sent): RequestInit {
   return { method: what === 'commit' ? 'POST' : 'DELETE', headers, body };
 }
 
-/** Handles a client's write. The leader applies it and waits for a quorum, and a follower forwards it to the leader. */
+/**
+ * Handles a client's write. The leader applies it and waits for a quorum, and a follower forwards it to the
+ * leader.
+ */
 async function change(method: 'POST' | 'DELETE', key: string, value: string | null): Promise<void> {
   const { leader } = world;
   if (leader === null) throw new Error('java.lang.NullPointerException: null');
@@ -216,7 +220,9 @@ type Datum = { readonly key: string; readonly timestamp: number; readonly value:
 const formatDatum = ({ key, timestamp, value }: Datum): string =>
   `{"key":${JSON.stringify(key)},"timestamp":${timestamp},"value":${value}}`;
 
-/** Encodes a peer. Like a restarted Nacos peer, one that has not voted yet sends an empty string as `voteFor`. */
+/**
+ * Encodes a peer. Like a restarted Nacos peer, one that has not voted yet sends an empty string as `voteFor`.
+ */
 const formatPeer = (peer: PeerSnapshot | null): string =>
   JSON.stringify({ ...peer, voteFor: peer?.voteFor ?? '' });
 

@@ -1,4 +1,6 @@
-/** A raftbeat node: `raftbeat.ts IP MEMBERS FOLDER [DIST]`. DIST selects a build to use instead of the source. */
+/**
+ * A raftbeat node: `raftbeat.ts IP MEMBERS FOLDER [DIST]`. DIST selects a build to use instead of the source.
+ */
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { endWithParent } from '../../support/parent.js';

@@ -16,7 +16,10 @@ export interface Report {
   identical: number;
   explained: number;
   unexplained: number;
-  /** How many of the identical or explained steps saved a term or vote, which Nacos does not do (deviation D4). */
+  /**
+   * How many of the identical or explained steps saved a term or vote, which Nacos does not do (deviation
+   * D4).
+   */
   saves: number;
   readonly byRule: Map<Rule, number>;
   /** Descriptions of the unexplained steps. */

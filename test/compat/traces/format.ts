@@ -5,7 +5,10 @@ import type { DatumKey, NacosValue, PeerSnapshot } from 'raftbeat';
 /** The recorded fields of a peer. Its ip is the key under which they are stored. */
 export type PeerFields = Omit<PeerSnapshot, 'ip'>;
 
-/** The recorded state of a Nacos peer. `leaderIsMapEntry` says whether `leader` and its entry in `peers` were the same Java object. */
+/**
+ * The recorded state of a Nacos peer. `leaderIsMapEntry` says whether `leader` and its entry in `peers` were
+ * the same Java object.
+ */
 export interface RecordedState {
   readonly leader: PeerSnapshot | null;
   readonly leaderIsMapEntry?: boolean;
@@ -19,7 +22,9 @@ export interface RecordedDatum {
   readonly value: string;
 }
 
-/** A recorded request, with datum values abbreviated to marks (see `Marked`). A synchronous request has no id. */
+/**
+ * A recorded request, with datum values abbreviated to marks (see `Marked`). A synchronous request has no id.
+ */
 export interface RecordedRequest {
   readonly id?: number;
   readonly method: string;

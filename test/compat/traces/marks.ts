@@ -5,7 +5,10 @@ import { briefKey, isInstanceListKey } from '../../../src/core/nacos/keys.js';
 export interface Marked {
   readonly key: string;
   readonly timestamp: number;
-  /** Recordings abbreviate each value to a mark: `I:<ips>` for an instance list, or `S:<token>` for a service. Null if there is no value. */
+  /**
+   * Recordings abbreviate each value to a mark: `I:<ips>` for an instance list, or `S:<token>` for a service.
+   * Null if there is no value.
+   */
   readonly value: string | null;
 }
 

@@ -76,7 +76,9 @@ export class OriginalDatums {
     return byKey([...this.#world.datums].map(([key, { timestamp }]) => named({ key, timestamp })));
   }
 
-  /** Fetches the heartbeat's keys that are missing or stale here, and deletes the keys that it does not list. */
+  /**
+   * Fetches the heartbeat's keys that are missing or stale here, and deletes the keys that it does not list.
+   */
   receivedBeat(remote: string, beat: readonly DatumKey[]): void {
     const { datums, sendBeatOnly } = this.#world;
     if (sendBeatOnly) return;
@@ -177,7 +179,10 @@ export class OriginalDatums {
     }
   }
 
-  /** Moves the local term toward the leader's `term`. If a fetch response arrives while there is no leader, Nacos fails silently. */
+  /**
+   * Moves the local term toward the leader's `term`. If a fetch response arrives while there is no leader,
+   * Nacos fails silently.
+   */
   #followTerm(local: WorldPeer, term: number, hasLeader: boolean): void {
     const { leader } = this.#world;
     if (local.term + TERM_STEP <= term) local.term += TERM_STEP;
@@ -241,13 +246,19 @@ export class OriginalDatums {
     return null;
   }
 
-  /** Returns the `source` field of a commit or delete request. Nacos 1.3.2 serializes it before applying the change, and 1.2.1 afterwards. */
+  /**
+   * Returns the `source` field of a commit or delete request. Nacos 1.3.2 serializes it before applying the
+   * change, and 1.2.1 afterwards.
+   */
   #sourceOf(local: WorldPeer, before: PeerSnapshot): PeerSnapshot {
     const isBefore = this.#world.version === '1.3.2' && !this.#host.rule('version');
     return isBefore ? before : clean(local);
   }
 
-  /** Sends a change to the other peers in the recorded order, and returns how many accepted it. If a send throws, Nacos skips the remaining peers. */
+  /**
+   * Sends a change to the other peers in the recorded order, and returns how many accepted it. If a send
+   * throws, Nacos skips the remaining peers.
+   */
   #sendToOthers(what: 'commit' | 'delete', source: PeerSnapshot, about: Marked): number {
     const { world, step } = this.#host;
     let acks = 0;

@@ -31,7 +31,9 @@ const LEADER_TIMEOUT_MS = 15_000;
 /** The expected result of one step. */
 export interface Expectation {
   readonly outcome: Outcome;
-  /** For each peer that this step asked for its state, the entry that the Nacos callback holds a reference to. */
+  /**
+   * For each peer that this step asked for its state, the entry that the Nacos callback holds a reference to.
+   */
   readonly asked: ReadonlyMap<string, WorldPeer>;
   /** The peer objects that the Nacos callback of a datum fetch holds references to. */
   readonly beat: BeatParties | null;
@@ -77,7 +79,8 @@ class Original {
     this.#initDraws = [...(step.initDraws ?? [])];
     this.#announced = world.leader === null ? null : clean(world.leader);
     const self = world.peers.get(world.local);
-    // In Nacos, the votes of other peers can elect a node that voted for someone else. With deviation D2, a leader has always voted for itself.
+    // In Nacos, the votes of other peers can elect a node that voted for someone else. With deviation D2, a
+    // leader has always voted for itself.
     if (self?.state === 'LEADER' && self.voteFor !== self.ip && this.#rule('D2')) self.voteFor = self.ip;
     this.#durable = this.#voteOf(self);
     const votes = [...world.peers.values()].filter((peer) => this.#isVote(peer));
@@ -132,7 +135,8 @@ class Original {
     const world = this.#world;
     switch (step.op) {
       case 'receivedVote':
-        // Reply with a copy, because the save that follows may elect a single node (deviation D18), and the reply must not reflect that.
+        // Reply with a copy, because the save that follows may elect a single node (deviation D18), and the
+        // reply must not reflect that.
         return this.#input(() => ({ ...this.#receivedVote(step.in.remote) }));
       case 'receivedBeat':
         return this.#input(() => this.#receivedBeat(step.in.beat));
@@ -166,7 +170,10 @@ class Original {
     }
   }
 
-  /** Runs an input and then saves the term and vote (deviation D4). A candidate's own saved vote may complete the quorum (deviation D18). */
+  /**
+   * Runs an input and then saves the term and vote (deviation D4). A candidate's own saved vote may complete
+   * the quorum (deviation D18).
+   */
   #input<T>(input: () => T): T {
     try {
       return input();
@@ -279,7 +286,10 @@ class Original {
     return null;
   }
 
-  /** Applies fetched datums. Nacos may update an outdated copy of the local peer; with deviation D14, the current object is updated. */
+  /**
+   * Applies fetched datums. Nacos may update an outdated copy of the local peer; with deviation D14, the
+   * current object is updated.
+   */
   #fetched(body: unknown, { remote, local }: BeatParties): void {
     const self = this.#self;
     const isReplaced = self !== undefined && self !== local;
@@ -321,7 +331,10 @@ class Original {
     else if (pending.captured !== null) pending.captured.state = 'FOLLOWER';
   }
 
-  /** Marks a peer as FOLLOWER after a failed request for its state, unless its entry has been updated since (deviation D14). */
+  /**
+   * Marks a peer as FOLLOWER after a failed request for its state, unless its entry has been updated since
+   * (deviation D14).
+   */
   #fetchFailed(pending: Pending): void {
     const { target } = pending;
     const entry = this.#world.peers.get(target);
@@ -398,7 +411,10 @@ class Original {
     return world.leader;
   }
 
-  /** Whether a peer voted for the local candidate in the candidate's current term. With deviation D2, only such votes count, including its own. */
+  /**
+   * Whether a peer voted for the local candidate in the candidate's current term. With deviation D2, only
+   * such votes count, including its own.
+   */
   #isVote({ term, voteFor }: PeerSnapshot): boolean {
     const self = this.#self;
     return self?.state === 'CANDIDATE' && term === self.term && voteFor === self.ip;
@@ -418,7 +434,9 @@ class Original {
     return self;
   }
 
-  /** Returns the entry to store for a reported peer. With deviation D14, a node ignores reports about itself. */
+  /**
+   * Returns the entry to store for a reported peer. With deviation D14, a node ignores reports about itself.
+   */
   #heard(peer: WorldPeer): WorldPeer {
     const self = this.#self;
     return self !== undefined && peer.ip === self.ip && this.#rule('D14') ? self : peer;
@@ -451,7 +469,10 @@ class Original {
     return ip === this.#world.local ? this.#startedPeer(this.#world.localTerm) : this.#newPeer(ip, 0);
   }
 
-  /** Creates the local peer when it is not a member. Nacos gives it term 0; with deviation D4, it keeps the stored term. */
+  /**
+   * Creates the local peer when it is not a member. Nacos gives it term 0; with deviation D4, it keeps the
+   * stored term.
+   */
   #inventedPeer(): WorldPeer {
     return this.#startedPeer(this.#rule('D4') ? this.#world.localTerm : 0);
   }
@@ -473,7 +494,10 @@ class Original {
     return this.#world.peers.get(this.#world.local);
   }
 
-  /** Whether Nacos's standalone mode applies. With deviation D18, a single node elects itself and needs no special mode. */
+  /**
+   * Whether Nacos's standalone mode applies. With deviation D18, a single node elects itself and needs no
+   * special mode.
+   */
   get #isStandalone(): boolean {
     return this.#world.standalone && !this.#rule('D18');
   }

@@ -39,7 +39,10 @@ export interface Outcome {
   readonly notified: readonly string[];
   /** The saved states in order, each in the form `term voteFor`. */
   readonly saved: readonly string[];
-  /** How many recorded random numbers were not used. Negative if the step drew more numbers than were recorded; the extra draws return 0. */
+  /**
+   * How many recorded random numbers were not used. Negative if the step drew more numbers than were
+   * recorded; the extra draws return 0.
+   */
   readonly drawsLeft: number;
 }
 
@@ -161,7 +164,10 @@ function aboutOf(what: What, query: RecordedRequest['query'], body: RecordedRequ
   }
 }
 
-/** Returns a step's recorded datum writes and deletions. Term updates are left out, because raftbeat saves the term with the vote (deviation D4). */
+/**
+ * Returns a step's recorded datum writes and deletions. Term updates are left out, because raftbeat saves the
+ * term with the vote (deviation D4).
+ */
 function storedOf({ store = [] }: Step): readonly string[] {
   return store.flatMap(({ op, key, timestamp }) => {
     if (op === 'updateTerm') return [];
@@ -178,7 +184,10 @@ function datumsOf({ datums = {} }: RecordedState): readonly Marked[] {
   return byKey(Object.entries(datums).map(([key, datum]) => marked({ key, ...datum })));
 }
 
-/** Returns a step's recorded result. The 0 or 1 that a Nacos reply callback returns is dropped, because raftbeat has no equivalent. */
+/**
+ * Returns a step's recorded result. The 0 or 1 that a Nacos reply callback returns is dropped, because
+ * raftbeat has no equivalent.
+ */
 function recordedResult({ op, outcome }: Step): Result {
   if ('type' in outcome) {
     const isRuntimes = /NullPointer|Deserialization|JSONException|java\.|URLDecoder|scripted/.test(

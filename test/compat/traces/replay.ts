@@ -34,7 +34,10 @@ import {
 import { isBeingAsked, isNewest, type Pending, type World } from './world.js';
 
 const TICK_MS = 500;
-/** The time at which a replay starts. It is large enough to absorb the rounding error of a random draw, so that deadlines are whole ms. */
+/**
+ * The time at which a replay starts. It is large enough to absorb the rounding error of a random draw, so
+ * that deadlines are whole ms.
+ */
 const START_MS = 1_000_000;
 /** How long Nacos waits for a quorum. */
 const PUBLISH_TIMEOUT_MS = 5_000;
@@ -144,7 +147,10 @@ class Replay {
     }
   }
 
-  /** Loads the local peer. If it is not a member, it is treated as just started. If it is the leader, it gets its own vote (deviation D2). */
+  /**
+   * Loads the local peer. If it is not a member, it is treated as just started. If it is the leader, it gets
+   * its own vote (deviation D2).
+   */
   #loadSelf(): void {
     const { local, peers } = this.#world;
     const recorded = peers.get(local);
@@ -318,7 +324,10 @@ class Replay {
     return datums.map((datum) => (datum === null ? null : marked(datum)));
   }
 
-  /** Advances the election timer or the heartbeat timer. Recordings tick them separately, so the `frozen` deadline does not come closer. */
+  /**
+   * Advances the election timer or the heartbeat timer. Recordings tick them separately, so the `frozen`
+   * deadline does not come closer.
+   */
   #tick(times: number, frozen: 'heartbeatDue' | 'electionDue'): null {
     for (let n = 0; n < times; n++) {
       this.#now += TICK_MS;
@@ -337,7 +346,10 @@ class Replay {
     return this.#peers.leader;
   }
 
-  /** Returns the request that a step answers. If it asked a remote peer for its state, also marks it as in flight in the core. raftbeat never asks itself (deviation D14). */
+  /**
+   * Returns the request that a step answers. If it asked a remote peer for its state, also marks it as in
+   * flight in the core. raftbeat never asks itself (deviation D14).
+   */
   #pending(request: number): Pending {
     const pending = this.#world.pending.get(request);
     if (pending === undefined) throw new Error(`no request ${request} is pending`);
@@ -371,7 +383,10 @@ class Replay {
     return null;
   }
 
-  /** Delivers a late acknowledgement of a commit. It matches no pending publish, because each publish completes within its own step. */
+  /**
+   * Delivers a late acknowledgement of a commit. It matches no pending publish, because each publish
+   * completes within its own step.
+   */
   #acknowledged({ target }: Pending): null {
     const source = this.#peers.self.snapshot();
     this.#datums.receivedAck(target, { datum: { key: '', timestamp: 0, value: {} }, source }, this.#now);
@@ -404,7 +419,10 @@ class Replay {
 
   // ---- Core outputs
 
-  /** Carries out the core's outputs. Saves complete immediately, and so do the requests that failed in the recording. */
+  /**
+   * Carries out the core's outputs. Saves complete immediately, and so do the requests that failed in the
+   * recording.
+   */
   #runOutputs(): void {
     for (let outputs = this.#core.takeOutputs(); outputs.length > 0; outputs = this.#core.takeOutputs()) {
       for (const output of outputs) this.#do(output);

@@ -1,4 +1,7 @@
-/** The only permitted deviations from the recordings, numbered as in src/docs/protocol.md. The Nacos model implements each of them. */
+/**
+ * The only permitted deviations from the recordings, numbered as in src/docs/protocol.md. The Nacos model
+ * implements each of them.
+ */
 export const RULES = {
   D2: 'only a candidate counts votes, and only those for itself in its current term',
   D4: 'the term and vote are persisted',

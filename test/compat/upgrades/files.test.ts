@@ -40,7 +40,10 @@ beforeEach(async () => {
 });
 afterEach(() => removeDirectory());
 
-/** Opens a store with one version's classes, saves `term`, and resolves with the terms that were stored before. */
+/**
+ * Opens a store with one version's classes, saves `term`, and resolves with the terms that were stored
+ * before.
+ */
 type Use = (stores: Stores, term: number) => Promise<readonly number[]>;
 
 const stateOf = (term: number) => ({ term, voteFor: IP, promisedMs: 500 });

@@ -13,9 +13,15 @@ const old = await previous.import<typeof import('raftbeat')>('.');
 const oldHosts = await previous.import<typeof import('raftbeat/host')>('./host');
 afterAll(() => previous[Symbol.dispose]());
 
-/** The liveness checks, which may fail in a mixed cluster. Released versions can leave a cluster without a leader, for example by promoting a learner. */
+/**
+ * The liveness checks, which may fail in a mixed cluster. Released versions can leave a cluster without a
+ * leader, for example by promoting a learner.
+ */
 const LIVENESS = ['L1', 'L3', 'HEALTH'] as const;
-/** The checks that may fail with the previous version. It can also start job steps without the lease, which does not affect upgraded nodes. */
+/**
+ * The checks that may fail with the previous version. It can also start job steps without the lease, which
+ * does not affect upgraded nodes.
+ */
 const allowed = ['JOB', ...LIVENESS] as const;
 
 /** Simulates every kind of fault and expects no violations. */

@@ -63,7 +63,10 @@ class NextTransport implements Transport {
   }
 }
 
-/** Returns a node class that emulates a future version and counts the replies to its unknown requests in `rejections`. */
+/**
+ * Returns a node class that emulates a future version and counts the replies to its unknown requests in
+ * `rejections`.
+ */
 export function nextVersion(rejections: Rejections): new (options: RaftNodeOptions) => RaftNode {
   return class extends RaftNode {
     constructor({ transport, ...options }: RaftNodeOptions) {

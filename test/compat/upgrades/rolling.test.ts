@@ -46,7 +46,10 @@ async function kill(ip: string): Promise<void> {
   await members.get(ip)?.killed();
 }
 
-/** Runs `raftbeat state` from the build in `dist` until the nodes agree on a leader, as the upgrade procedure does. */
+/**
+ * Runs `raftbeat state` from the build in `dist` until the nodes agree on a leader, as the upgrade procedure
+ * does.
+ */
 async function agreed(dist: string): Promise<void> {
   const asks = async (): Promise<boolean> => {
     await using run = new Run([join(dist, 'cli/main.js'), 'state', ...ips]);

@@ -1,4 +1,5 @@
-// Release ae39967 could strand a cluster, that is, leave it permanently without a leader. These tests strand a cluster on that release, and then upgrade it.
+// Release ae39967 could strand a cluster, that is, leave it permanently without a leader. These tests strand
+// a cluster on that release, and then upgrade it.
 import { type RaftNode, recoverCluster } from 'raftbeat';
 import { afterAll, assert, describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
@@ -71,8 +72,9 @@ async function removeDuringReadmission(cluster: VirtualCluster): Promise<Strande
 }
 
 /**
- * With a registry, the first heartbeat lets the last node finish joining at once. The cluster is then stranded only if the
- * leader stops before it reaches that node, so the network drops its heartbeats to the nodes in `unreached`.
+ * With a registry, the first heartbeat lets the last node finish joining at once. The cluster is then
+ * stranded only if the leader stops before it reaches that node, so the network drops its heartbeats to the
+ * nodes in `unreached`.
  */
 async function firstLeaderStopsEarly(
   cluster: VirtualCluster,
@@ -132,7 +134,10 @@ async function addAll(cluster: VirtualCluster, leader: RaftNode, ips: readonly s
   }
 }
 
-/** Returns the node that the health texts advise recovering. All texts must name the same node, because only one node may be recovered. */
+/**
+ * Returns the node that the health texts advise recovering. All texts must name the same node, because only
+ * one node may be recovered.
+ */
 async function advisedNode(cluster: VirtualCluster): Promise<string> {
   const named = () => [...new Set([...cluster.health.matchAll(ADVICE)].map(([, ip = '']) => ip))];
   await cluster.until('the advice to recover', () => named().length > 0);
@@ -144,7 +149,10 @@ async function advisedNode(cluster: VirtualCluster): Promise<string> {
   return ip;
 }
 
-/** Checks that every node is a voter, that no write is lost, and that a cluster of three survives the loss of its leader. */
+/**
+ * Checks that every node is a voter, that no write is lost, and that a cluster of three survives the loss of
+ * its leader.
+ */
 async function expectWorking(cluster: VirtualCluster, { lists, registry, written }: Stranded): Promise<void> {
   const ips = Object.keys(lists);
   const leader = await cluster.until('a leader with every node as a voter', () => {

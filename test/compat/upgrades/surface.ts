@@ -2,14 +2,20 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
 
-/** A package's public API, as one string per name, such as `./http HttpTransport.start` or `. RaftErrorCode 'BUSY'`. */
+/**
+ * A package's public API, as one string per name, such as `./http HttpTransport.start` or
+ * `. RaftErrorCode 'BUSY'`.
+ */
 export interface Surface {
   readonly names: ReadonlySet<string>;
   /** The required members of the options types and of the interfaces that users implement. */
   readonly required: ReadonlySet<string>;
 }
 
-/** The types whose objects users create themselves. Adding a required field to such a type would break their code. */
+/**
+ * The types whose objects users create themselves. Adding a required field to such a type would break their
+ * code.
+ */
 const WRITTEN_BY_USERS = /Options$|^(Transport|RaftStore|GroupStore|Member)$/;
 
 /** Reads the declarations of the package in the folder `root`. */

@@ -28,7 +28,10 @@ export async function versionOf(previous: Previous): Promise<Version> {
 /** Time advances in steps of this many ms, and stands still between steps until the disk is idle. */
 const STEP_MS = 5;
 
-/** A cluster of nodes or hosts of any version, on virtual time and with real file stores. It is cleaned up after the test. */
+/**
+ * A cluster of nodes or hosts of any version, on virtual time and with real file stores. It is cleaned up
+ * after the test.
+ */
 export class VirtualCluster {
   readonly world = new World();
   readonly network = new Network(this.world);
@@ -75,7 +78,8 @@ export class VirtualCluster {
       store: this.storeOf(ip, version),
       ...options,
     });
-    // Ignore warnings: tests leave clusters without a leader on purpose, and the health text reports the same problems.
+    // Ignore warnings: tests leave clusters without a leader on purpose, and the health text reports the same
+    // problems.
     node.on('warning', () => {});
     this.nodes.set(ip, node);
     await this.finish(node.start());
@@ -157,7 +161,10 @@ export class VirtualCluster {
     return { ip, clock, random, transport: new TestTransport(this.network, clock), leaderTimeoutMs: L };
   }
 
-  /** Tracks the pending calls of a store, so that the speed of the real disk cannot change the outcome of a test. */
+  /**
+   * Tracks the pending calls of a store, so that the speed of the real disk cannot change the outcome of a
+   * test.
+   */
   #watched<Store extends object>(store: Store): Store {
     return new Proxy(store, {
       get: (target, name) => {

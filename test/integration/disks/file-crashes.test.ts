@@ -171,7 +171,8 @@ async function withStore<T>(
 }
 
 /**
- * Checks the contents read after a crash. The state and the data must each match the last acknowledged save or one in progress, and the data must not be newer than the state.
+ * Checks the contents read after a crash. The state and the data must each match the last acknowledged save
+ * or one in progress, and the data must not be newer than the state.
  */
 function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, what: string): void {
   const possible = points.slice(noted.acknowledged, noted.begun + 1);

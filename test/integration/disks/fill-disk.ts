@@ -1,4 +1,7 @@
-/** Writes to a store until its small volume is full, then frees space and reopens it. Prints one JSON line per run. */
+/**
+ * Writes to a store until its small volume is full, then frees space and reopens it. Prints one JSON line per
+ * run.
+ */
 import { rm, statfs, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RaftError } from '../../../src/index.js';

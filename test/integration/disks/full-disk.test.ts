@@ -8,7 +8,10 @@ import { makeDirectory } from '../../support/temp-directory.js';
 const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0;
 if (!canMount) process.stderr.write('skipped: full disks, which need Linux and permission to mount\n');
 
-/** The free space in each run. The small amounts make `open` fail at different steps, and the larger ones make a later write fail. */
+/**
+ * The free space in each run. The small amounts make `open` fail at different steps, and the larger ones make
+ * a later write fail.
+ */
 const FREE_KILOBYTES = [0, 4, 8, 12, 16, 20, 24, 32, 48, 300, 304, 308, 312, 316, 320, 1_500].map(String);
 
 test.runIf(canMount).each(['FileStore', 'FileGroupStore', 'LmdbStore', 'NacosDatumFiles'])(

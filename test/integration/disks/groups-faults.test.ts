@@ -32,7 +32,10 @@ afterEach(async () => {
   await removeDirectory();
 });
 
-/** Returns the group states for save number `save`. Each has that number as its term. `more` is appended to the names. */
+/**
+ * Returns the group states for save number `save`. Each has that number as its term. `more` is appended to
+ * the names.
+ */
 function statesOf(save: number, more = ''): States {
   const names = ['a', 'b', 'c', 'd', 'e'].filter((_, at) => (save + at) % 3 !== 0);
   const state = { term: save, voteFor: null, promisedMs: 0 };

@@ -67,7 +67,8 @@ export class DiskModel {
   }
 
   /**
-   * Returns the possible images after a process kill or power failure. Either all unsynced directory entries survive or none does, and the same holds for unsynced file contents.
+   * Returns the possible images after a process kill or power failure. Either all unsynced directory entries
+   * survive or none does, and the same holds for unsynced file contents.
    */
   images(): readonly Image[] {
     return [this.#names, this.#durableNames].flatMap((names) => [
@@ -76,7 +77,9 @@ export class DiskModel {
     ]);
   }
 
-  /** Returns the image after a partial `write`. `reached` says whether the byte at an offset reached the disk. */
+  /**
+   * Returns the image after a partial `write`. `reached` says whether the byte at an offset reached the disk.
+   */
   torn({ file, bytes, position }: DiskWrite, reached: (place: number) => boolean): Image {
     const inode = this.#inodeOf(file);
     const begin = position ?? inode.content.length;

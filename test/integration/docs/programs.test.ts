@@ -1,4 +1,5 @@
-// Runs the documented programs that are too slow for `npm test`. The CI matrix repeats both suites on Node 20, 22 and 24.
+// Runs the documented programs that are too slow for `npm test`. The CI matrix repeats both suites on Node
+// 20, 22 and 24.
 import { join } from 'node:path';
 import { type ExpectStatic, test } from 'vitest';
 import { ROOT, type Snippet, snippetsOfKind } from '../../docs/documents.js';

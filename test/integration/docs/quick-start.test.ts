@@ -12,7 +12,10 @@ const TIMEOUT_MS = 5_000;
 const FAILOVER_MS = 4 * TIMEOUT_MS;
 const JOB = /running the job with token (\d+)/;
 
-/** The delay in seconds between the starts of the first and second process, and between those of the second and third. */
+/**
+ * The delay in seconds between the starts of the first and second process, and between those of the second
+ * and third.
+ */
 const GAPS = [
   [0, 0],
   [3, 3],
@@ -64,7 +67,8 @@ test.concurrent.for(TRIALS)(
         return run;
       }),
     );
-    // Loading Node.js can take seconds on a busy machine, so the time counts from when the last process listens.
+    // Loading Node.js can take seconds on a busy machine, so the time counts from when the last process
+    // listens.
     const listeningAt = performance.now();
     const output = () => runs.map((run, at) => `${addresses[at]}:\n${run.output}`).join('\n');
 

@@ -11,7 +11,9 @@ import { freeAddresses } from '../../support/ports.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const CONFIG = join(ROOT, 'examples/deployment/ecosystem.config.cjs');
-/** The directory for the test's files. It is inside node_modules, so that the service can resolve its imports. */
+/**
+ * The directory for the test's files. It is inside node_modules, so that the service can resolve its imports.
+ */
 const CACHE_DIR = join(ROOT, 'node_modules/.cache/raftbeat');
 const run = promisify(execFile);
 

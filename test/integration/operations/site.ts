@@ -20,7 +20,10 @@ import { buildProgram } from '../../support/bundled.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const HERE = fileURLToPath(new URL('.', import.meta.url));
-/** The directory for the simulated machines. It is inside node_modules, so that the service can resolve its imports. */
+/**
+ * The directory for the simulated machines. It is inside node_modules, so that the service can resolve its
+ * imports.
+ */
 const CACHE_DIR = join(ROOT, 'node_modules/.cache/raftbeat');
 const MANUAL = ['operations', 'recovery']
   .map((page) => readFileSync(join(ROOT, `src/docs/${page}.md`), 'utf8'))

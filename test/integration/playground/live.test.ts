@@ -157,7 +157,8 @@ describe('in the playground,', () => {
   });
 
   test("a candidate's vote count grows, and freezes when it wins", async () => {
-    // Try several seeds, because two votes can arrive between samples, and a single run may then skip a count.
+    // Try several seeds, because two votes can arrive between samples, and a single run may then skip a
+    // count.
     const candidateVotes = new Set<number>();
     for (const seed of [1, 2, 3, 4]) {
       const { live, leader } = await led(5, seed);

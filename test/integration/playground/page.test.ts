@@ -10,7 +10,10 @@ import { fromHash, NEW_RUN } from '../../../examples/playground/run.js';
 import { runExample } from '../../support/runs.js';
 import { closeBrowser, openPage, PATIENCE_MS } from '../../support/servers/chromium.js';
 
-/** These timeouts are generous: they only catch hangs, and leave time to install a browser. No assertion depends on timing. */
+/**
+ * These timeouts are generous: they only catch hangs, and leave time to install a browser. No assertion
+ * depends on timing.
+ */
 const PATIENT = { timeout: PATIENCE_MS };
 const INSTALLS = { timeout: 600_000 };
 const PHONE = { width: 390, height: 844 };

@@ -1,6 +1,6 @@
 /**
- * Runs jobs in a real process, and prints the memory, promise tracking and exit listeners that they leave behind. With the argument
- * `during-handover`, it instead exits while a handover is waiting for a job.
+ * Runs jobs in a real process, and prints the memory, promise tracking and exit listeners that they leave
+ * behind. With the argument `during-handover`, it instead exits while a handover is waiting for a job.
  */
 import { executionAsyncResource } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -21,7 +21,8 @@ async function heapAfterCalls(): Promise<number> {
     const task = new AbortController();
     await node.whileLeader(() => task.abort(), { signal: task.signal });
   }
-  // Collect garbage in two later event loop turns, because the weak references to signals are not released in this turn.
+  // Collect garbage in two later event loop turns, because the weak references to signals are not released in
+  // this turn.
   await nextTurn().then(heapBytes);
   return nextTurn().then(heapBytes);
 }

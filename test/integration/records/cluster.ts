@@ -3,7 +3,10 @@ import { type Account, findKubernetes, Kubernetes } from '../../support/servers/
 
 const bin = await findKubernetes();
 
-/** Gives a suite's tests and hooks access to its API server. Do not call these functions while the suite is being defined. */
+/**
+ * Gives a suite's tests and hooks access to its API server. Do not call these functions while the suite is
+ * being defined.
+ */
 interface SharedCluster {
   readonly cluster: () => Kubernetes;
   /** A service account that may get, update and create every Lease. */

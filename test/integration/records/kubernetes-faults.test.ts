@@ -114,7 +114,8 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     await cluster().kubectl('apply -f -', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
     const leader = replicaOn(newName(), own.url, LONG_TIMEOUT);
     await expectSameTerm(leader, async () => {
-      // Unfinished uploads occupy the priority level's only seat. There are two, because the first is rejected if it coincides with a renewal.
+      // Unfinished uploads occupy the priority level's only seat. There are two, because the first is
+      // rejected if it coincides with a renewal.
       const [token, ca] = ['token', 'ca.crt'].map((file) => readFileSync(join(own.directory, file), 'utf8'));
       const url = `https://127.0.0.1:${cluster().port}/apis/coordination.k8s.io/v1/namespaces/default/leases/slow`;
       const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
@@ -207,7 +208,8 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     scheduler.signal('SIGKILL');
     const killedAt = nowMs();
     expect((await replica.elect()).fencingToken).toBeGreaterThan(first.fencingToken);
-    // The replica must wait for the scheduler's lease of 6 s, less the time since the scheduler last renewed it.
+    // The replica must wait for the scheduler's lease of 6 s, less the time since the scheduler last renewed
+    // it.
     expect(nowMs() - killedAt).toBeGreaterThan(5_000);
   });
 

@@ -74,7 +74,8 @@ export function recordSuite(
         if (ended && signal === 'SIGTERM')
           expect((await fleet.nextLeader(faultAt)).at).toBeGreaterThan(ended.at);
       }
-      // Wait until the follower has seen the current term. With its skewed clock, it could otherwise repeat a token after the deletion.
+      // Wait until the follower has seen the current term. With its skewed clock, it could otherwise repeat a
+      // token after the deletion.
       await fleet.find('makeLeader', ({ pid, text }) => pid !== leader && text === String(leader));
       const deletedAt = nowMs();
       await remove(fleet.settings.name);

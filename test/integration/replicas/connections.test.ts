@@ -19,7 +19,8 @@ class CommentingClient extends pg.Client {
   }
 }
 
-// These tests also check that nothing would crash a service, because Vitest fails the run on an unhandled rejection.
+// These tests also check that nothing would crash a service, because Vitest fails the run on an unhandled
+// rejection.
 describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
   const server = sharedServer();
   const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
@@ -224,7 +225,8 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
 
     test('resolves with a warning if PgBouncer has reached its connection limit', async () => {
       const port = await startPgBouncer(server, 'max_client_conn = 1');
-      // The probe that waited for the port may still occupy PgBouncer's only client slot, so retry until the slot is free.
+      // The probe that waited for the port may still occupy PgBouncer's only client slot, so retry until the
+      // slot is free.
       const holder = poolOn(port);
       await expect.poll(() => holder.query('SELECT 1')).toBeDefined();
       const replica = newReplica(poolOn(port), 'lease', 60_000);

@@ -9,11 +9,17 @@ import { compiled } from '../../support/compiled.js';
 import { until } from '../../support/runs.js';
 import type { Entry, Settings } from './program.js';
 
-/** The election timeout, in ms. It is long enough that scheduling delays on a busy machine stay within the asserted bounds. */
+/**
+ * The election timeout, in ms. It is long enough that scheduling delays on a busy machine stay within the
+ * asserted bounds.
+ */
 export const TIMEOUT = 2_500;
 export const PROGRAM = await compiled(new URL('program.ts', import.meta.url));
 
-/** Replica processes that share one record. Disposing of the fleet kills them, and asserts that leaderships never overlapped and tokens only increased. */
+/**
+ * Replica processes that share one record. Disposing of the fleet kills them, and asserts that leaderships
+ * never overlapped and tokens only increased.
+ */
 export class Fleet implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'raftbeat-replicas-'));
   readonly settings: Settings;
@@ -76,7 +82,8 @@ export class Fleet implements AsyncDisposable {
     const [samples, errors] = [this.entries('leading'), this.entries('error')];
     rmSync(this.directory, { recursive: true, force: true });
     this.expect(errors).toEqual([]);
-    // A sample is stale if an earlier sample has a higher token, or the same token from another process. This detects both split brain and a reused token.
+    // A sample is stale if an earlier sample has a higher token, or the same token from another process. This
+    // detects both split brain and a reused token.
     const isStale = ({ pid, since = 0, token = 0 }: Entry): boolean =>
       samples.some(
         (other) =>
@@ -86,7 +93,10 @@ export class Fleet implements AsyncDisposable {
   }
 }
 
-/** Asserts that a new leader is elected after `faultAt` and within two timeouts of `readyAt`, and returns its pid. */
+/**
+ * Asserts that a new leader is elected after `faultAt` and within two timeouts of `readyAt`, and returns its
+ * pid.
+ */
 export async function expectFailover(fleet: Fleet, faultAt: number, readyAt = nowMs()): Promise<number> {
   const { at, pid } = await fleet.nextLeader(faultAt);
   fleet.expect(at - readyAt).toBeLessThan(2 * TIMEOUT);

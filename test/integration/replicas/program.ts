@@ -22,7 +22,10 @@ export interface Settings {
 export interface Entry {
   readonly type: 'started' | 'leading' | 'makeLeader' | 'jobStart' | 'jobEnd' | 'warning' | 'error';
   readonly pid: number;
-  /** When the entry was logged, on the machine's monotonic clock. For `leading`, `isLeader()` was true at some point between `since` and `at`. */
+  /**
+   * When the entry was logged, on the machine's monotonic clock. For `leading`, `isLeader()` was true at some
+   * point between `since` and `at`.
+   */
   readonly at: number;
   readonly since?: number;
   readonly token?: number;
@@ -36,7 +39,8 @@ function log(type: Entry['type'], fields: Partial<Entry> = {}): void {
   appendFileSync(settings.logFile, `${JSON.stringify({ type, pid: process.pid, at: nowMs(), ...fields })}\n`);
 }
 
-// Under pm2, do not exit when the parent disconnects: pm2 disconnects a worker before stopping it, and cleans up its workers itself.
+// Under pm2, do not exit when the parent disconnects: pm2 disconnects a worker before stopping it, and cleans
+// up its workers itself.
 if (process.env['pm_id'] === undefined) endWithParent();
 
 const wallNow = Date.now;

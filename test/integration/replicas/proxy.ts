@@ -1,7 +1,10 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
-/** `hang` drops a request. `late` delivers it after `lateMs`, even if its sender has gone. `reset` delivers it, and closes the connection instead of replying. */
+/**
+ * `hang` drops a request. `late` delivers it after `lateMs`, even if its sender has gone. `reset` delivers
+ * it, and closes the connection instead of replying.
+ */
 export type Fault = 'hang' | 'late' | 'reset';
 
 /** A TCP proxy that injects network faults. */
@@ -31,7 +34,10 @@ export class FaultyProxy implements Disposable {
     return proxy;
   }
 
-  /** Makes the open connections drop all data from now on, like a failover that does not close the old connections. */
+  /**
+   * Makes the open connections drop all data from now on, like a failover that does not close the old
+   * connections.
+   */
   silence(): void {
     for (const socket of this.#sockets) this.#silent.add(socket);
   }

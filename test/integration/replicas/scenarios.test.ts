@@ -14,7 +14,10 @@ import { FaultyProxy } from './proxy.js';
 
 const isPm2Installed = await hasPm2();
 
-/** Asserts that jobs never overlap, and that each job starts within half a timeout after the previous job ends. */
+/**
+ * Asserts that jobs never overlap, and that each job starts within half a timeout after the previous job
+ * ends.
+ */
 function expectHandovers(fleet: Fleet): void {
   const { expect } = fleet;
   const [starts, ends] = [fleet.entries('jobStart').slice(1), fleet.entries('jobEnd')];
@@ -41,7 +44,8 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       await fleet.find('makeLeader', ({ pid, text }) => pid === each && text === String(leader));
   }
 
-  // This test runs first, while the table does not exist yet. It runs alone, because 20 starting processes would starve other tests of CPU.
+  // This test runs first, while the table does not exist yet. It runs alone, because 20 starting processes
+  // would starve other tests of CPU.
   test('20 replicas that start together create the table and agree on a leader', (context) =>
     startTogether(20, context));
 

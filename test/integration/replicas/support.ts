@@ -16,7 +16,10 @@ export type WatchedReplica = Replica & { readonly warnings: readonly RaftWarning
 
 export const call = (): RecordCallOptions => ({ signal: new AbortController().signal });
 
-/** Starts one server for all tests of a suite. Each test begins with only an empty schema `public`, and a role `app` with the password `right`. */
+/**
+ * Starts one server for all tests of a suite. Each test begins with only an empty schema `public`, and a role
+ * `app` with the password `right`.
+ */
 export function sharedServer(): { readonly port: number } {
   let postgres: Postgres;
   beforeAll(async () => {

@@ -21,7 +21,10 @@ const MAX_START_DELAY_MS = 1_500;
 /** The shortest and the longest duration of a fault, in ms. */
 const [MIN_FAULT_MS, MAX_FAULT_MS] = [200, 3_500];
 
-/** The maximum delay of a healthy link. A round trip crosses a link four times, so it takes at most a tenth of the election timeout. */
+/**
+ * The maximum delay of a healthy link. A round trip crosses a link four times, so it takes at most a tenth of
+ * the election timeout.
+ */
 const MAX_LINK_DELAY_MS = LEADER_TIMEOUT_MS / 40;
 
 /** The driver's settings, which are passed as JSON in its first argument. */
@@ -128,7 +131,8 @@ async function runRound(context: FaultContext): Promise<void> {
         random.skewed(MIN_FAULT_MS, MAX_FAULT_MS),
       ];
       await delay(waitMs);
-      // Only failed commands are recorded. Other errors are expected: a fault may need a leader or a running process when there is none.
+      // Only failed commands are recorded. Other errors are expected: a fault may need a leader or a running
+      // process when there is none.
       await FAULTS[name]?.(context, durationMs).catch((error: unknown) => {
         if (error instanceof CommandError) failedFaults.push(`${name}: ${error.message.trim()}`);
       });

@@ -61,7 +61,10 @@ function checkOneLeaderPerTerm(journals: Journals): string[] {
   return [...violations];
 }
 
-/** An interval in which a node was certainly the leader. It runs from the end of the first poll that saw a fencing token to the start of the last such poll. */
+/**
+ * An interval in which a node was certainly the leader. It runs from the end of the first poll that saw a
+ * fencing token to the start of the last such poll.
+ */
 interface Leadership {
   readonly ip: string;
   readonly token: number;
@@ -69,7 +72,10 @@ interface Leadership {
   to: number;
 }
 
-/** Checks that leadership intervals never overlap (guarantee S2). A lease never resumes within a term, so each interval is continuous. */
+/**
+ * Checks that leadership intervals never overlap (guarantee S2). A lease never resumes within a term, so each
+ * interval is continuous.
+ */
 function checkNoOverlap(journals: Journals): string[] {
   const all = [...journals].flatMap(([ip, lines]) => leaderships(ip, lines)).sort((a, b) => a.from - b.from);
   const violations: string[] = [];
@@ -154,7 +160,9 @@ function checkErrorCodes(journals: Journals): string[] {
   );
 }
 
-/** Checks that no node adopted the term of a forged message. The linearizability check detects forged writes. */
+/**
+ * Checks that no node adopted the term of a forged message. The linearizability check detects forged writes.
+ */
 function checkNoForgedTerm(journals: Journals): string[] {
   return [...journals].flatMap(([ip, lines]) =>
     lines.some((line) => line.is === 'term' && line.term >= FORGED_TERM)
@@ -163,7 +171,10 @@ function checkNoForgedTerm(journals: Journals): string[] {
   );
 }
 
-/** Checks that the tokens of accepted writes never decrease, and that each write came from the leader that held its token. */
+/**
+ * Checks that the tokens of accepted writes never decrease, and that each write came from the leader that
+ * held its token.
+ */
 function checkLedgerOrder({ accepted }: ChaosReport, journals: Journals): string[] {
   const leaders = new Map(
     [...journals].flatMap(([ip, lines]) => leaderships(ip, lines).map(({ token }) => [token, ip] as const)),

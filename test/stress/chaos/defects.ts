@@ -34,7 +34,8 @@ export const DEFECTS: readonly SeededBug[] = [
         "if (JSON.parse(opened.saved ?? 'null') !== null) return; const format = opened.data",
       ),
     ],
-    // Restart all nodes together, because a single restarted node relearns the term from its peers, which can hide the bug.
+    // Restart all nodes together, because a single restarted node relearns the term from its peers, which can
+    // hide the bug.
     faults: ['SIGKILL of all', 'resign'],
   },
   {

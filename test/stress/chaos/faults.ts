@@ -147,7 +147,10 @@ async function pickHosts({ cluster, random }: FaultContext, count: number): Prom
   return hosts.slice(0, count).map(({ host }) => host);
 }
 
-/** Picks a host that can lose its vote without endangering the quorum. Returns null while another host is still being replaced. */
+/**
+ * Picks a host that can lose its vote without endangering the quorum. Returns null while another host is
+ * still being replaced.
+ */
 async function pickReplaceable(context: FaultContext): Promise<Host | null> {
   const [host = null] = await pickHosts(context, 1);
   return context.cluster.hosts.some(({ isReplaced }) => isReplaced) ? null : host;
@@ -205,7 +208,10 @@ async function degradeLinks(
   await Promise.all(hosts.map((host) => network.shape(host.number, {})));
 }
 
-/** Injects a disk fault, which may crash the process, then repairs the disk if necessary and restarts the process. */
+/**
+ * Injects a disk fault, which may crash the process, then repairs the disk if necessary and restarts the
+ * process.
+ */
 async function withDiskFault(context: FaultContext, inject: (host: Host) => Promise<void>): Promise<void> {
   const [host] = await pickHosts(context, 1);
   await host?.expectingExit(() => inject(host));

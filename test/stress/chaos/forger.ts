@@ -1,4 +1,7 @@
-/** Sends forged requests of every type to the test cluster. It uses the members' ids, but does not have their secret. */
+/**
+ * Sends forged requests of every type to the test cluster. It uses the members' ids, but does not have their
+ * secret.
+ */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import { serve } from '../../support/worker.js';

@@ -15,7 +15,9 @@ const RESTART_MS = 300;
 const NOTICE_MS = 2_000;
 /** Node's exit code for an uncaught exception. */
 const CRASHED = 1;
-/** The default timeout for calls to the process. Calls need a timeout, because a paused process never replies. */
+/**
+ * The default timeout for calls to the process. Calls need a timeout, because a paused process never replies.
+ */
 const TIMEOUT_MS = 2_000;
 
 /** Settings shared by all hosts. */
@@ -39,9 +41,14 @@ export class Host {
   readonly disk: Disk;
   /** Unexpected process exits. */
   readonly unexpectedExits: string[] = [];
-  /** True from when the host's disk is wiped or its node is removed from the cluster, until the node votes again. */
+  /**
+   * True from when the host's disk is wiped or its node is removed from the cluster, until the node votes
+   * again.
+   */
   isReplaced = false;
-  /** Whether an operator restores the node's vote. Otherwise the cluster must readmit the node automatically. */
+  /**
+   * Whether an operator restores the node's vote. Otherwise the cluster must readmit the node automatically.
+   */
   hasOperator = false;
   readonly #settings: HostSettings;
   #members: readonly number[];
@@ -122,7 +129,10 @@ export class Host {
     await rename(`${this.#clock}.new`, this.#clock);
   }
 
-  /** Wipes the disk. The node restarts as a joiner if `asJoiner` is true, otherwise with its usual member list. */
+  /**
+   * Wipes the disk. The node restarts as a joiner if `asJoiner` is true, otherwise with its usual member
+   * list.
+   */
   async wipeDisk(asJoiner: boolean): Promise<void> {
     this.isReplaced = true;
     await this.keepDown(async () => {

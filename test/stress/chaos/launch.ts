@@ -14,7 +14,10 @@ import { buildPrograms } from './programs.js';
 import { readLines } from './records.js';
 import type { TransportName } from './settings.js';
 
-/** The directory for each run's files. It is inside node_modules, so that the programs can resolve their dependencies. */
+/**
+ * The directory for each run's files. It is inside node_modules, so that the programs can resolve their
+ * dependencies.
+ */
 const CACHE_DIR = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 /** Required programs and their Debian packages. */
 const PROGRAMS: readonly (readonly [program: string, packageName: string])[] = [
@@ -47,7 +50,10 @@ export interface ChaosOptions {
 export interface ChaosResult extends Findings {
   readonly report: ChaosReport;
   readonly journals: Journals;
-  /** The directory with the report and the journals. Null if there was no violation, because the directory is then deleted. */
+  /**
+   * The directory with the report and the journals. Null if there was no violation, because the directory is
+   * then deleted.
+   */
   readonly records: string | null;
 }
 

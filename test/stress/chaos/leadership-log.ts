@@ -3,7 +3,10 @@ import { type Journal, nowUs } from './records.js';
 
 const INTERVAL_MS = 2;
 
-/** Polls the node's fencing token. Whenever the node is the leader, logs the token with the times before and after the poll. */
+/**
+ * Polls the node's fencing token. Whenever the node is the leader, logs the token with the times before and
+ * after the poll.
+ */
 export function logLeadership(raft: RaftNode, journal: Journal): void {
   setInterval(() => {
     const at = nowUs();

@@ -37,7 +37,10 @@ export type Entry = Line extends infer Each
     : never
   : never;
 
-/** An append-only log that survives SIGKILL. A killed process may leave its last line incomplete, so each new process first writes a line break and an empty line. */
+/**
+ * An append-only log that survives SIGKILL. A killed process may leave its last line incomplete, so each new
+ * process first writes a line break and an empty line.
+ */
 export class Journal {
   readonly #file: number;
 

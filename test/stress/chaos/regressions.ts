@@ -7,7 +7,10 @@ export const REGRESSIONS: ReadonlyMap<string, () => Promise<ChaosResult>> = new 
   ['cpu-starvation', cpuStarvation],
 ]);
 
-/** Runs a fixed seed while every core is busy. If the election timing is badly tuned, the cluster has no leader for a minute. */
+/**
+ * Runs a fixed seed while every core is busy. If the election timing is badly tuned, the cluster has no
+ * leader for a minute.
+ */
 async function cpuStarvation(): Promise<ChaosResult> {
   const busyLoops = Array.from(
     { length: availableParallelism() },
@@ -19,7 +22,8 @@ async function cpuStarvation(): Promise<ChaosResult> {
       ms: 60_000,
       transport: 'http',
       recoveryBoundMs: 30_000,
-      // The faults are listed explicitly, because adding a fault would change the sequence that the seed selects.
+      // The faults are listed explicitly, because adding a fault would change the sequence that the seed
+      // selects.
       faults: [
         'SIGKILL',
         'SIGKILL of a quorum',

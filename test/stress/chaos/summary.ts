@@ -5,8 +5,8 @@ import type { ChaosResult } from './launch.js';
 const MAX_PRINTED_VIOLATIONS = 20;
 
 /**
- * Describes a run, with `verdict` after the statistics. The violations come last, because the end of a log is often all that
- * is kept or read.
+ * Describes a run, with `verdict` after the statistics. The violations come last, because the end of a log is
+ * often all that is kept or read.
  */
 export function summary(result: ChaosResult, verdict: string): string {
   const { report, journals, violations, undecided, records } = result;
@@ -34,7 +34,10 @@ export function summary(result: ChaosResult, verdict: string): string {
   ].join('\n');
 }
 
-/** Fails a test if the run has violations. It throws instead of using `expect`, which would print a diff after the violations. */
+/**
+ * Fails a test if the run has violations. It throws instead of using `expect`, which would print a diff after
+ * the violations.
+ */
 export function assertNoViolations(result: ChaosResult, seed: number): void {
   const { length } = result.violations;
   if (length === 0) return;

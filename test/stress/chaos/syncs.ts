@@ -1,7 +1,8 @@
 import { open } from 'node:fs/promises';
 
 /**
- * Patches Node's file handles, so that every sync in this process fails while `fail` is true. Writes fail too, because they may use O_DSYNC, but only after they have taken effect.
+ * Patches Node's file handles, so that every sync in this process fails while `fail` is true. Writes fail
+ * too, because they may use O_DSYNC, but only after they have taken effect.
  */
 export async function breakableSyncs(): Promise<{ fail: boolean }> {
   const syncs = { fail: false };

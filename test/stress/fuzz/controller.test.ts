@@ -5,13 +5,18 @@ import { H, IN_USE, L, peer, TIMING } from '../../support/core/cluster.js';
 import { arbitraryRequest } from '../../support/messages.js';
 import { anyJson, FUZZ, prototypes } from './hostile.js';
 
-/** The roles in which a node is tested. Its cluster consists of `a:1`, `b:1` and `c:1`, and the generated messages use these ids too. */
+/**
+ * The roles in which a node is tested. Its cluster consists of `a:1`, `b:1` and `c:1`, and the generated
+ * messages use these ids too.
+ */
 const ROLES = ['starting', 'follower', 'following', 'candidate', 'leader', 'rejoining'] as const;
 type Role = (typeof ROLES)[number];
 
 const NOW = 2 * L;
 
-/** Returns a node in `role` with its controller. `captureState` returns a copy of the node's observable state. */
+/**
+ * Returns a node in `role` with its controller. `captureState` returns a copy of the node's observable state.
+ */
 function peerIn(role: Role) {
   const peers = new RaftPeerSet({ local: 'a:1', members: ['a:1', 'b:1', 'c:1'] });
   const stored: StoredState | null = role === 'rejoining' ? null : { ...IN_USE, term: 3 };
@@ -39,7 +44,8 @@ function peerIn(role: Role) {
       rejoining: core.rejoining,
       outputs: core.takeOutputs(),
       events,
-      // A pre-vote has no side effects, and reveals whether the node is still bound by its promise not to vote.
+      // A pre-vote has no side effects, and reveals whether the node is still bound by its promise not to
+      // vote.
       promise: promiseOf(core),
     });
   // The first call refreshes the lazily computed remaining times.
@@ -93,7 +99,8 @@ describe(`RaftController (seed ${FUZZ.seed})`, () => {
         if ('code' in reply) codes.add(reply.code);
         expect('code' in reply ? reply.code : '').not.toBe('INTERNAL');
         expect(JSON.stringify(reply).length).toBeLessThan(3_000);
-        // Only one rejection changes state: a node with an empty store remembers the sender's term, so that fencing tokens keep rising.
+        // Only one rejection changes state: a node with an empty store remembers the sender's term, so that
+        // fencing tokens keep rising.
         if ('code' in reply && reply.code === 'REJOINING') {
           const {
             type,

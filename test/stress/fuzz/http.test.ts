@@ -10,7 +10,10 @@ import { exchange, post, type RawResponse, responses } from './raw.js';
 import { type Attack, attack, BODY_LIMIT, pieces, TYPE } from './requests.js';
 
 const SECRET = 'a secret of some length';
-/** Half the usual number of runs, because each attack needs its own connection, and many stay open until the client times out. */
+/**
+ * Half the usual number of runs, because each attack needs its own connection, and many stay open until the
+ * client times out.
+ */
 const ATTACKS = Math.ceil(FUZZ.numRuns / 2);
 /** Concurrent connections. */
 const CONCURRENCY = 16;
@@ -46,7 +49,10 @@ const CODES: ReadonlySet<string> = new Set([
   ...['REFUSED_TRANSFER', 'NOT_A_VOTER', 'BUSY', 'UNREACHABLE'],
 ]);
 
-/** Checks a response's status or error code. Node's HTTP server rejects some requests itself, with an empty or non-JSON body. */
+/**
+ * Checks a response's status or error code. Node's HTTP server rejects some requests itself, with an empty or
+ * non-JSON body.
+ */
 function expectAcceptable({ status, head, body }: RawResponse): void {
   if (!/content-type: application\//i.test(head)) {
     expect([100, 400, 408, 413, 417, 431, 505]).toContain(status);

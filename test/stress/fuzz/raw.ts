@@ -9,7 +9,10 @@ export interface Exchange {
 
 /** How long a client that keeps the connection open waits for a response that may never come. */
 const IDLE_TIMEOUT_MS = 150;
-/** How long a client waits for the server after a half-close. The timeout can be generous, because the server always responds and closes. */
+/**
+ * How long a client waits for the server after a half-close. The timeout can be generous, because the server
+ * always responds and closes.
+ */
 const CLOSE_TIMEOUT_MS = 10_000;
 
 /** Sends `chunks` on a new connection, and reads until the server closes it or goes silent. */

@@ -62,7 +62,10 @@ const parts = fc.record({
   signature,
 });
 
-/** An upgrade request, the bytes that immediately follow it, and the positions at which the data is split into separate writes. */
+/**
+ * An upgrade request, the bytes that immediately follow it, and the positions at which the data is split into
+ * separate writes.
+ */
 export const upgrade = fc.record({
   parts,
   tail: fc.uint8Array({ maxLength: 40 }),

@@ -129,7 +129,10 @@ test(`WebSocketTransport delivers requests unchanged until the first protocol er
   await expectServing();
 });
 
-/** Checks that the requests were delivered in order. A request that reuses an id may be missing, because it is rejected while the earlier request is pending. */
+/**
+ * Checks that the requests were delivered in order. A request that reuses an id may be missing, because it is
+ * rejected while the earlier request is pending.
+ */
 function expectDelivered(
   received: readonly string[],
   sent: readonly { readonly id: number; readonly request: string }[],

@@ -30,7 +30,10 @@ function largest(part: (at: number) => string, head = '[', tail = ']'): string {
   return long(LARGEST - head.length - tail.length - part(999_999).length, part, head, tail);
 }
 
-/** Returns JSON objects nested `levels` deep. Each has many fields, and all of the closing braces come at the end. */
+/**
+ * Returns JSON objects nested `levels` deep. Each has many fields, and all of the closing braces come at the
+ * end.
+ */
 function nested(levels: number): string {
   const fields = long(60_000, (at) => `"${nameOf(at)}":0`, '', '');
   return `{${fields},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
@@ -91,7 +94,10 @@ async function openWebSocket(ip: string): Promise<WebSocket> {
   return socket;
 }
 
-/** Returns a function that sends `count` messages over one connection, then waits until all have arrived or the connection closes. */
+/**
+ * Returns a function that sends `count` messages over one connection, then waits until all have arrived or
+ * the connection closes.
+ */
 function flood(count: number, send: (socket: WebSocket) => void): CostlyInput['send'] {
   return async (ip) => {
     const socket = await openWebSocket(ip);

@@ -1,6 +1,9 @@
 import type { PeerSnapshot, RaftRequest } from 'raftbeat';
 
-/** Returns requests that claim to come from `ip`. Each would change the term, vote, leader or data if it were accepted. */
+/**
+ * Returns requests that claim to come from `ip`. Each would change the term, vote, leader or data if it were
+ * accepted.
+ */
 export function forged(ip: string, term: number, key: string): readonly RaftRequest[] {
   const peer = { ip, term, state: 'LEADER', voteFor: ip, leaderDueMs: 0, heartbeatDueMs: 0 } as const;
   const candidate = { ...peer, state: 'CANDIDATE' } as const;

@@ -8,7 +8,10 @@ const VALUES: readonly unknown[] = [
   JSON.parse('{"__proto__":{"isAdmin":true},"constructor":{"prototype":{"isAdmin":true}}}'),
 ];
 
-/** Returns copies of the requests with each invalid value in the fields `term`, `writes`, `peer` and `source`, or in `peer.term`. */
+/**
+ * Returns copies of the requests with each invalid value in the fields `term`, `writes`, `peer` and `source`,
+ * or in `peer.term`.
+ */
 export function withInvalidValues(requests: readonly RaftRequest[]): readonly RaftRequest[] {
   return requests.flatMap((request) =>
     VALUES.flatMap((value) => [

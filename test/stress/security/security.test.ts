@@ -163,7 +163,10 @@ test('a node disconnects silent and stalled clients, and keeps serving other cli
 
 let clientCount = 0;
 
-/** Sends `text` on a new connection, and resolves when the server disconnects. Every second client half-closes its connection after sending. */
+/**
+ * Sends `text` on a new connection, and resolves when the server disconnects. Every second client half-closes
+ * its connection after sending.
+ */
 function sendPartialRequest(ip: string, text: string): Promise<unknown> {
   const [host, port] = ip.split(':');
   const socket = connect({ host: host ?? '', port: Number(port), allowHalfOpen: true });

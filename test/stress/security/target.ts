@@ -10,7 +10,10 @@ import { endWithParent } from '../../support/parent.js';
 import { freeAddress } from '../../support/ports.js';
 
 export interface Cost {
-  /** The longest time that the event loop was blocked. It is measured in thread CPU time, to exclude other load on the machine. */
+  /**
+   * The longest time that the event loop was blocked. It is measured in thread CPU time, to exclude other
+   * load on the machine.
+   */
   readonly longestMs: number;
   /** How much the process has grown, in bytes. */
   readonly bytes: number;
@@ -26,7 +29,10 @@ const TRANSPORTS = {
 // The source maps that tsx enables make Node's own errors ten times slower.
 process.setSourceMapsEnabled(false);
 const name = process.argv[2] as keyof typeof TRANSPORTS;
-/** The interval between memory samples. Sampling on every event loop turn would cost more than the turn itself. */
+/**
+ * The interval between memory samples. Sampling on every event loop turn would cost more than the turn
+ * itself.
+ */
 const SAMPLE_INTERVAL_MS = 5;
 
 const store: RaftStore = {

@@ -7,7 +7,10 @@ import type { TransportName } from '../chaos/settings.js';
 import { until } from '../chaos/until.js';
 import type { MemberCalls, ResourceUsage } from './member.js';
 
-/** Turns off V8's compilers. Otherwise V8 keeps optimizing rarely used functions for hours, and the generated code looks like a leak. */
+/**
+ * Turns off V8's compilers. Otherwise V8 keeps optimizing rarely used functions for hours, and the generated
+ * code looks like a leak.
+ */
 const FLAGS = ['--expose-gc', '--no-opt', '--no-sparkplug', '--no-flush-bytecode'];
 /** The timeout is generous, so that other load on the machine cannot abort a long run. */
 const TIMEOUT_MS = 900_000;
@@ -69,7 +72,10 @@ export class SoakCluster {
     await this.#waitForAgreement();
   }
 
-  /** Measures the two nodes that are never killed. Each is measured as the leader of an idle cluster, when its memory use is lowest. */
+  /**
+   * Measures the two nodes that are never killed. Each is measured as the leader of an idle cluster, when its
+   * memory use is lowest.
+   */
   async sizes(): Promise<{
     readonly sizes: readonly Size[];
     readonly written: number;

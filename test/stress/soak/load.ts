@@ -45,7 +45,10 @@ export class Load {
     }
   }
 
-  /** Makes one call. Most calls are writes; the rest are removals, failing compare-and-swaps, reads, listeners and leader queries. */
+  /**
+   * Makes one call. Most calls are writes; the rest are removals, failing compare-and-swaps, reads, listeners
+   * and leader queries.
+   */
   async #call(count: number): Promise<unknown> {
     const key = `soak/${count % KEYS}`;
     const raft = this.#raft;

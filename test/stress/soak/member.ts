@@ -7,7 +7,10 @@ import { serve } from '../../support/worker.js';
 import { transportOf } from '../chaos/transport.js';
 import { Load } from './load.js';
 
-/** The size limit of the history and the log file. It is small, so that these bounded buffers fill early and do not look like leaks. */
+/**
+ * The size limit of the history and the log file. It is small, so that these bounded buffers fill early and
+ * do not look like leaks.
+ */
 const HISTORY_BYTES = 256 * 1_024;
 /** The election timeout is long, because the load saturates the CPU. */
 const LEADER_TIMEOUT_MS = 2_000;
@@ -55,7 +58,8 @@ const calls = {
   stopLoad: async () => load.end(),
   usage: async (): Promise<ResourceUsage> => {
     await delay(SETTLE_MS);
-    // Collect garbage twice, because some objects are released only after the first pass has run their finalizers.
+    // Collect garbage twice, because some objects are released only after the first pass has run their
+    // finalizers.
     for (let pass = 0; pass < 2; pass++) {
       globalThis.gc?.();
       await delay(0);

@@ -6,7 +6,10 @@ import type { TransportName } from '../chaos/settings.js';
 import { type Size, SoakCluster } from './cluster.js';
 import { type Point, type Slope, slopeOf } from './slope.js';
 
-/** The directory for each run's files. It is inside node_modules, so that the program can resolve its dependencies. */
+/**
+ * The directory for each run's files. It is inside node_modules, so that the program can resolve its
+ * dependencies.
+ */
 const CACHE_DIR = fileURLToPath(new URL('../../../node_modules/.cache/raftbeat/', import.meta.url));
 const MEMBER = fileURLToPath(new URL('member.ts', import.meta.url));
 

@@ -50,7 +50,9 @@ interface LateReply {
   readonly send: () => void;
 }
 
-/** A core with a disk that records its events and outcomes. Its registry, if any, starts with a member list. */
+/**
+ * A core with a disk that records its events and outcomes. Its registry, if any, starts with a member list.
+ */
 export class CoreNode extends CoreWithDisk {
   /** The outcomes of this node's writes and reads, by call id. */
   readonly answers = new Map<number, Result>();
@@ -108,7 +110,10 @@ interface Mail {
   readonly deliver: () => void;
 }
 
-/** A cluster of pure cores on virtual time. Messages take `LATENCY` ms, saves take no time, and random numbers are 0. */
+/**
+ * A cluster of pure cores on virtual time. Messages take `LATENCY` ms, saves take no time, and random numbers
+ * are 0.
+ */
 export class CoreCluster {
   now = 0;
   readonly members: readonly (string | Member)[];
@@ -188,7 +193,10 @@ export class CoreCluster {
     return id;
   }
 
-  /** Submits a read to the node `ip`, and returns the id of the call. @throws the same errors as `RaftCore.read` */
+  /**
+   * Submits a read to the node `ip`, and returns the id of the call.
+   * @throws the same errors as `RaftCore.read`
+   */
   read(ip: string, key: string, answered: (result: Result) => void = () => {}): number {
     const id = this.node(ip).newCall(answered);
     try {
@@ -230,7 +238,10 @@ export class CoreCluster {
     this.now = end;
   }
 
-  /** Advances time until `holds` returns true, and returns the elapsed milliseconds. Throws if that takes longer than `ms`. */
+  /**
+   * Advances time until `holds` returns true, and returns the elapsed milliseconds. Throws if that takes
+   * longer than `ms`.
+   */
   runUntil(holds: () => boolean, ms = 10 * L): number {
     const start = this.now;
     while (!holds()) {

@@ -30,8 +30,8 @@ export interface CoreOptions
 export type Result = AnswerOutput['result'];
 
 /**
- * A real core with an in-memory disk, for one process lifetime. Tests decide when its outputs run. The playground
- * bundles this file for a browser, so it must not import Node modules or vitest.
+ * A real core with an in-memory disk, for one process lifetime. Tests decide when its outputs run. The
+ * playground bundles this file for a browser, so it must not import Node modules or vitest.
  */
 export class CoreWithDisk {
   readonly ip: string;
@@ -90,7 +90,10 @@ export class CoreWithDisk {
     return id;
   }
 
-  /** Passes an outcome to its callback. The callback stays registered, so that tests can detect a second outcome. */
+  /**
+   * Passes an outcome to its callback. The callback stays registered, so that tests can detect a second
+   * outcome.
+   */
   completeCall({ id, result }: AnswerOutput): void {
     this.#callers.get(id)?.(result);
   }

@@ -32,8 +32,8 @@ export function catchRejection<T>(input: () => T): T | RaftError {
 }
 
 /**
- * Passes a request to the core that receives it, and returns the reply or the rejection. Forwarded writes and reads
- * do not go through this function, because the core answers them later, with an output.
+ * Passes a request to the core that receives it, and returns the reply or the rejection. Forwarded writes and
+ * reads do not go through this function, because the core answers them later, with an output.
  */
 export function deliverRequest(core: RaftCore, request: RaftRequest, now: number): RaftReply | RaftError {
   return catchRejection(() => {

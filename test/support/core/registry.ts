@@ -92,7 +92,10 @@ export function formatResult(result: Result | undefined): string {
 
 type RequestOf<Type extends RaftRequest['type']> = Extract<RaftRequest, { type: Type }>;
 
-/** Runs the single node `a:1` with a registry. Its peers are not running, so the test supplies every message that it receives. */
+/**
+ * Runs the single node `a:1` with a registry. Its peers are not running, so the test supplies every message
+ * that it receives.
+ */
 export class RegistryFixture {
   readonly cluster: CoreCluster;
   readonly #members: readonly string[];
@@ -193,7 +196,10 @@ export class RegistryFixture {
 
   // ---- As a leader
 
-  /** Makes the node the leader, and returns its term. All peers vote for it and acknowledge a heartbeat without data. */
+  /**
+   * Makes the node the leader, and returns its term. All peers vote for it and acknowledge a heartbeat
+   * without data.
+   */
   lead(): number {
     this.elect();
     for (const other of this.others) this.ack(other);
@@ -214,7 +220,10 @@ export class RegistryFixture {
     this.input(() => this.node.core.receivedVoteReply(from, reply, this.cluster.now));
   }
 
-  /** Delivers an acknowledgement from `from` for a heartbeat sent just now. With `match`, the peer also reports that it holds the log up to that revision. */
+  /**
+   * Delivers an acknowledgement from `from` for a heartbeat sent just now. With `match`, the peer also
+   * reports that it holds the log up to that revision.
+   */
   ack(
     from: string,
     match?: string,

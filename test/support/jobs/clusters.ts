@@ -28,7 +28,10 @@ export interface PeerCluster extends JobCluster {
 
 export const HANDOVER_MS = 3 * L;
 
-/** Creates `size` members on virtual time, not yet started, with an election timeout of `L` and `handoverMs: HANDOVER_MS`. */
+/**
+ * Creates `size` members on virtual time, not yet started, with an election timeout of `L` and
+ * `handoverMs: HANDOVER_MS`.
+ */
 export type CreateCluster<Cluster = JobCluster> = (size: number) => Cluster;
 
 const OPTIONS = { handoverMs: HANDOVER_MS, heartbeatMs: L / 4 };

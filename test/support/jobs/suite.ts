@@ -281,7 +281,10 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a job that fails everywhere`, () => {
-    /** Runs a failing job until it has failed on every node. The job fails after `failsAfterMs`, except on the members in `healthy`. */
+    /**
+     * Runs a failing job until it has failed on every node. The job fails after `failsAfterMs`, except on the
+     * members in `healthy`.
+     */
     async function failEverywhere(failsAfterMs = 0) {
       const cluster = await startCluster(create(3));
       const { world, members, sleep } = cluster;

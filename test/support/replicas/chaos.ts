@@ -2,14 +2,16 @@ import assert from 'node:assert/strict';
 import { type Fate, ReplicaCluster, type SimProcess, TIMEOUT } from '../virtual/replica-cluster.js';
 
 /**
- * Injects 10 random faults among replicas with drifting clocks, then asserts that all running replicas agree on a leader.
+ * Injects 10 random faults among replicas with drifting clocks, then asserts that all running replicas agree
+ * on a leader.
  *
  * @returns the number of leaderships
  */
 export async function runChaos(seed: number): Promise<number> {
   const world = new ReplicaCluster(seed);
   const { random } = world;
-  // The record is deleted only in runs whose replicas are all alike. A deletion is safe only if their timeouts are equal, and tokens keep increasing only if their wall clocks are similar.
+  // The record is deleted only in runs whose replicas are all alike. A deletion is safe only if their
+  // timeouts are equal, and tokens keep increasing only if their wall clocks are similar.
   const isUniform = seed % 4 === 0;
   const start = (): SimProcess =>
     world.start(

@@ -8,7 +8,9 @@ const FLAGS = [
   ...['--disable-background-networking', '--disable-component-update', '--disable-sync'],
 ];
 
-/** The timeout of browser operations. It is long enough that only a hang reaches it, even on a slow machine. */
+/**
+ * The timeout of browser operations. It is long enough that only a hang reaches it, even on a slow machine.
+ */
 export const PATIENCE_MS = 120_000;
 
 /** The shared browser, once it has been launched. It resolves with null if Chromium is unavailable. */

@@ -61,7 +61,9 @@ export class Kubernetes {
     });
   }
 
-  /** Creates a service account that may use `verbs` on the Lease named `lease`, or by default on all Leases. */
+  /**
+   * Creates a service account that may use `verbs` on the Lease named `lease`, or by default on all Leases.
+   */
   async account(verbs: readonly string[] = ALL_VERBS, lease?: string): Promise<Account> {
     const name = `account-${crypto.randomUUID()}`;
     await this.kubectl(`create serviceaccount ${name}`);

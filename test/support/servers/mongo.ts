@@ -50,7 +50,10 @@ export class ReplicaSet {
     return set;
   }
 
-  /** The connection string. Its write concern and read preference are unsafe on purpose, to test that `inMongo` overrides them. */
+  /**
+   * The connection string. Its write concern and read preference are unsafe on purpose, to test that
+   * `inMongo` overrides them.
+   */
   get url(): string {
     const hosts = this.members.map(({ address }) => address);
     return `mongodb://${hosts}/test?replicaSet=test&w=1&readPreference=secondaryPreferred`;

@@ -29,7 +29,10 @@ export interface Postgres {
   end(): Promise<void>;
 }
 
-/** Starts a temporary server on loopback, without fsync unless `settings` enable it. Every role except `postgres` needs a password. */
+/**
+ * Starts a temporary server on loopback, without fsync unless `settings` enable it. Every role except
+ * `postgres` needs a password.
+ */
 export function startPostgres(...settings: readonly string[]): Promise<Postgres> {
   return launch(['initdb', '-U', 'postgres', '-A', 'trust', '--no-sync'], settings);
 }
@@ -84,7 +87,10 @@ async function launch([program, ...args]: readonly string[], settings: readonly 
   };
 }
 
-/** Returns spawn options that switch from root to the user `postgres`, because PostgreSQL and PgBouncer refuse to run as root. */
+/**
+ * Returns spawn options that switch from root to the user `postgres`, because PostgreSQL and PgBouncer refuse
+ * to run as root.
+ */
 export function otherThanRoot(): { readonly uid?: number } {
   if (process.getuid?.() !== 0) return {};
   return { uid: Number(execFileSync('id', ['-u', 'postgres'], { encoding: 'utf8' })) };

@@ -8,7 +8,10 @@ import { World } from './time.js';
 
 type Options = Partial<RaftNodeOptions>;
 
-/** Runs nodes or hosts on virtual time. Each start creates a new process. Its store is empty, unless the test passes a store or has called `keepStores()`. */
+/**
+ * Runs nodes or hosts on virtual time. Each start creates a new process. Its store is empty, unless the test
+ * passes a store or has called `keepStores()`.
+ */
 export class Deployment {
   readonly world = new World();
   readonly network = new Network(this.world);

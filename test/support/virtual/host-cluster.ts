@@ -72,13 +72,19 @@ export function namesOf(count: number): readonly string[] {
 /** The messages in the current test that revealed unsaved state. */
 const tooEarly: string[] = [];
 
-/** Makes each test in the file fail if a host sends state that it has not yet saved (protocol rule D4), or if a rejection goes unhandled. */
+/**
+ * Makes each test in the file fail if a host sends state that it has not yet saved (protocol rule D4), or if
+ * a rejection goes unhandled.
+ */
 export function checkHosts(): void {
   forbidUnhandledRejections();
   afterEach(() => expect(tooEarly.splice(0)).toEqual([]));
 }
 
-/** A cluster of hosts on virtual time. It checks that each outbound message contains only state that the sender has saved (protocol rule D4). */
+/**
+ * A cluster of hosts on virtual time. It checks that each outbound message contains only state that the
+ * sender has saved (protocol rule D4).
+ */
 export class HostCluster {
   readonly world = new World();
   readonly network = new Network(this.world);
@@ -188,7 +194,8 @@ export class HostCluster {
     const store = new TestGroupStore();
     const transport = new TestTransport(this.network, process);
     let draws = ip.charCodeAt(0);
-    // The sequence depends on the host's id, so each process gets its own id. The values are small, so they barely affect timing.
+    // The sequence depends on the host's id, so each process gets its own id. The values are small, so they
+    // barely affect timing.
     const random = (): number => ((draws++ * 7_919) % 97) / 1_000;
     const clock: Clock = process;
     const raft = new RaftHost({ ...TIMING, ip, store, transport, clock, random, ...options });

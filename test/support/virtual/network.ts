@@ -99,7 +99,9 @@ export class Network {
     return this.#serving.has(ip);
   }
 
-  /** Delivers `request` to the node `to` immediately, bypassing the network's rules, and returns the reply. */
+  /**
+   * Delivers `request` to the node `to` immediately, bypassing the network's rules, and returns the reply.
+   */
   receive(to: string, request: unknown, gone?: AbortSignal): Promise<unknown> {
     const serving = this.#serving.get(to);
     if (serving === undefined) throw new Error(`${to} does not serve`);
@@ -173,7 +175,10 @@ export class TestTransport implements Transport {
   stopFault: Fault | null = null;
   starts = 0;
   stops = 0;
-  /** The node's handler for inbound requests. It is kept after `stop()`, so that tests can call a stopped node. */
+  /**
+   * The node's handler for inbound requests. It is kept after `stop()`, so that tests can call a stopped
+   * node.
+   */
   receive: Receive | null = null;
   /** If set, `start()` does not resolve until this promise does. */
   startGate: Promise<void> | null = null;

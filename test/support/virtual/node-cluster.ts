@@ -24,7 +24,10 @@ export interface Peer {
   readonly errors: RaftError[];
 }
 
-/** Returns a deterministic substitute for `Math.random`. Its values differ, so each process gets its own id, but they are too small to affect timing. */
+/**
+ * Returns a deterministic substitute for `Math.random`. Its values differ, so each process gets its own id,
+ * but they are too small to affect timing.
+ */
 export function smallNumbers(): () => number {
   let draws = 0;
   return () => (++draws % 1_000) / 1_000_000;
@@ -38,8 +41,8 @@ export interface NodeClusterOptions extends Partial<RaftNodeOptions> {
 }
 
 /**
- * A cluster of nodes on virtual time. Each outbound message must contain only state that the sender has saved (protocol rule D4).
- * `tooEarly` collects the messages that break this rule.
+ * A cluster of nodes on virtual time. Each outbound message must contain only state that the sender has saved
+ * (protocol rule D4). `tooEarly` collects the messages that break this rule.
  */
 export class NodeCluster {
   readonly world = new World();

@@ -86,7 +86,10 @@ export class SimProcess {
   }
 }
 
-/** Runs replicas on virtual time. After every event it asserts that there is at most one leader, and that tokens only increase. */
+/**
+ * Runs replicas on virtual time. After every event it asserts that there is at most one leader, and that
+ * tokens only increase.
+ */
 export class ReplicaCluster {
   readonly scheduler = new Scheduler();
   readonly record = new MemoryRecord();
@@ -104,7 +107,10 @@ export class ReplicaCluster {
     return this.scheduler.now;
   }
 
-  /** The process that holds a valid lease. Paused and crashed processes count too, because it must be safe to resume them at any moment. */
+  /**
+   * The process that holds a valid lease. Paused and crashed processes count too, because it must be safe to
+   * resume them at any moment.
+   */
   get leader(): SimProcess | undefined {
     const leaders = this.processes.filter(({ replica }) => replica.leaseLeftMs > 0);
     assert.ok(leaders.length <= 1, `split brain at ${this.now} ms`);

@@ -2,7 +2,10 @@ import type { PeerSnapshot, RaftRequest } from 'raftbeat';
 import type { Beats, GroupRequest } from '../../../src/core/messages.js';
 import { B, H, L } from '../constants.js';
 
-/** Returns the snapshot that a node sends about itself in a message. By default it describes a follower at term 0. */
+/**
+ * Returns the snapshot that a node sends about itself in a message. By default it describes a follower at
+ * term 0.
+ */
 export function peer(ip: string, fields: Partial<PeerSnapshot> = {}): PeerSnapshot {
   return { ip, state: 'FOLLOWER', term: 0, voteFor: null, leaderDueMs: L, heartbeatDueMs: H, ...fields };
 }

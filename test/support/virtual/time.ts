@@ -14,8 +14,8 @@ interface Mail {
 }
 
 /**
- * A virtual process with its own clocks and event loop. As in Node.js, each turn runs due timers, then I/O ("mail"),
- * then `afterMail` callbacks.
+ * A virtual process with its own clocks and event loop. As in Node.js, each turn runs due timers, then I/O
+ * ("mail"), then `afterMail` callbacks.
  */
 export class VirtualProcess implements Clock {
   readonly #time: () => number;

@@ -8,7 +8,10 @@ import { deliverReply, deliverRequest } from '../../support/core/delivery.js';
 const L = 500;
 const IPS = ['a', 'b', 'c'] as const;
 
-/** Traces an election among three cores that start at term 1. Each message and save takes 1 ms of virtual time. */
+/**
+ * Traces an election among three cores that start at term 1. Each message and save takes 1 ms of virtual
+ * time.
+ */
 function elect(untilMs: number): string {
   const lines: string[] = [];
   const dueNextMs: (() => void)[] = [];

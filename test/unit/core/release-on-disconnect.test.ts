@@ -134,7 +134,10 @@ describe('a leader that loses the connection to a follower', () => {
     expect(cluster.node(leader).events.at(-1)).toMatch(/^leaderLost/);
   });
 
-  /** Returns a leader that was elected after two election timeouts. B acknowledged its first heartbeat, and C disconnected two heartbeats later. */
+  /**
+   * Returns a leader that was elected after two election timeouts. B acknowledged its first heartbeat, and C
+   * disconnected two heartbeats later.
+   */
   function withoutC(): CoreNode {
     const node = winner(2 * L, [A, B, C], RELEASE);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);

@@ -8,7 +8,10 @@ import { SEED } from '../../support/messages.js';
 const ELECTED = 2 * L;
 const OBSERVER = 'o:1';
 
-/** Returns the winner of an election among four voters and an observer, together with the shared lease of its host. */
+/**
+ * Returns the winner of an election among four voters and an observer, together with the shared lease of its
+ * host.
+ */
 function elected(acknowledgedBy: readonly string[] = [B, C]) {
   const { core } = winner(ELECTED, [A, B, C, D, { ip: OBSERVER, observer: true }], { group: 'g' });
   const shared = new SharedLease(core.peers, core.timing);

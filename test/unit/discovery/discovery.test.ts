@@ -5,7 +5,10 @@ import { byAddress, byFile, Discovery, type Find, type FoundPeer } from 'raftbea
 import { afterEach, expect, test } from 'vitest';
 import { cleanups, rejection } from '../../support/transports/http.js';
 
-/** A `Discovery` whose lookups return `peers`, or throw if that is an error. It records the events that are emitted. */
+/**
+ * A `Discovery` whose lookups return `peers`, or throw if that is an error. It records the events that are
+ * emitted.
+ */
 class FakeSource {
   peers: readonly (string | FoundPeer)[] | Error;
   readonly discovery: Discovery;
@@ -118,7 +121,10 @@ function newDirectory(): string {
   return directory;
 }
 
-/** Returns a discovery that refreshes only once an hour, so that any earlier lookup must come from a change notification. */
+/**
+ * Returns a discovery that refreshes only once an hour, so that any earlier lookup must come from a change
+ * notification.
+ */
 function withHourlyRefresh(find: Find): Discovery {
   const discovery = new Discovery({ find, refreshMs: 3_600_000 });
   cleanups.push(() => discovery.close());

@@ -4,7 +4,10 @@ import { expect, test, vi } from 'vitest';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { cleanups, rejection } from '../../support/transports/http.js';
 
-/** Starts a cluster whose nodes all call `follow`. A test sets `source.peers` to change the result of their lookups. */
+/**
+ * Starts a cluster whose nodes all call `follow`. A test sets `source.peers` to change the result of their
+ * lookups.
+ */
 async function cluster(seeds: readonly string[], removeAfterMs?: number) {
   const network = new MemoryNetwork();
   const nodes = new Map<string, RaftNode>();

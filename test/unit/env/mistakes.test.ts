@@ -14,7 +14,10 @@ const NODE = { RAFTBEAT_MEMBERS: '127.0.0.1:1' };
 const braced = (name: string) => `\${${name}}`;
 const warningsOf = (env: object, given = {}) => readSettings({ ...NODE, ...env }, given).warnings;
 
-/** Returns the names that `node --env-file` can give to the first variable of a file that starts with a byte order mark. */
+/**
+ * Returns the names that `node --env-file` can give to the first variable of a file that starts with a byte
+ * order mark.
+ */
 const markedNames = (name: string) =>
   ['', 'export ', 'export  ', '  ', '# billing\n', '\n# billing\n\n'].map(
     (before) => `\uFEFF${before}${name}`,

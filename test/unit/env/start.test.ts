@@ -1,4 +1,5 @@
-// These tests run on a fake clock, without sockets or files. `from-env.test.ts` has the tests with a real port and store.
+// These tests run on a fake clock, without sockets or files. `from-env.test.ts` has the tests with a real
+// port and store.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type Clock, MemoryStore, RaftError, type RaftWarning } from 'raftbeat';
 import { type EnvOptions, fromEnv } from 'raftbeat/env';

@@ -6,8 +6,8 @@ import { beat, candidate, leaderOf } from '../../support/core/helpers.js';
 import { SEED } from '../../support/messages.js';
 
 /**
- * Checks the property that CoalescedHeartbeats relies on. A core that receives only the latest heartbeat or replies,
- * just before its next input or deadline, behaves like one that received them all on arrival.
+ * Checks the property that CoalescedHeartbeats relies on. A core that receives only the latest heartbeat or
+ * replies, just before its next input or deadline, behaves like one that received them all on arrival.
  */
 
 type From = typeof B | typeof C;
@@ -56,7 +56,10 @@ function stepsOf(news: fc.Arbitrary<Step>): fc.Arbitrary<readonly Step[]> {
 
 type Input = (host: CoreNode) => unknown;
 
-/** Two cores that get the same inputs. The eager core gets each input immediately, and the lazy core as late as possible. */
+/**
+ * Two cores that get the same inputs. The eager core gets each input immediately, and the lazy core as late
+ * as possible.
+ */
 class Pair {
   now = 0;
   /** How many inputs the lazy core skipped. */
@@ -120,7 +123,10 @@ class Pair {
     return this.#lazy.self.term;
   }
 
-  /** Returns the eager core's next deadline. It is never earlier than the deadline that IdleGroups assumes for the lazy core. */
+  /**
+   * Returns the eager core's next deadline. It is never earlier than the deadline that IdleGroups assumes for
+   * the lazy core.
+   */
   #due(): number {
     return this.#eager.core.nextDeadline();
   }
@@ -190,7 +196,10 @@ class Pair {
     }
   }
 
-  /** Delivers a heartbeat or reply to the eager core, which must produce no output, and defers it for the lazy core. */
+  /**
+   * Delivers a heartbeat or reply to the eager core, which must produce no output, and defers it for the lazy
+   * core.
+   */
   #defer(from: From, input: Input): void {
     if (this.#deferred.has(from)) this.skipped++;
     input(this.#eager);

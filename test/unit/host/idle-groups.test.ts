@@ -15,7 +15,10 @@ async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] =
   expect(led).not.toEqual([]);
   await hosts.advance(10 * L);
   for (const { events } of hosts.sites) events.length = 0;
-  /** Returns the groups for which `ip` has lost A as leader. It reads only events, because querying an idle group would wake it. */
+  /**
+   * Returns the groups for which `ip` has lost A as leader. It reads only events, because querying an idle
+   * group would wake it.
+   */
   const lostAt = (ip: string) =>
     led.filter((name) => hosts.site(ip).events.some((event) => event.startsWith(`${name} leaderLost ${A}`)));
   return { hosts, led, lostAt };

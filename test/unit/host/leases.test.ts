@@ -208,7 +208,8 @@ test('leadership survives any stall shorter than the remaining lease', async () 
   const events = hosts.sites.map((one) => one.events.length);
   for (let time = 0; time < 15; time++) {
     await hosts.advance(L + 37);
-    // Stall just after a heartbeat is sent. Its replies stay unread, so the lease dates from the previous heartbeat.
+    // Stall just after a heartbeat is sent. Its replies stay unread, so the lease dates from the previous
+    // heartbeat.
     await hosts.until(() => hosts.sent(B, 'beats').at(-1)?.at === hosts.now);
     site.process.stall();
     await hosts.advance(L / 2 - 20);

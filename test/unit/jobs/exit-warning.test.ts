@@ -6,7 +6,9 @@ import { gate, settle } from '../../support/promises.js';
 
 const TIMING = { leaderTimeoutMs: 100 };
 
-/** Starts a job on `raft`, and calls `stop()`. The returned function lets the job end, and waits for the stop. */
+/**
+ * Starts a job on `raft`, and calls `stop()`. The returned function lets the job end, and waits for the stop.
+ */
 async function stopDuringJob(raft: Elector & { stop(): Promise<void> }): Promise<() => Promise<void>> {
   const step = gate();
   void raft.whileLeader(() => step.shut);

@@ -23,7 +23,10 @@ import { beat, peer } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
 
-/** Returns a controller for a core that has no driver and is past its startup wait. `inputs` counts the calls that reach the core. */
+/**
+ * Returns a controller for a core that has no driver and is past its startup wait. `inputs` counts the calls
+ * that reach the core.
+ */
 function bareController() {
   const peers = new RaftPeerSet({ local: A, members: [{ ip: A, priority: 0 }, B, C] });
   const core = new RaftCore({ peers, random: () => 0, timing: TIMING, stored: IN_USE });

@@ -30,7 +30,8 @@ describe('a node with an empty store', () => {
       type === 'peer' ? { does: 'carry', replyMs: 3.9 * L } : null,
     );
     await cluster.start();
-    // Allow for the startup wait, one round trip to found the cluster, and another to confirm that the peers have founded it too.
+    // Allow for the startup wait, one round trip to found the cluster, and another to confirm that the peers
+    // have founded it too.
     await cluster.until(() => cluster.leaders.length === 1, 9.5 * L);
     expect(cluster.leaders).toHaveLength(1);
   });

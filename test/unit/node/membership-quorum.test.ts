@@ -179,7 +179,9 @@ describe('a leader that removes itself', () => {
 
 describe('a leader that removes itself while its only successor lags behind the witnesses', () => {
   const WITH_WITNESSES = [B, { ip: C, priority: 0 }, { ip: D, priority: 0 }];
-  /** Delays by `ms` the reply to each heartbeat that carries batches to b:1. Other heartbeats are unaffected. */
+  /**
+   * Delays by `ms` the reply to each heartbeat that carries batches to b:1. Other heartbeats are unaffected.
+   */
   const delayData = (cluster: Deployment, ms: number) =>
     cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length
@@ -187,7 +189,10 @@ describe('a leader that removes itself while its only successor lags behind the 
         : null,
     );
 
-  /** Returns a cluster in which b:1 has just restarted and is `batches` batches behind. Each batch takes `ms` to replicate. */
+  /**
+   * Returns a cluster in which b:1 has just restarted and is `batches` batches behind. Each batch takes `ms`
+   * to replicate.
+   */
   async function withLaggingSuccessor(batches: number, ms: number, sendBeatOnly = false) {
     const cluster = await ledByA(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
     await cluster.stop(B);

@@ -8,7 +8,10 @@ const key = 'com.alibaba.nacos.naming.domains.meta.a';
 const value = { name: 'a' };
 const refused = new RaftError('TIMEOUT', 'no majority', { cause: new Error('refused') });
 
-/** Returns a NacosRegistry whose core has no driver, and the requests that the registry forwards to the leader. */
+/**
+ * Returns a NacosRegistry whose core has no driver, and the requests that the registry forwards to the
+ * leader.
+ */
 function registry(leader: string | null, rules: RulesName = 'nacos') {
   const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules });
   const core = new RaftCore({

@@ -16,7 +16,10 @@ async function withData(members: readonly (string | { ip: string; priority: numb
   return cluster;
 }
 
-/** Runs `recoverCluster` on the node that the health text of `adviser` recommends. Restarts that node alone, and returns its keys. */
+/**
+ * Runs `recoverCluster` on the node that the health text of `adviser` recommends. Restarts that node alone,
+ * and returns its keys.
+ */
 async function followAdvice(cluster: Deployment, adviser: string) {
   const { text } = cluster.health(adviser);
   const ip = text.match(/raftbeat recover (\S+) PATH/)?.[1];

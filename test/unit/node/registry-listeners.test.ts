@@ -12,7 +12,10 @@ forbidUnhandledRejections();
 type Pattern = Parameters<RaftNode['listen']>[0];
 type Listener = Parameters<RaftNode['listen']>[1];
 
-/** Adds a listener, and returns a log of its calls. `k=1@2` means key k, value 1, timestamp 2; `k gone` is a removal. */
+/**
+ * Adds a listener, and returns a log of its calls. `k=1@2` means key k, value 1, timestamp 2; `k gone` is a
+ * removal.
+ */
 function listen(node: RaftNode, pattern: Pattern = { prefix: '' }): string[] {
   const calls: string[] = [];
   node.listen(pattern, recordingTo(calls));
@@ -343,8 +346,8 @@ describe('across restarts, a registry listener', () => {
 
 describe('getDatum() and keys()', () => {
   /**
-   * Stops a follower that has already returned `k` = 2, lets `spoil` modify its store, and restarts it. Returns every
-   * distinct result of `getDatum()` and `keys()` from the stop onward.
+   * Stops a follower that has already returned `k` = 2, lets `spoil` modify its store, and restarts it.
+   * Returns every distinct result of `getDatum()` and `keys()` from the stop onward.
    */
   async function readsAcrossRestart(spoil: (store: TestStore) => void) {
     const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });

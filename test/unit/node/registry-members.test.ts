@@ -10,7 +10,10 @@ forbidUnhandledRejections();
 
 const D = 'd:1';
 
-/** Returns a cluster and simulates a joining node, `d:1`. That node answers only `peer` requests, and adds the fields of `view` to its reply. */
+/**
+ * Returns a cluster and simulates a joining node, `d:1`. That node answers only `peer` requests, and adds the
+ * fields of `view` to its reply.
+ */
 async function newCluster(view: object = {}) {
   const { cluster, leader, followers } = await registryCluster();
   cluster.network.treat((_from, to, request): Treatment | null => {

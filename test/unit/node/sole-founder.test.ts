@@ -37,7 +37,10 @@ async function grown(cluster = deployment(), stopsFounder = true) {
   return cluster;
 }
 
-/** Starts a:1 as a single-node cluster that heartbeats cannot reach, and writes to it. Returns a function that heals the partition. */
+/**
+ * Starts a:1 as a single-node cluster that heartbeats cannot reach, and writes to it. Returns a function that
+ * heals the partition.
+ */
 async function writeInIsolation(cluster: Deployment) {
   const heal = cluster.network.treat((_, to) => (to === A ? LOSE : null));
   await startAlone(cluster);

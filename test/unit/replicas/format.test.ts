@@ -1,4 +1,5 @@
-// These samples are leases as release 0.3.0 stores them. Every later release must honor them: add samples, but never edit one.
+// These samples are leases as release 0.3.0 stores them. Every later release must honor them: add samples,
+// but never edit one.
 import { expect, test } from 'vitest';
 import { ReplicaCluster } from '../../support/virtual/replica-cluster.js';
 

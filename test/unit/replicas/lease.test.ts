@@ -1,4 +1,5 @@
-// Tests the rules for changing the record one call at a time. The tests of whole replicas are in `replica.test.ts`.
+// Tests the rules for changing the record one call at a time. The tests of whole replicas are in
+// `replica.test.ts`.
 import { getEventListeners } from 'node:events';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';

@@ -1,4 +1,5 @@
-// The integration tests use a real replica set. These tests use a fake collection to check the requests and the handling of replies.
+// The integration tests use a real replica set. These tests use a fake collection to check the requests and
+// the handling of replies.
 import { inMongo } from 'raftbeat/replicas';
 import { expect, test, vi } from 'vitest';
 

@@ -247,7 +247,10 @@ describe('a PostgreSQL error', () => {
 });
 
 describe('once a lease has found the table', () => {
-  /** Lets a lease find the table in `public`. Then it returns the schema that `open` uses although the search path has changed. */
+  /**
+   * Lets a lease find the table in `public`. Then it returns the schema that `open` uses although the search
+   * path has changed.
+   */
   async function schemaOf(pool: LendingPool, open: () => SharedRecord): Promise<string | undefined> {
     dedicated(pool, 'not connected yet');
     await dedicated(pool).read(call);

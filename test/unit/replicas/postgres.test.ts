@@ -12,7 +12,10 @@ function leaseOn(pool: FakePool, name = 'lease') {
   const warnings: RaftWarning[] = [];
   const record = inPostgres(pool, name).dedicated?.((warning) => warnings.push(warning)) as DedicatedRecord;
   cleanups.push(() => record.close());
-  /** Makes one call with a time limit of one second, advances the clock by that second, and returns `ok` or the error's message. */
+  /**
+   * Makes one call with a time limit of one second, advances the clock by that second, and returns `ok` or
+   * the error's message.
+   */
   const read = async (): Promise<string> => {
     const call = new AbortController();
     const outcome = record.read(call).then(

@@ -2,7 +2,10 @@ import { readFile } from 'node:fs';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
 
-/** Returns a function that sets both clocks and reads `suspendAwareNow`, and a list of the jumps reported so far. */
+/**
+ * Returns a function that sets both clocks and reads `suspendAwareNow`, and a list of the jumps reported so
+ * far.
+ */
 function manualClock() {
   const shown = { now: 1_000, wall: 50_000 };
   const clock = { ...systemClock, now: () => shown.now, wallNow: () => shown.wall };

@@ -1,4 +1,5 @@
-// Jest runs tests in a separate realm, where the errors, promises and objects that Node creates fail `instanceof`.
+// Jest runs tests in a separate realm, where the errors, promises and objects that Node creates fail
+// `instanceof`.
 import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { RaftNode } from 'raftbeat';

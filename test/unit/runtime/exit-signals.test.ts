@@ -16,7 +16,8 @@ afterEach(() => {
 /** Returns a fake process with two nodes. It records each node that stops and each attempt to exit. */
 function newProcess({ pid = 7 } = {}) {
   const done: string[] = [];
-  // Keep the real `nextTick`, because the test runner may use and restore it while the fake process is installed.
+  // Keep the real `nextTick`, because the test runner may use and restore it while the fake process is
+  // installed.
   const { getBuiltinModule, nextTick } = process;
   const fake = Object.assign(new EventEmitter(), {
     pid,

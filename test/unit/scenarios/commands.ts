@@ -70,11 +70,15 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   },
   /** `beat a`: advances time to node a's next timer, and fires only that timer. */
   beat: (cluster, [ip = '']) => ring(cluster, ip),
-  /** `deliver [a->b] [vote] [answer] [newest]`: delivers the matching in-flight messages, or only the newest. */
+  /**
+   * `deliver [a->b] [vote] [answer] [newest]`: delivers the matching in-flight messages, or only the newest.
+   */
   deliver: (cluster, words) => {
     for (const mail of inFlight(cluster, words)) cluster.arrive(mail);
   },
-  /** `settle`: delivers messages, without advancing time, until only the messages delayed by `hold` remain. */
+  /**
+   * `settle`: delivers messages, without advancing time, until only the messages delayed by `hold` remain.
+   */
   settle: (cluster) => {
     for (let next = arriving(cluster); next !== undefined; next = arriving(cluster)) cluster.arrive(next);
   },
@@ -152,7 +156,10 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       (outcome) => cluster.say(`${ip} ${outcome}`),
     );
   },
-  /** `disk a stall|lag|go`: blocks node a's saves until `go`. With `lag`, the node still handles messages in the meantime. */
+  /**
+   * `disk a stall|lag|go`: blocks node a's saves until `go`. With `lag`, the node still handles messages in
+   * the meantime.
+   */
   disk: (cluster, [ip = '', what]) => {
     const process = cluster.process(ip);
     process.isDiskStalled = what !== 'go';
@@ -293,8 +300,9 @@ interface PeersCommand {
 }
 
 /**
- * `peers a b c [observer d] [priority a=2] [L a=3000] [term 3] [empty a b] [down c] [rules nacos] [bootstrap] [strict]
- * [registry maxHistorySize=400] [joiner e]`: creates the cluster. A joiner starts without a member list, and the scenario adds it later.
+ * `peers a b c [observer d] [priority a=2] [L a=3000] [term 3] [empty a b] [down c] [rules nacos] [bootstrap]
+ * [strict] [registry maxHistorySize=400] [joiner e]`: creates the cluster. A joiner starts without a member
+ * list, and the scenario adds it later.
  */
 function readPeers(words: readonly string[]): PeersCommand {
   const lists = new Map<string, string[]>();

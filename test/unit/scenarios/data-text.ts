@@ -38,7 +38,10 @@ export function beatAnswerText({ ok, match, base, last }: BeatDataReply): string
     : ` with a log mismatch; base ${revisionText(base)}, last ${revisionText(last)}`;
 }
 
-/** Formats a registry request as `write k=v t1`, `keys from 2` or `datums k 1/2`. Returns null for any other request. */
+/**
+ * Formats a registry request as `write k=v t1`, `keys from 2` or `datums k 1/2`. Returns null for any other
+ * request.
+ */
 export function askedText(request: RaftRequest): string | null {
   switch (request.type) {
     case 'writes':

@@ -32,7 +32,8 @@ interface Step {
 }
 
 /**
- * Drives a node's core from one start to the next crash, and logs what it does. Each input is followed by its outputs, its reply and its events, in that order. A stalled save blocks those steps and all later inputs.
+ * Drives a node's core from one start to the next crash, and logs what it does. Each input is followed by its
+ * outputs, its reply and its events, in that order. A stalled save blocks those steps and all later inputs.
  */
 export class Process extends CoreWithDisk {
   /** A number that is unique to this process within the scenario. */
@@ -197,7 +198,10 @@ export class Process extends CoreWithDisk {
   }
 }
 
-/** Returns a random number generator whose first `draws` results identify the process. All later results are 0, so that times are whole numbers. */
+/**
+ * Returns a random number generator whose first `draws` results identify the process. All later results are
+ * 0, so that times are whole numbers.
+ */
 function numbersThenZero(number: number, draws: number): () => number {
   let left = draws;
   return () => (left-- > 0 ? (number * ROUNDS) / 2 ** 31 : 0);

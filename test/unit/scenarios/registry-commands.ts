@@ -9,7 +9,9 @@ import type { Process } from './process.js';
 
 /** The commands for a registry (protocol, section 4). */
 export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
-  /** `publish a k v [if 3]`: writes the key k through node a, which forwards the write if it is a follower. */
+  /**
+   * `publish a k v [if 3]`: writes the key k through node a, which forwards the write if it is a follower.
+   */
   publish: (cluster, [ip = '', key = '', value, ...words]) => {
     write(cluster, ip, { key, value: JSON.stringify(value), ...condition(words) });
   },

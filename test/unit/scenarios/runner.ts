@@ -1,8 +1,8 @@
 import { Scenario } from './commands.js';
 
 /**
- * Runs a scenario file. Each block has comments (`#`), commands, a `----` line and the expected output, and ends with a
- * blank line.
+ * Runs a scenario file. Each block has comments (`#`), commands, a `----` line and the expected output, and
+ * ends with a blank line.
  *
  * @returns the same text with the actual output
  */

@@ -24,7 +24,10 @@ export function kindOf(request: RaftRequest): Kind {
   }
 }
 
-/** Each process numbers its pre-vote rounds from a different multiple of this value. Transcripts show only the remainder. */
+/**
+ * Each process numbers its pre-vote rounds from a different multiple of this value. Transcripts show only the
+ * remainder.
+ */
 export const ROUNDS = 2 ** 10;
 
 /** Formats the relevant fields of a request, such as `vote t1 by transfer`. */

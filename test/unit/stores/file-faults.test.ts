@@ -103,7 +103,10 @@ const SAVE = [
   'sync directory',
   'close directory',
 ];
-/** The shorter save on Linux. Each step delays a vote by one event-loop turn, except that the two opens run concurrently. */
+/**
+ * The shorter save on Linux. Each step delays a vote by one event-loop turn, except that the two opens run
+ * concurrently.
+ */
 const LINUX_SAVE = [
   'check state.lock',
   'open state.tmp',

@@ -110,7 +110,8 @@ describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
   it('when any bit is flipped', async () => {
     await saved();
     const intact = await readFile(path);
-    // Flipping every seventh bit covers every byte and every bit position. Flipping all bits would take seven times as long.
+    // Flipping every seventh bit covers every byte and every bit position. Flipping all bits would take seven
+    // times as long.
     for (let bit = 0; bit < intact.length * 8; bit += 7) {
       const tampered = Buffer.from(intact);
       tampered[bit >> 3] = (tampered[bit >> 3] ?? 0) ^ (1 << (bit & 7));
@@ -479,7 +480,8 @@ describe("FileStore's lock", () => {
     const opening = store.open(IP).then(() => {
       opened = true;
     });
-    // Wait for a third file, the store's temporary lock file, which shows that the store has tried to acquire the lock.
+    // Wait for a third file, the store's temporary lock file, which shows that the store has tried to acquire
+    // the lock.
     while ((await readdir(directory)).length < 3) await tick();
     expect(opened).toBe(false);
     await rmdir(`${path}.lock.takeover`);
@@ -505,7 +507,8 @@ async function zombie(): Promise<{ pid: number; parent: ChildProcess }> {
   });
   const [line] = await once(parent.stdout, 'data');
   const pid = Number(String(line));
-  // Wait until the shell has replaced itself with `sleep`. The shell would reap its child, but `sleep` does not.
+  // Wait until the shell has replaced itself with `sleep`. The shell would reap its child, but `sleep` does
+  // not.
   while (readFileSync(`/proc/${parent.pid}/comm`, 'utf8') !== 'sleep\n') await tick();
   process.kill(pid, 'SIGKILL');
   while (statOf(pid)[0] !== 'Z') await tick();

@@ -1,7 +1,10 @@
 import { FileStore } from '../../../src/stores/file/file.js';
 import { endWithParent } from '../../support/parent.js';
 
-/** A command from the parent. This process opens, saves and closes file stores on command, and answers each command once. */
+/**
+ * A command from the parent. This process opens, saves and closes file stores on command, and answers each
+ * command once.
+ */
 export type Command =
   | { readonly type: 'open'; readonly path: string; readonly ip: string }
   | { readonly type: 'saveForever'; readonly voteFor: string }

@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { DEFECTS } from '../../stress/chaos/defects.js';
 
-// `npm run chaos -- --defects` needs root and runs rarely, so a refactoring could break its patches unnoticed.
+// `npm run chaos -- --defects` needs root and runs rarely, so a refactoring could break its patches
+// unnoticed.
 test.each(DEFECTS.flatMap(({ name, patches = [] }) => patches.map((patch) => ({ name, ...patch }))))(
   'the seeded chaos bug $name matches $file exactly once',
   ({ file, find }) => {

@@ -459,7 +459,8 @@ describe('The transport contract', () => {
 });
 
 /**
- * Returns the rules that a transport fails. Timeouts fire at once, because in-memory delivery is immediate and no case needs to wait.
+ * Returns the rules that a transport fails. Timeouts fire at once, because in-memory delivery is immediate
+ * and no case needs to wait.
  */
 async function brokenRules(make: Make, strict = true): Promise<string[]> {
   const { setTimeout: setTimer } = globalThis;

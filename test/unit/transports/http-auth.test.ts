@@ -36,7 +36,9 @@ interface Parts {
   readonly body: string;
 }
 
-/** Makes every transport appear to have started an hour ago, so that no request seems to predate its startup. */
+/**
+ * Makes every transport appear to have started an hour ago, so that no request seems to predate its startup.
+ */
 function fakeLongUptime(): void {
   vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3_600_000);
 }

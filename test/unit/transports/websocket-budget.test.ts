@@ -61,7 +61,8 @@ test('a client is disconnected when unread replies exceed the shared budget, and
   const clients = await Promise.all(
     Array.from({ length: 11 }, (_, at) => dialed(b.ip, introduction(b.ip, `client-${at}`))),
   );
-  // Corking stands in for full kernel buffers. Three replies fit the limit per connection, but 33 exceed the shared one.
+  // Corking stands in for full kernel buffers. Three replies fit the limit per connection, but 33 exceed the
+  // shared one.
   for (const socket of accepted) socket.cork();
   for (const { socket } of clients) for (const q of [1, 2, 3]) socket.send(JSON.stringify({ q, m: PEER }));
   await Promise.any(clients.map(({ socket }) => once(socket, 'close')));

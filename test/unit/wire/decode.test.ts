@@ -290,7 +290,10 @@ function keysOf(path: string): readonly string[] {
   return path.split(/[.[\]]+/).filter((part) => part !== '');
 }
 
-/** Returns a copy of `whole` in which `put` has changed the field at `path`. `put` receives the enclosing object and the field's name. */
+/**
+ * Returns a copy of `whole` in which `put` has changed the field at `path`. `put` receives the enclosing
+ * object and the field's name.
+ */
 function changed(
   whole: object,
   path: string,

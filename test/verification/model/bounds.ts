@@ -13,8 +13,8 @@ export interface Bounds {
   /** The maximum number of crashes, each followed by a restart. */
   readonly crashes: number;
   /**
-   * The maximum number of disk wipes. A quorum of stores is never empty at the same time. With wipes, messages expire after one
-   * election timeout.
+   * The maximum number of disk wipes. A quorum of stores is never empty at the same time. With wipes,
+   * messages expire after one election timeout.
    */
   readonly wipes: number;
   /** The maximum number of leadership transfers. */
@@ -34,8 +34,8 @@ export interface Bounds {
   /** Whether acknowledgements go through `extendLease` first, as they do for the idle groups of a host. */
   readonly idleGroups: boolean;
   /**
-   * Whether to keep state that a correct core ignores but a buggy core might use: followers' vote tallies and lease
-   * tables, and replies to closed rounds or former leaders.
+   * Whether to keep state that a correct core ignores but a buggy core might use: followers' vote tallies and
+   * lease tables, and replies to closed rounds or former leaders.
    */
   readonly keepDead: boolean;
   /**
@@ -51,7 +51,10 @@ export interface Bounds {
 /** A condition on the nodes that a directed run must reach before it continues. */
 export type Waypoint = (peers: readonly Local[]) => boolean;
 
-/** The default bounds: three voters, a timeout of two units and two terms, with no crashes, transfers or drift. */
+/**
+ * The default bounds: three voters, a timeout of two units and two terms, with no crashes, transfers or
+ * drift.
+ */
 export const SMALL: Bounds = {
   voters: 3,
   observers: 0,

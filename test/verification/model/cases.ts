@@ -83,7 +83,10 @@ function membershipCase(name: string, given: Partial<MembershipBounds>): Case {
   return { name, bounds, run: (most, progress) => exploreMembership(atMost(most, bounds), progress) };
 }
 
-/** These cases cover lost stores and differing member lists. Every case includes leader changes and message loss. */
+/**
+ * These cases cover lost stores and differing member lists. Every case includes leader changes and message
+ * loss.
+ */
 const MEMBERSHIP_CASES: readonly Case[] = [
   membershipCase('membership-growing', {
     registry: false,
@@ -107,7 +110,10 @@ const MEMBERSHIP_CASES: readonly Case[] = [
 const FIRST_START: Partial<MembershipBounds> = { start: 'empty', wipes: [], terms: 1, restarts: ['a'] };
 const SINGLE: Partial<MembershipBounds> = { start: 'single', wipes: [], singleBatches: true };
 
-/** These cases cover first starts and membership calls. Like all membership cases, they check liveness as well as safety. */
+/**
+ * These cases cover first starts and membership calls. Like all membership cases, they check liveness as well
+ * as safety.
+ */
 const JOINING_CASES: readonly Case[] = [
   membershipCase('joining-first-start', FIRST_START),
   membershipCase('joining-first-start-wipe', { ...FIRST_START, restarts: [], wipes: ['a'], batches: 1 }),

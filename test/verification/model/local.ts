@@ -28,7 +28,8 @@ export const NONE = -1;
  * The abstract state of one node: its core, and the output that waits for a save. Nodes are indexes, node
  * sets are bit masks, and times are relative to the node's own clock.
  *
- * It has no registry, membership changes or learners; `Cores.local` rejects those. The registry model uses `RegistryNode` instead.
+ * It has no registry, membership changes or learners; `Cores.local` rejects those. The registry model uses
+ * `RegistryNode` instead.
  *
  * Election and heartbeat deadlines and the backoff after resigning are omitted, so that they can fire at any
  * time, which over-approximates reality. Peer views and events are omitted because they do not affect safety.
@@ -59,7 +60,9 @@ export interface Local {
   answers: number[];
   /** The highest term that this node has seen during recovery. */
   seenTerm: number;
-  /** 1 if this node has ever lost its store, which exempts it from the checks on its earlier terms and votes. */
+  /**
+   * 1 if this node has ever lost its store, which exempts it from the checks on its earlier terms and votes.
+   */
   wiped: number;
   savedTerm: number;
   /** The longest promise in the store, in units. */
@@ -176,7 +179,8 @@ export class Cores {
         term: local.term,
       });
       peers.state.lastLeader = leader;
-      // Set the leader while the promise lasts, so that the model also covers the fast path for steady heartbeats.
+      // Set the leader while the promise lasts, so that the model also covers the fast path for steady
+      // heartbeats.
       if (local.state === FOLLOWER && local.promise > 0 && local.lastLeader !== owner)
         peers.state.leader = leader;
     }
@@ -314,7 +318,10 @@ export class Cores {
     return lease;
   }
 
-  /** Returns the lease fields of a `Local`. It omits acknowledgements from observers, because they count toward neither a lease nor the choice of a successor. */
+  /**
+   * Returns the lease fields of a `Local`. It omits acknowledgements from observers, because they count
+   * toward neither a lease nor the choice of a successor.
+   */
   #leaseOf({ peers, state: { lease } }: RaftCore, owner: number, state: number, now: number) {
     const { others, sentAt, electedAt, end, isGained, isOver: wasOver } = lease.state;
     const sent = this.names.map(() => NONE);

@@ -17,7 +17,9 @@ export interface Transition {
   readonly violation: string | null;
 }
 
-/** Interns node states and memoizes their transitions, so that the core computes each transition only once. */
+/**
+ * Interns node states and memoizes their transitions, so that the core computes each transition only once.
+ */
 export class Locals {
   readonly all: Local[] = [];
   /** A signature for each state. States that differ only in the naming of nodes have the same signature. */

@@ -19,7 +19,9 @@ import {
   VOTE,
 } from './message.js';
 
-/** Flags for the end of a node's round, leadership or candidacy, which makes the related messages obsolete. */
+/**
+ * Flags for the end of a node's round, leadership or candidacy, which makes the related messages obsolete.
+ */
 export const END_ROUND = 1;
 export const END_LEADERSHIP = 2;
 export const END_CANDIDACY = 4;
@@ -29,7 +31,10 @@ export const END_REJOIN = 8;
 export class MessageSets {
   readonly all: (readonly number[])[] = [];
   readonly signatures: number[] = [];
-  /** These arrays are indexed by set id. They hold a bit mask of the set's heartbeat terms, its highest term, and whether it has two votes in one term. */
+  /**
+   * These arrays are indexed by set id. They hold a bit mask of the set's heartbeat terms, its highest term,
+   * and whether it has two votes in one term.
+   */
   readonly beatTerms: number[] = [];
   readonly maxTerm: number[] = [];
   readonly votesTwice: boolean[] = [];
@@ -45,7 +50,10 @@ export class MessageSets {
   readonly #keepDead: boolean;
   readonly #messagesExpire: boolean;
 
-  /** @param oldAge The age at which a heartbeat can no longer extend a lease. In runs with wipes, all messages expire at this age. */
+  /**
+   * @param oldAge The age at which a heartbeat can no longer extend a lease. In runs with wipes, all messages
+   *   expire at this age.
+   */
   constructor(
     renamings: readonly (readonly number[])[],
     oldAge: number,
@@ -89,7 +97,10 @@ export class MessageSets {
     return sum;
   }
 
-  /** Returns the messages of `owner` (set `id`) without those that became obsolete when `peer` ended the phases in `what`. */
+  /**
+   * Returns the messages of `owner` (set `id`) without those that became obsolete when `peer` ended the
+   * phases in `what`.
+   */
   ended(id: number, owner: number, peer: number, what: number): number {
     const key = ((id * 8 + owner) * 8 + peer) * 16 + what;
     const known = this.#ended.get(key);
@@ -194,7 +205,10 @@ function isYoungest(code: number, _at: number, codes: readonly number[]): boolea
   return !codes.some((other) => other >> 3 === code >> 3 && other < code);
 }
 
-/** Whether the messages show that their sender voted twice in one term (invariant S4). A vote request counts as a vote for the sender itself. */
+/**
+ * Whether the messages show that their sender voted twice in one term (invariant S4). A vote request counts
+ * as a vote for the sender itself.
+ */
 function votesTwice(codes: readonly number[]): boolean {
   const votes = new Map<number, number>();
   for (const code of codes) {

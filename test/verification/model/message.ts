@@ -28,7 +28,10 @@ export const TRANSFER = 4;
 export const GRANT = 5;
 export const PRE_GRANT = 6;
 export const ACK = 7;
-/** `QUESTION` is a recovering node's query. `ANSWER` is the reply from an intact store, and `EMPTY_ANSWER` is the reply from an empty one. */
+/**
+ * `QUESTION` is a recovering node's query. `ANSWER` is the reply from an intact store, and `EMPTY_ANSWER` is
+ * the reply from an empty one.
+ */
 export const QUESTION = 8;
 export const ANSWER = 9;
 export const EMPTY_ANSWER = 10;
@@ -39,8 +42,8 @@ export const ALL = 7;
 export const CODES = 8192;
 
 /**
- * Encodes a message as an integer. `age` counts time units on the leader's clock since the heartbeat was sent, or since this message was sent if
- * messages expire.
+ * Encodes a message as an integer. `age` counts time units on the leader's clock since the heartbeat was
+ * sent, or since this message was sent if messages expire.
  */
 export function message(kind: number, term: number, to: number = ALL, age = 0): number {
   return (kind << 9) | (term << 6) | (to << 3) | age;

@@ -49,7 +49,8 @@ describe('the model checker', () => {
   });
 });
 
-// The election invariants are S1 to S4 in the specification: one winner per term, one leader at a time, terms that never decrease, and one vote per term.
+// The election invariants are S1 to S4 in the specification: one winner per term, one leader at a time, terms
+// that never decrease, and one vote per term.
 describe('a three-node cluster', () => {
   test('satisfies the election invariants in every state of one term with a crash and a transfer', () => {
     expect(explore({ ...SMALL, terms: 1, crashes: 1, transfers: 1 })).toMatchObject({

@@ -1,7 +1,10 @@
 import { HashSet } from './hash-set.js';
 import { Int32List } from './int32-list.js';
 
-/** Receives each move that changes something. The new state is in `Space.next`, unless the move violates an invariant. */
+/**
+ * Receives each move that changes something. The new state is in `Space.next`, unless the move violates an
+ * invariant.
+ */
 export type Visit = (move: number, violation: string | null) => void;
 
 /** A state space: the states, each encoded as a vector of `size` integers, and the moves between them. */
@@ -46,7 +49,10 @@ export interface Outcome {
 
 const NO_MOVE = -1;
 
-/** A breadth-first search. It keeps full state vectors for only two layers. For every other state, it keeps a hash, the parent and the move that led there. */
+/**
+ * A breadth-first search. It keeps full state vectors for only two layers. For every other state, it keeps a
+ * hash, the parent and the move that led there.
+ */
 export class Search {
   readonly #space: Space;
   readonly #limits: Limits;

@@ -22,8 +22,8 @@ import { readable } from './trace.js';
 const TIME = 8 * INPUTS;
 
 /**
- * The election state space. A state vector has two entries per node (its `Local` and sent messages, plus its clock
- * phase under drift), and one for the remaining budgets.
+ * The election state space. A state vector has two entries per node (its `Local` and sent messages, plus its
+ * clock phase under drift), and one for the remaining budgets.
  */
 export class States implements Space {
   readonly cores: Cores;
@@ -116,7 +116,10 @@ export class States implements Space {
     else this.#applyInput(vector, Math.floor(move / INPUTS), move % INPUTS);
   }
 
-  /** Returns a bit mask of the nodes whose clocks a move advances, or null if the move is an input to one node. */
+  /**
+   * Returns a bit mask of the nodes whose clocks a move advances, or null if the move is an input to one
+   * node.
+   */
   clocksOf(move: number): number | null {
     return move >= TIME ? move - TIME : null;
   }
@@ -153,7 +156,10 @@ export class States implements Space {
     return chosen;
   }
 
-  /** Returns the only permutation that sorts the nodes by signature, or -1 if two nodes have the same signature. */
+  /**
+   * Returns the only permutation that sorts the nodes by signature, or -1 if two nodes have the same
+   * signature.
+   */
   #onlySorted(): number {
     const signatures = this.#signatures;
     let key = 0;
@@ -252,7 +258,10 @@ export class States implements Space {
     }
   }
 
-  /** Drops acknowledgements that are older than the latest one that the leader has from `from`, because they change nothing. */
+  /**
+   * Drops acknowledgements that are older than the latest one that the leader has from `from`, because they
+   * change nothing.
+   */
   #dropOvertaken(leader: number, from: number): void {
     const age = this.local(this.next, leader).sent[from] as number;
     if (age === NONE || this.#bounds.keepDead) return;

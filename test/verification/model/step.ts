@@ -24,11 +24,17 @@ import {
   VOTE,
 } from './message.js';
 
-/** An input below this value is the arrival of a message, encoded as `from * CODES + code`. The other inputs are listed below. */
+/**
+ * An input below this value is the arrival of a message, encoded as `from * CODES + code`. The other inputs
+ * are listed below.
+ */
 const SPECIAL = 8 * CODES;
 export const TICK = SPECIAL;
 export const PASS = SPECIAL + 1;
-/** The node crashes and restarts. During a save, `CRASH` keeps the old record and `CRASH_SAVED` keeps the new one. */
+/**
+ * The node crashes and restarts. During a save, `CRASH` keeps the old record and `CRASH_SAVED` keeps the new
+ * one.
+ */
 export const CRASH = SPECIAL + 2;
 export const CRASH_SAVED = SPECIAL + 3;
 export const SAVED = SPECIAL + 4;
@@ -46,7 +52,10 @@ export interface Step {
   readonly next: Local;
   /** Outgoing messages. */
   readonly emits: readonly number[];
-  /** These flags say whether the node's pre-vote round, leadership or candidacy ended, which makes the related messages obsolete. */
+  /**
+   * These flags say whether the node's pre-vote round, leadership or candidacy ended, which makes the related
+   * messages obsolete.
+   */
   readonly endsRound: boolean;
   readonly endsLeadership: boolean;
   readonly endsCandidacy: boolean;
@@ -221,7 +230,8 @@ class Run {
         core.receivedVoteReply(name, { ...cores.snapshot(from, FOLLOWER, term, owner), granted: true }, NOW);
         return undefined;
       case PRE_GRANT: {
-        // Use term 0, because the voter's term cannot matter: it granted a pre-vote, so its term is at most the candidate's.
+        // Use term 0, because the voter's term cannot matter: it granted a pre-vote, so its term is at most
+        // the candidate's.
         const peer = cores.snapshot(from, FOLLOWER, 0, NONE);
         core.receivedVoteReply(name, { ...peer, granted: true, round: cores.round }, NOW);
         return undefined;
@@ -238,7 +248,9 @@ class Run {
   }
 
   /**
-   * Extends the lease as the host of an idle group does, but under worst-case assumptions that allow more than a real host can do. The acknowledgement reached the host at once, and an expired lease ran out only just now, unobserved. Every late acknowledgement can therefore extend the lease.
+   * Extends the lease as the host of an idle group does, but under worst-case assumptions that allow more
+   * than a real host can do. The acknowledgement reached the host at once, and an expired lease ran out only
+   * just now, unobserved. Every late acknowledgement can therefore extend the lease.
    */
   #extendLease(from: string, sentAt: number): void {
     const { peers, timing, state } = this.#core;

@@ -3,7 +3,9 @@ import { LEADER, type Local } from './local.js';
 
 type Rest = (other: Local, leader: Local, third: Local) => boolean;
 
-/** Matches when a node has won `term` (and holds the lease, if `byLease`) and the other two satisfy `rest`. */
+/**
+ * Matches when a node has won `term` (and holds the lease, if `byLease`) and the other two satisfy `rest`.
+ */
 function led(term: number, byLease: boolean, rest: Rest): Waypoint {
   return (peers) =>
     peers.some((leader) => {
@@ -14,9 +16,9 @@ function led(term: number, byLease: boolean, rest: Rest): Waypoint {
 }
 
 /**
- * Directs the search through four terms within one time unit, with two transfers. Node x leads term 1. Node y, which missed its heartbeats, wins
- * term 2, and x wins term 3. y can then win term 4 with the third node's promise, while x relies on that
- * node's acknowledgement from term 1.
+ * Directs the search through four terms within one time unit, with two transfers. Node x leads term 1. Node
+ * y, which missed its heartbeats, wins term 2, and x wins term 3. y can then win term 4 with the third node's
+ * promise, while x relies on that node's acknowledgement from term 1.
  */
 export const FOUR_TERMS: Partial<Bounds> = {
   timeout: 1,

@@ -7,10 +7,12 @@ import { build } from 'esbuild';
 export const CLEANUPS = resolve('test/support/cleanups.ts');
 
 /**
- * Bundles the test files at `paths` into one function, `(exports, require, mutation) => void`. Calling it adds a loader for each test file to `exports`.
+ * Bundles the test files at `paths` into one function, `(exports, require, mutation) => void`. Calling it
+ * adds a loader for each test file to `exports`.
  *
- * Only the Stryker mutants in the file `mutated` are kept. `mutation.active` holds the id of the active mutant, and `mutation.hit()` is called whenever that mutant runs. Without `mutated`, no mutants are kept and `mutation.hits` records
- * coverage by mutant id.
+ * Only the Stryker mutants in the file `mutated` are kept. `mutation.active` holds the id of the active
+ * mutant, and `mutation.hit()` is called whenever that mutant runs. Without `mutated`, no mutants are kept
+ * and `mutation.hits` records coverage by mutant id.
  */
 export async function bundle(paths, mutated) {
   const load = ({ path }) => ({
@@ -35,7 +37,10 @@ export async function bundle(paths, mutated) {
 
 const exported = (path) => `exports[${JSON.stringify(path)}] = () => require(${JSON.stringify(path)});`;
 
-/** Replaces the function calls in Stryker's `isActive("7") ? mutant : (cover("7"), original)` with inline code, because they run millions of times. */
+/**
+ * Replaces the function calls in Stryker's `isActive("7") ? mutant : (cover("7"), original)` with inline
+ * code, because they run millions of times.
+ */
 function withMutants(text, path, mutated) {
   const counted = (_, ids) => `(${ids.replace(/"(\d+)"/g, 'mutation.hits[$1]++')})`;
   return text

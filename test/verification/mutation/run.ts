@@ -6,7 +6,10 @@ import { Stryker } from '@stryker-mutator/core';
 
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
-/** The source files of each part, and its minimum mutation score in percent. `runner.js` lists the tests of each part. */
+/**
+ * The source files of each part, and its minimum mutation score in percent. `runner.js` lists the tests of
+ * each part.
+ */
 const PARTS = {
   core: { files: /^src\/core\//, threshold: 95 },
   node: { files: /^src\/(wire|node|runtime(?!\/jobs))\//, threshold: 93 },

@@ -61,7 +61,8 @@ class Runner {
     const result = await this.#runWith(options);
     const isKept = options.testFilter !== undefined && result.status === MutantRunStatus.Killed;
     if (!isKept || (await this.#passes(options.sandboxFileName, result.killedBy))) return result;
-    // The test also fails without the mutant, so an earlier mutant has corrupted shared state. Reload the tests and try again.
+    // The test also fails without the mutant, so an earlier mutant has corrupted shared state. Reload the
+    // tests and try again.
     this.#mutated.delete(options.sandboxFileName);
     return this.#runWith(options);
   }

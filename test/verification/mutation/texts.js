@@ -27,7 +27,9 @@ const FIXED = [
 
 const REASON = 'a human-readable message that may be reworded';
 
-/** Excludes error, assertion and log messages from mutation, because tests should not depend on their wording. */
+/**
+ * Excludes error, assertion and log messages from mutation, because tests should not depend on their wording.
+ */
 const texts = {
   shouldIgnore({ node, parent }) {
     if (node.type === 'FunctionDeclaration' && node.id.name.endsWith('Text')) return REASON;

@@ -3,7 +3,8 @@ import { declareClassPlugin, PluginKind } from '@stryker-mutator/api/plugin';
 import ts from 'typescript';
 
 /**
- * Finds the mutants that fail type checking. Mutants are checked in batches, with at most one mutant per function or class member, so an error's position identifies the mutant.
+ * Finds the mutants that fail type checking. Mutants are checked in batches, with at most one mutant per
+ * function or class member, so an error's position identifies the mutant.
  */
 class Types {
   #names;

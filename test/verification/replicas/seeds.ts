@@ -1,4 +1,5 @@
-// Runs 1,000 seeds outside the test runner, whose module loader slows them down, and prints the total number of leaderships.
+// Runs 1,000 seeds outside the test runner, whose module loader slows them down, and prints the total number
+// of leaderships.
 import { runChaos } from '../../support/replicas/chaos.js';
 
 let leaderships = 0;

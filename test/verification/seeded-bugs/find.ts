@@ -5,7 +5,10 @@ import { rerun } from '../../unit/scenarios/runner.js';
 import { type Bounds, SMALL } from '../model/bounds.js';
 import { explore } from '../model/explore.js';
 
-/** Searches for a violation in the code as it is currently patched. Returns a description, or null if it finds none. */
+/**
+ * Searches for a violation in the code as it is currently patched. Returns a description, or null if it finds
+ * none.
+ */
 export type Finder = () => string | null | Promise<string | null>;
 
 /** How many seeds to try. One is not enough, because a code change can shift which seed exposes a bug. */
@@ -32,7 +35,9 @@ export function model(bounds: Partial<Bounds> = {}): Finder {
   return () => explore({ ...SMALL, ...bounds }).violation;
 }
 
-/** Runs a case from `test/unit/scenarios`. A different transcript or a failed assertion counts as detection. */
+/**
+ * Runs a case from `test/unit/scenarios`. A different transcript or a failed assertion counts as detection.
+ */
 export function scenario(name: string): Finder {
   return () => {
     const written = readFileSync(new URL(`../../unit/scenarios/cases/${name}.txt`, import.meta.url), 'utf8');

@@ -9,8 +9,8 @@ export type Plant = () => () => void;
 type Method = (this: unknown, ...given: readonly unknown[]) => unknown;
 
 /**
- * Replaces a public method on a class's prototype. Unlike a text patch, the replacement survives changes to the method's
- * body.
+ * Replaces a public method on a class's prototype. Unlike a text patch, the replacement survives changes to
+ * the method's body.
  */
 export function wrong<T extends object, Name extends keyof T & string>(
   type: { readonly prototype: T; readonly name: string },

@@ -50,12 +50,16 @@ interface SimNode extends JobMember {
 const ignore = (): void => {};
 
 /**
- * Runs randomly misbehaving jobs and API calls, and checks three guarantees through the public API: jobs never overlap, a leader never
- * leaves a job idle without reporting it, and one failing job does not make the cluster unavailable. A quorum always stays connected, so every change of leader is a planned handover.
+ * Runs randomly misbehaving jobs and API calls, and checks three guarantees through the public API: jobs
+ * never overlap, a leader never leaves a job idle without reporting it, and one failing job does not make the
+ * cluster unavailable. A quorum always stays connected, so every change of leader is a planned handover.
  */
 export class JobSimulation {
   readonly violations: string[] = [];
-  /** The share of writes that succeeded in the last phase, and the share of its samples in which all healthy jobs were running. */
+  /**
+   * The share of writes that succeeded in the last phase, and the share of its samples in which all healthy
+   * jobs were running.
+   */
   readonly availability = { writes: 1, jobs: 0 };
   readonly #cluster: PeerCluster;
   readonly #random: SimRandom;
@@ -137,7 +141,8 @@ export class JobSimulation {
     if (this.#restarting === null) {
       this.#restarting = node;
       node.jobs = [];
-      // Virtual timers run outside the caller's async context, so the new jobs are not nested in the calling job.
+      // Virtual timers run outside the caller's async context, so the new jobs are not nested in the calling
+      // job.
       const [clock] = this.#cluster.world.hosts;
       clock?.setTimer(() => this.#start(node), this.#delay(2 * L));
       clock?.setTimer(() => (this.#restarting = null), HANDOVER_MS + 3 * L);
@@ -225,7 +230,8 @@ export class JobSimulation {
     const token = leader.raft.fencingToken;
     if (token !== this.#leadership.token) this.#leadership = { token, since: now };
     const idle = idleJobs(leader);
-    // A job that is finishing its last step is not counted as blocked for `handoverMs`. The health report measures that time from the abort, and the warning measures it from the election.
+    // A job that is finishing its last step is not counted as blocked for `handoverMs`. The health report
+    // measures that time from the abort, and the warning measures it from the election.
     const blockedSince = (since: number) =>
       idle.filter(
         ({ lastRun }) =>

@@ -9,7 +9,10 @@ interface Share {
   readonly hours: number;
   /** Every nth seed uses a registry. With 0, no seed does. */
   readonly registryEvery: number;
-  /** The number of groups per host. With 0, nodes run instead of hosts. With null, some seeds run 1 to 6 groups. */
+  /**
+   * The number of groups per host. With 0, nodes run instead of hosts. With null, some seeds run 1 to 6
+   * groups.
+   */
   readonly groups: number | null;
   /** Whether the nodes use `releaseOnDisconnect`. */
   readonly release: boolean;
@@ -66,7 +69,8 @@ async function runShare(share: Share): Promise<Result> {
     const options = {
       seed,
       hours,
-      // Change the cluster size only every few seeds, so that each size runs with plain elections, a registry and groups.
+      // Change the cluster size only every few seeds, so that each size runs with plain elections, a registry
+      // and groups.
       peers: peers[Math.floor(seed / REGISTRY_EVERY) % peers.length] ?? 3,
       registry: registryEvery > 0 && seed % registryEvery === 0,
       groups: groupsOf(seed, share),

@@ -99,7 +99,9 @@ describe('recovery from an empty store', () => {
     expect(node.core.rejoining).toBe(false);
   });
 
-  /** The end of the bootstrap grace period, for a node that queried its peers right after its startup wait. */
+  /**
+   * The end of the bootstrap grace period, for a node that queried its peers right after its startup wait.
+   */
   const ASKED = L + TIMING.requestTimeoutMs;
 
   test('finishes after a grace period if bootstrap is set and a quorum of nodes is empty', () => {
@@ -232,7 +234,8 @@ describe('recovery from an empty store', () => {
   });
 
   test.each([
-    // An empty node only reports a term that it has overheard, so its term does not show which reply is newer.
+    // An empty node only reports a term that it has overheard, so its term does not show which reply is
+    // newer.
     ['both come from an empty store', { term: 3, empty: true }, { term: 7, empty: true }, true],
     [
       'the second has a lower term and an empty store',

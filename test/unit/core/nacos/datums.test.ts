@@ -6,7 +6,10 @@ import { beat, leaderOf, requests, startNode, thrownBy } from '../../../support/
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 const LIST = 'com.alibaba.nacos.naming.iplist.public##G@@a';
 const value = { name: 'G@@a' };
-/** The time at which these tests elect their leader, in milliseconds. It is later than a new node's first election timeout. */
+/**
+ * The time at which these tests elect their leader, in milliseconds. It is later than a new node's first
+ * election timeout.
+ */
 const ELECTED = 2 * L;
 
 function datumsOf({ core }: CoreNode): NacosDatums {
@@ -418,7 +421,10 @@ describe('a node with missing datums', () => {
   const NAMED = [{ key: 'meta.public##G@@a', timestamp: 2 }];
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
-  /** Returns a node that lacks a datum listed in a heartbeat, which it accepted or rejected, together with its election deadline. */
+  /**
+   * Returns a node that lacks a datum listed in a heartbeat, which it accepted or rejected, together with its
+   * election deadline.
+   */
   const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [CoreNode, number] => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
     const hear = () => node.core.receivedBeat({ ...beat(B, by === 'beat' ? TERM : 5), datums: NAMED }, 1);

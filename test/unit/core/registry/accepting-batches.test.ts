@@ -11,7 +11,9 @@ import {
   rev,
 } from '../../../support/core/registry.js';
 
-/** Returns a follower that has committed up to revision 1/2, and holds the uncommitted batches 1/3 and 1/4. */
+/**
+ * Returns a follower that has committed up to revision 1/2, and holds the uncommitted batches 1/3 and 1/4.
+ */
 function follower(): RegistryFixture {
   const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
   fixture.beat(1, '1/4', '', { committed: '1/2' });

@@ -22,7 +22,10 @@ import {
 
 const KEEP_LITTLE = { ...LIMITS, maxHistorySize: 1_000 };
 
-/** Returns a follower that has committed the keys `old` and `gone` up to revision 1/2, and holds the uncommitted batch 1/3. */
+/**
+ * Returns a follower that has committed the keys `old` and `gone` up to revision 1/2, and holds the
+ * uncommitted batch 1/3.
+ */
 function follower(registry = LIMITS): RegistryFixture {
   const tail = [
     batch('1/1', put('old', 'a', 1)),

@@ -37,7 +37,10 @@ export class Chaos {
   readonly cluster: CoreCluster;
   readonly operations: Operation[] = [];
   readonly #random: () => number;
-  /** The first snapshot seen at each revision. `#terms` likewise holds the first term seen at each sequence number. */
+  /**
+   * The first snapshot seen at each revision. `#terms` likewise holds the first term seen at each sequence
+   * number.
+   */
   readonly #bases = new Map<string, string>();
   readonly #terms = new Map<number, number>();
   readonly #checkedSeq = new WeakMap<CoreNode, number>();

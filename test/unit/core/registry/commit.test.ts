@@ -168,7 +168,8 @@ describe('a full log', () => {
 
 describe('a five-node cluster', () => {
   test('can replace an uncommitted batch from an older term even if a quorum holds it', () => {
-    // This follows Figure 8 of the Raft paper, in which S1 leads term 2, S5 term 3, S1 term 4, and finally S5 wins again.
+    // This follows Figure 8 of the Raft paper, in which S1 leads term 2, S5 term 3, S1 term 4, and finally S5
+    // wins again.
     const data = (term: number, tail: string) => disk(term, tail);
     const cluster = new CoreCluster(FIVE, { registry: LIMITS }, data(3, '1/1'));
     cluster.drops = () => true;

@@ -191,7 +191,10 @@ describe('the history of committed batches', () => {
   const SIZE = sizeOf(batch('1/1'));
   const TEN = '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9 1/10';
 
-  /** Returns a log of ten batches that is applied up to `folded`, and whose history is limited to four batches. */
+  /**
+   * Returns a log of ten batches that is applied up to `folded`, and whose history is limited to four
+   * batches.
+   */
   function history(folded: number): Datums {
     const datums = holding(TEN, 4 * SIZE);
     datums.fold(folded);

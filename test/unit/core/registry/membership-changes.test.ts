@@ -39,7 +39,9 @@ function withD(): RegistryFixture {
   return fixture;
 }
 
-/** Delivers a reply in which the learner `from` acknowledges a fresh heartbeat and the batches up to `match`. */
+/**
+ * Delivers a reply in which the learner `from` acknowledges a fresh heartbeat and the batches up to `match`.
+ */
 function learns(fixture: RegistryFixture, from: string, match: string): void {
   const reply = { ...peer(from, { term: 2 }), requestTerm: 2, sentAt: fixture.cluster.now, learner: 5 };
   const data = { ok: true, match: rev(match), base: rev(match), last: rev(match) };
@@ -403,7 +405,10 @@ describe('an observer that may have been promoted', () => {
 });
 
 describe('a candidate known locally as an observer', () => {
-  /** Returns a function that requests A's vote for D, which A lists as an observer. The request carries the member list revision `known`. */
+  /**
+   * Returns a function that requests A's vote for D, which A lists as an observer. The request carries the
+   * member list revision `known`.
+   */
   function asked(known: string | undefined, round: object): () => boolean {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([...ABC.map(voter), observer(D)])], { committed: '2/1' });

@@ -20,7 +20,9 @@ describe('replication progress', () => {
     return { datums, replication: new Replication(datums, new Map(), LIMITS.maxMessageSize, 100) };
   }
 
-  /** Formats the recipients, the `prev` revision and the batches of each message that the leader would send. */
+  /**
+   * Formats the recipients, the `prev` revision and the batches of each message that the leader would send.
+   */
   const sent = (
     { replication }: ReturnType<typeof leader>,
     followers: string[],

@@ -14,7 +14,9 @@ import {
   tailOf,
 } from '../../../support/core/registry.js';
 
-/** Returns a leader in term 2 that inherited batches 1/1 to 1/5, and whose own batch 2/6 is unacknowledged. */
+/**
+ * Returns a leader in term 2 that inherited batches 1/1 to 1/5, and whose own batch 2/6 is unacknowledged.
+ */
 function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {
   const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5'), ...options });
   fixture.lead();

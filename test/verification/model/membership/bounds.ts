@@ -19,18 +19,31 @@ export interface MembershipBounds {
   readonly start: 'running' | 'empty' | 'growing' | 'single';
   readonly bootstrap: boolean;
   readonly terms: number;
-  /** The nodes that may campaign during the search. The liveness check ignores this limit, as well as `terms` and `batches`. */
+  /**
+   * The nodes that may campaign during the search. The liveness check ignores this limit, as well as `terms`
+   * and `batches`.
+   */
   readonly candidates: readonly string[];
-  /** The maximum length of any log. Without this limit, two processes with one node id could be readmitted in turn forever. */
+  /**
+   * The maximum length of any log. Without this limit, two processes with one node id could be readmitted in
+   * turn forever.
+   */
   readonly batches: number;
   /** The nodes that lose their stores, in this order, each at any moment. */
   readonly wipes: readonly string[];
-  /** Whether the first wiped process stays alive with its store, and may receive any request for its node id. */
+  /**
+   * Whether the first wiped process stays alive with its store, and may receive any request for its node id.
+   */
   readonly survivor: boolean;
   readonly writes: number;
-  /** How many requests or replies may be delayed, one at a time and for any duration. Message loss is unlimited. */
+  /**
+   * How many requests or replies may be delayed, one at a time and for any duration. Message loss is
+   * unlimited.
+   */
   readonly delays: number;
-  /** How many crashes may happen in the middle of a save, after the state is written and before the data is. */
+  /**
+   * How many crashes may happen in the middle of a save, after the state is written and before the data is.
+   */
   readonly tornSaves: number;
   /** The nodes that restart and keep their stores, in this order, each at any moment. */
   readonly restarts: readonly string[];

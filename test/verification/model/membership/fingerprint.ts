@@ -3,7 +3,8 @@ import { isFoundingRecord } from '../../../../src/core/joining/rejoin.js';
 import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { NODES, NOW } from './setting.js';
 
-// These functions extract the volatile state of a core that affects its later behavior. Released versions lack some of these fields, or name them differently.
+// These functions extract the volatile state of a core that affects its later behavior. Released versions
+// lack some of these fields, or name them differently.
 
 /** The state that still matters once any lease has expired. */
 export function lastingState(core: RaftCore): unknown {

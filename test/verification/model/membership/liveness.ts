@@ -11,7 +11,10 @@ export class Liveness {
     this.#table = table;
   }
 
-  /** Returns null if the processes in these states elect a leader, and otherwise describes where they got stuck. */
+  /**
+   * Returns null if the processes in these states elect a leader, and otherwise describes where they got
+   * stuck.
+   */
   stranded(states: readonly number[]): string | null {
     const key = states.map((state) => this.#table.states.at(state).afterLease).join();
     if (this.#live.has(key)) return null;

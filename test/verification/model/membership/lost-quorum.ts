@@ -15,7 +15,9 @@ export interface Wipe {
 }
 
 /**
- * Whether, after a wipe, some member list that may take effect lacks a quorum of intact stores. Only this exempts a state from the liveness check. The model decides it at the moment of the wipe. If a later change leaves too few intact voters, the leader that accepted the change is at fault.
+ * Whether, after a wipe, some member list that may take effect lacks a quorum of intact stores. Only this
+ * exempts a state from the liveness check. The model decides it at the moment of the wipe. If a later change
+ * leaves too few intact voters, the leader that accepted the change is at fault.
  */
 export function losesQuorum({ before, after, wiped, committed }: Wipe): boolean {
   const isIntact = (voter: StoredMember): boolean =>
@@ -42,7 +44,10 @@ function changed(members: Members, { action, ip }: MemberChange): Members {
   );
 }
 
-/** Whether the entry `voter` is bound to the store of `process`, and that store's own log contains the binding. */
+/**
+ * Whether the entry `voter` is bound to the store of `process`, and that store's own log contains the
+ * binding.
+ */
 function isReadmitted({ origin, memberLists }: ProcessState, voter: StoredMember): boolean {
   const isBound = ({ ip, learner, readmit }: StoredMember): boolean =>
     ip === origin.ip && learner === origin.store && readmit === undefined;

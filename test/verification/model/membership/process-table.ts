@@ -48,7 +48,10 @@ export interface ProcessState {
   readonly queuedChange: MemberChange | null;
   /** An id that is shared by all states that behave alike once any lease has expired. */
   readonly afterLease: number;
-  /** The log, encoded as the term of each batch. Each term has only one leader, so the term and position identify a batch. */
+  /**
+   * The log, encoded as the term of each batch. Each term has only one leader, so the term and position
+   * identify a batch.
+   */
   readonly log: string;
   readonly committed: string;
   readonly transitions: Map<number, Transition>;
@@ -85,7 +88,10 @@ export class ProcessTable {
     return this.inputs.at(id) as Message;
   }
 
-  /** Returns a copy of a heartbeat or acknowledgement with a send time before `NOW`. Other messages carry no send time, and are returned unchanged. */
+  /**
+   * Returns a copy of a heartbeat or acknowledgement with a send time before `NOW`. Other messages carry no
+   * send time, and are returned unchanged.
+   */
   aged(id: number): number {
     const message = this.message(id);
     if (message.type !== 'heartbeat' && message.type !== 'ack') return id;

@@ -40,12 +40,16 @@ export function isRejection(error: unknown): error is RaftError {
 }
 
 /**
- * A real core and its store, with the clock stopped. Before each input every timer is due, every promise has expired and a leader's lease is still valid, so the model allows more than can happen in reality.
+ * A real core and its store, with the clock stopped. Before each input every timer is due, every promise has
+ * expired and a leader's lease is still valid, so the model allows more than can happen in reality.
  */
 export class Process {
   core: RaftCore;
   log: readonly Batch[] = [];
-  /** The highest term that this process has won or has seen in a heartbeat. The model tracks it independently of the core. */
+  /**
+   * The highest term that this process has won or has seen in a heartbeat. The model tracks it independently
+   * of the core.
+   */
   heardTerm = 0;
   readonly #origin: Origin;
   readonly #bounds: MembershipBounds;

@@ -9,7 +9,8 @@ import { NODES } from './setting.js';
 
 const NONE = -1;
 
-// These constants are indexes into a state vector. The first four entries are processes: a, b, c and the survivor of a wipe.
+// These constants are indexes into a state vector. The first four entries are processes: a, b, c and the
+// survivor of a wipe.
 const SURVIVOR = 3;
 const DELAYED = 4;
 /** The process that awaits the delayed message, if that is a reply. */
@@ -21,7 +22,10 @@ const COMMITTED = 7;
 const COMMIT_TERM = 8;
 /** How much of each budget is spent. */
 const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, restarts: 13 } as const;
-/** The nodes that founded the cluster and still have their stores, as a bit mask. The first election of an empty cluster sets it. */
+/**
+ * The nodes that founded the cluster and still have their stores, as a bit mask. The first election of an
+ * empty cluster sets it.
+ */
 const FOUNDERS = 14;
 /** This entry is 1 once a wipe has destroyed a quorum. */
 const QUORUM_LOST = 15;
@@ -40,9 +44,15 @@ interface Move {
 }
 
 export interface MembershipOutcome extends Outcome {
-  /** How many of the replacement stores gained a vote in some state. Tests check this to make sure that the search covered readmission. */
+  /**
+   * How many of the replacement stores gained a vote in some state. Tests check this to make sure that the
+   * search covered readmission.
+   */
   readonly readmitted: number;
-  /** The most voters that any node had in a committed member list. Tests check this to make sure that the search covered promotions. */
+  /**
+   * The most voters that any node had in a committed member list. Tests check this to make sure that the
+   * search covered promotions.
+   */
   readonly mostVoters: number;
   /** How many states were exempt from the liveness check, because wipes had destroyed a quorum. */
   readonly excused: number;
@@ -65,7 +75,10 @@ function firstOrigin(ip: string, { start }: MembershipBounds): Origin {
   return { ip, members: start === 'growing' ? NODES : [], store: at };
 }
 
-/** The states of a cluster whose nodes join, leave and lose their stores. A request and its reply are one move, unless one is lost or delayed. */
+/**
+ * The states of a cluster whose nodes join, leave and lose their stores. A request and its reply are one
+ * move, unless one is lost or delayed.
+ */
 class MembershipSpace implements Space {
   readonly size = SIZE;
   readonly next = new Int32Array(SIZE);
@@ -133,7 +146,10 @@ class MembershipSpace implements Space {
     }
   }
 
-  /** Checks that a leader is elected once the faults end. The delayed message is lost, and the survivor of a wipe is stopped. */
+  /**
+   * Checks that a leader is elected once the faults end. The delayed message is lost, and the survivor of a
+   * wipe is stopped.
+   */
   check(): string | null {
     if (this.#entry(QUORUM_LOST) === 1) {
       this.excused++;
@@ -192,7 +208,8 @@ class MembershipSpace implements Space {
     const change = learner === undefined ? { action, ip } : { action, ip, learner };
     const wasQueued = this.#process(at).queuedChange !== null;
     this.#step(at, this.#input({ type: 'call', change }));
-    // The delayed message predates this call, so backdate it. Otherwise the leader would take it for a fresh acknowledgement.
+    // The delayed message predates this call, so backdate it. Otherwise the leader would take it for a fresh
+    // acknowledgement.
     if (!wasQueued && this.#process(at).queuedChange !== null && this.next[DELAYED] !== NONE)
       this.next[DELAYED] = this.#table.aged(this.#entry(DELAYED));
     return true;
@@ -225,7 +242,10 @@ class MembershipSpace implements Space {
     });
   }
 
-  /** Sends whatever the sender's role calls for: a heartbeat, a vote request, or an empty node's request for the term. */
+  /**
+   * Sends whatever the sender's role calls for: a heartbeat, a vote request, or an empty node's request for
+   * the term.
+   */
   #exchange(from: number, to: number, send: number, fate: Fate): boolean {
     if (this.next[from] === NONE || this.next[to] === NONE) return false;
     const { ip } = this.#process(to).origin;
@@ -267,7 +287,8 @@ class MembershipSpace implements Space {
     const { wipes, survivor, registry } = this.#bounds;
     const count = this.#entry(SPENT.wipes);
     const at = NODES.indexOf(wipes[count] ?? '');
-    // Without a registry any number of stores may be empty, provided that a running process has heard from the last leader.
+    // Without a registry any number of stores may be empty, provided that a running process has heard from
+    // the last leader.
     const isTermKnown = NODES.some(
       (_, other) => other !== at && this.#process(other).heardTerm >= this.#lastWonTerm,
     );
@@ -312,7 +333,10 @@ class MembershipSpace implements Space {
     return isComplete ? null : 'a new leader lacks a committed batch';
   }
 
-  /** Records the founders at the first election. Every node is a founder, even if it is still empty, unless it was wiped or `bootstrap` left it behind. */
+  /**
+   * Records the founders at the first election. Every node is a founder, even if it is still empty, unless it
+   * was wiped or `bootstrap` left it behind.
+   */
   #recordFounders(): void {
     for (const [at, ip] of NODES.entries()) {
       const mayBeLeftOut = this.#bounds.bootstrap || this.#wiped.includes(ip);

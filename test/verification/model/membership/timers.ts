@@ -4,7 +4,10 @@ import { NOW } from './setting.js';
 
 // The clock of the search stands still, so time passes by moving deadlines instead.
 
-/** Makes every periodic timer due, ends every promise, and leaves a leader with a lease from heartbeats sent before `NOW`. */
+/**
+ * Makes every periodic timer due, ends every promise, and leaves a leader with a lease from heartbeats sent
+ * before `NOW`.
+ */
 export function expireTimers(core: RaftCore): void {
   const { state, registry, self } = core;
   state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
@@ -20,8 +23,8 @@ export function expireTimers(core: RaftCore): void {
 }
 
 /**
- * Ends the `bootstrap` grace period or the wait of a queued membership change. This is a separate move, because no
- * node would ever hear from all its peers if these timers were always due.
+ * Ends the `bootstrap` grace period or the wait of a queued membership change. This is a separate move,
+ * because no node would ever hear from all its peers if these timers were always due.
  */
 export function stopWaiting(core: RaftCore): void {
   const { state, registry } = core;

@@ -40,7 +40,10 @@ export function withStep(
   return failedYetCommitted(failed, committed) ?? { winners, committed, failed };
 }
 
-/** Checks the cluster-wide invariants. If nothing was committed, only the node `moved`, which handled the last input, needs checking. */
+/**
+ * Checks the cluster-wide invariants. If nothing was committed, only the node `moved`, which handled the last
+ * input, needs checking.
+ */
 export function broken(
   { committed }: History,
   peers: readonly RegistryNode[],
@@ -70,7 +73,10 @@ function withWinner(winners: readonly number[], { term, owner }: RegistryNode): 
   return winners.with(term, owner);
 }
 
-/** Checks that a node's snapshot matches the batches known to be committed, and records any further batches in it as committed. */
+/**
+ * Checks that a node's snapshot matches the batches known to be committed, and records any further batches in
+ * it as committed.
+ */
 function withBase(
   committed: readonly Committed[],
   before: RegistryNode,

@@ -73,7 +73,9 @@ export interface RegistryNode {
   /** The contents of the store. */
   readonly stored: { readonly base: ModelBase; readonly tail: readonly Batch[] };
   readonly base: ModelBase;
-  /** The revision just before `batches`, which holds the committed history and then the uncommitted batches. */
+  /**
+   * The revision just before `batches`, which holds the committed history and then the uncommitted batches.
+   */
   readonly since: Revision;
   readonly batches: readonly Batch[];
   readonly leads: ModelLeadership | null;

@@ -92,7 +92,10 @@ export class RegistryNodes {
     return core;
   }
 
-  /** Returns the abstract state of `core`, whose saves must be complete. @throws Error if the model cannot represent that state */
+  /**
+   * Returns the abstract state of `core`, whose saves must be complete.
+   * @throws Error if the model cannot represent that state
+   */
   node(core: RaftCore, owner: number, stored: RegistryNode['stored']): RegistryNode {
     const { peers, state } = core;
     const { self } = peers;

@@ -51,8 +51,8 @@ const moveOf = (peer: number, input: number, crashAt: number): number =>
   (input * (SAVES + 1) + crashAt) * 8 + peer;
 
 /**
- * The registry state space. A state vector has two entries per node (its state and sent messages), one for the
- * history, and one for the remaining budgets.
+ * The registry state space. A state vector has two entries per node (its state and sent messages), one for
+ * the history, and one for the remaining budgets.
  */
 export class RegistrySpace implements Space {
   readonly size: number;

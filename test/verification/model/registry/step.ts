@@ -23,7 +23,10 @@ export const EXPIRE = 1;
 export const RELEASE = 3;
 /** The node's catch-up requests time out. */
 export const TIMEOUT = 4;
-/** The node crashes and restarts. Its stored snapshot has all commits applied after `CRASH`, and may lag after `CRASH_LAGGING`. */
+/**
+ * The node crashes and restarts. Its stored snapshot has all commits applied after `CRASH`, and may lag after
+ * `CRASH_LAGGING`.
+ */
 export const CRASH = 5;
 export const CRASH_LAGGING = 6;
 /** `LEARN + term` tells the node that a peer is in that term. */
@@ -328,7 +331,10 @@ class Run {
     }
   }
 
-  /** Returns the same list object that was asked for, if it is still open: a catch-up recognizes it by identity. */
+  /**
+   * Returns the same list object that was asked for, if it is still open: a catch-up recognizes it by
+   * identity.
+   */
   #asked(keys: readonly ListedKey[]): readonly ListedKey[] {
     const { catchUp } = registryOf(this.#core).state;
     const text = JSON.stringify(keys);
@@ -397,7 +403,10 @@ class Run {
 
 const NO_REVISION: Revision = { term: 0, seq: 0 };
 
-/** Normalizes a heartbeat's data by omitting the member list's revision, because the members never change in this model. */
+/**
+ * Normalizes a heartbeat's data by omitting the member list's revision, because the members never change in
+ * this model.
+ */
 function sent({ prev, batches, committed, catchUp }: BeatData): BeatData {
   return {
     prev,
@@ -408,7 +417,9 @@ function sent({ prev, batches, committed, catchUp }: BeatData): BeatData {
   };
 }
 
-/** Reduces a reply to the fields that the leader reads: `match` on success, and otherwise `base` and `last`. */
+/**
+ * Reduces a reply to the fields that the leader reads: `match` on success, and otherwise `base` and `last`.
+ */
 function normalizedReply({ ok, match, base, last }: BeatDataReply): BeatDataReply {
   return ok ? { ok, match, base: NO_REVISION, last: NO_REVISION } : { ok, match: NO_REVISION, base, last };
 }
