@@ -15,7 +15,7 @@ const url = process.env['REDIS_URL'] ?? 'redis://127.0.0.1:6379';
 const connection = { url, maxRetriesPerRequest: null };
 const queue = new Queue('reports', { connection });
 const worker = new Worker('reports', async ({ id }) => console.log(`processed ${id}`), { connection });
-// Both reconnect automatically when Redis restarts.
+// The queue and the worker reconnect automatically when Redis restarts, so their errors are only logged.
 const logError = (error: Error): void => console.error(`Redis: ${error.message}`);
 queue.on('error', logError);
 worker.on('error', logError);
@@ -30,7 +30,7 @@ await raft.whileLeader(async ({ signal, fencingToken }) => {
   let count = 0;
   for await (const _ of setInterval(EVERY_MS, undefined, { signal })) {
     if (signal.aborted) break; // After a long pause, the timer can fire before the abort event.
-    // BullMQ ignores duplicate job ids, which makes this idempotent across a failover.
+    // BullMQ ignores duplicate job ids, so a new leader cannot add the same job a second time.
     const jobId = `report-${Math.floor(Date.now() / EVERY_MS)}`;
     await queue
       .add('report', { fencingToken, count: count++ }, { jobId, removeOnComplete: 1_000 })

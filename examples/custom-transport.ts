@@ -37,7 +37,7 @@ class IpcTransport implements Transport {
   }
 }
 
-/** A request, or a reply with the request's id. */
+/** An IPC message: either a request, or a reply that carries the id of its request. */
 interface Message {
   readonly from: string;
   readonly to: string;

@@ -5,8 +5,8 @@
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
  *     PORT=3001 RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/fastify.ts
  *
- * `GET /` shows the leader. Followers answer `POST /jobs` with 503. To route it to the leader, point your
- * load balancer's health check for that route at `/raft/is-leader` on the raftbeat port.
+ * `GET /` shows the leader. Followers answer `POST /jobs` with 503. To send these requests to the leader,
+ * have your load balancer use `/raft/is-leader` on the raftbeat port as the health check for `POST /jobs`.
  */
 import fastify from 'fastify';
 import { fromEnv } from 'raftbeat/env';

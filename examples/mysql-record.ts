@@ -16,7 +16,7 @@ export const CREATE_TABLE: string =
   'CREATE TABLE IF NOT EXISTS raftbeat_records (name VARBINARY(255) PRIMARY KEY, value LONGBLOB NOT NULL) ENGINE=InnoDB';
 
 const DUPLICATE_ENTRY = 1062;
-/** Wrong credentials, missing privileges, and a missing database or table. */
+/** The MySQL error numbers for wrong credentials, missing privileges, and a missing database or table. */
 const MISCONFIGURED = [1044, 1045, 1046, 1049, 1142, 1146];
 
 export class MysqlRecord implements SharedRecord {
@@ -50,8 +50,8 @@ export class MysqlRecord implements SharedRecord {
   }
 
   /**
-   * A `Replica` calls this at each start, and closes the result when it stops. No other user of this record
-   * can then delay a renewal.
+   * Returns a copy of this record with its own connection, so that other users of the record cannot delay a
+   * lease renewal. A `Replica` calls this method at each start, and closes the copy when it stops.
    */
   dedicated(): MysqlRecord {
     return new MysqlRecord(this.#url, this.#name);
@@ -59,7 +59,7 @@ export class MysqlRecord implements SharedRecord {
 
   /**
    * Drops the connection without waiting for the server; a later call opens another. If you use a record for
-   * schedules, call this yourself.
+   * schedules, you must close the record yourself.
    */
   close(): void {
     this.#socket?.destroy();
@@ -67,8 +67,8 @@ export class MysqlRecord implements SharedRecord {
   }
 
   /**
-   * Creates the row with a plain INSERT, because ON DUPLICATE KEY can report two winners, and INSERT IGNORE
-   * truncates values.
+   * Creates the row with a plain INSERT. With ON DUPLICATE KEY, two concurrent calls could both report
+   * success, and INSERT IGNORE would truncate values.
    */
   async #insert(value: string, options: RecordCallOptions): Promise<boolean> {
     try {
@@ -90,7 +90,7 @@ export class MysqlRecord implements SharedRecord {
     { signal }: RecordCallOptions,
   ): Promise<Result> {
     signal.throwIfAborted();
-    // Close the connection when a call is aborted. It may be dead, and would then block every later call.
+    // Close the connection when a call is aborted, because a dead connection would block every later call.
     const close = (): void => this.close();
     signal.addEventListener('abort', close);
     try {

@@ -53,8 +53,8 @@ async function runScenario(): Promise<readonly string[]> {
 }
 
 /**
- * Returns the acknowledged orders that a linearizable read misses. If there are none, waits until every
- * service has them all.
+ * Returns the keys of acknowledged orders that a linearizable read cannot find. If no order is missing, waits
+ * until every service has a local copy of every order.
  */
 async function lost(): Promise<readonly string[]> {
   const acknowledged = [...services.acknowledged];

@@ -14,15 +14,15 @@ module.exports = {
         RAFTBEAT_MEMBERS: '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003',
         RAFTBEAT_DATA_DIR: 'data',
       },
-      // During a reload, pm2 stops the old worker after this time, and the new worker waits in start() until
-      // then. The time is longer than the election timeout (5 s), so that the previously reloaded worker can
-      // vote again first.
+      // During a reload, pm2 waits this long before it stops the old worker. Meanwhile the new worker waits
+      // in start(). The value exceeds the election timeout (5 s), so that the previously reloaded worker can
+      // vote again before the next worker stops.
       listen_timeout: 7_000,
-      // Longer than handoverMs (5 s), so the job can finish after SIGINT.
+      // This timeout is longer than handoverMs (5 s), so that the job can finish after SIGINT.
       kill_timeout: 10_000,
       // Without a delay, pm2 gives up after 16 failed starts, for example while the disk is full.
       restart_delay: 1_000,
-      // Otherwise pm2 swallows the error of a failed node and keeps the worker running without it.
+      // With pmx on, pm2 swallows the error of a failed node, and the worker keeps running without a node.
       pmx: false,
     },
   ],

@@ -1,6 +1,7 @@
 /**
- * The program that the Kubernetes StatefulSet, Compose and pm2 files in this folder run. They configure it
- * with `RAFTBEAT_` variables. Without any it runs as a single node:
+ * The program that the Kubernetes StatefulSet, Compose and pm2 files in this folder run. Those files
+ * configure the program with `RAFTBEAT_` variables. If no such variable is set, the program runs as a single
+ * node:
  *
  *     node --import tsx examples/deployment/service.ts
  */

@@ -30,11 +30,11 @@ class ReportService implements OnApplicationBootstrap {
   @Inject(RaftNode) private readonly raft!: RaftNode;
   @Inject(Config) private readonly config!: Config;
 
-  /** Replaces `@Cron()`, which fires on every instance. */
+  /** Starts the schedule. Use this hook instead of `@Cron()`, which fires on every instance. */
   onApplicationBootstrap(): void {
     const options = { name: 'report', cron: this.config.reportCron, catchUp: 60 };
-    // Not awaited, because it resolves only at shutdown. A rejection (an invalid option or a failed node)
-    // ends the process.
+    // Do not await `schedule`, because it resolves only at shutdown. A rejection (an invalid option or a
+    // failed node) ends the process.
     void schedule(this.raft, options, (run) => this.send(run));
   }
 

@@ -22,8 +22,8 @@ export async function startRaft(): Promise<void> {
     globalThis.raft = raft;
     stopBeforeNext(raft);
     await raft.start();
-    // Not awaited, because it resolves only at shutdown. It rejects if the node fails, for example on a full
-    // disk.
+    // Do not await `whileLeader`, because it resolves only at shutdown. It rejects if the node fails, for
+    // example on a full disk.
     raft.whileLeader(job, { retry: true }).catch(exit);
   } catch (error) {
     exit(error);
@@ -31,8 +31,8 @@ export async function startRaft(): Promise<void> {
 }
 
 /**
- * The signal handlers of Next.js wait for requests in progress and then exit. This makes them wait for the
- * handover first.
+ * Delays the signal handlers of Next.js until the node has handed over leadership. Those handlers only wait
+ * for requests in progress, and then exit the process.
  */
 function stopBeforeNext(raft: RaftNode): void {
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {

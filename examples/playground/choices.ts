@@ -1,7 +1,10 @@
 import { leaderOf, type PeerView, type Picture } from './picture.js';
 import type { Verb } from './run.js';
 
-/** The selected node (`a`), link (`a-b`) or message number. Null tracks the current leader. */
+/**
+ * The selected node (`a`), link (`a-b`) or message number. If the selection is null, the page shows whichever
+ * node is the leader.
+ */
 export type Selection = { readonly type: 'peer' | 'link' | 'message'; readonly id: string } | null;
 
 /** An action available for the selection. */

@@ -133,8 +133,8 @@ export class Cluster {
   }
 
   /**
-   * Returns the node's current promise to a leader. A newer term cancels it, because only a
-   * leadership transfer can raise the term before the promise expires.
+   * Returns the node's current promise not to replace its leader. A newer term cancels the promise, because
+   * only a leadership transfer can raise the term before the promise expires.
    */
   #promiseOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
     const promise = this.sim.checker.groupCheckers[0]?.promises.promiseOf(ip) ?? null;

@@ -2,8 +2,8 @@
 export type KeyTable = Readonly<Record<string, () => void>>;
 
 /**
- * Handles keyboard shortcuts, except for keys that the focused field needs. A key that is not in `table`
- * clicks the button that has it as its shortcut.
+ * Handles keyboard shortcuts, except for keys that the focused field needs. If a key is not in `table`, the
+ * button with that shortcut is clicked.
  */
 export function listenForKeys(table: KeyTable): void {
   document.addEventListener('keydown', (event) => {

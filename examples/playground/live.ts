@@ -20,7 +20,8 @@ export class Live implements Show {
   /** The latest time that was reached, in ms. */
   #furthest: number;
   /**
-   * Virtual time advances in steps of 0.1 ms. This is the remainder, which is carried over to the next frame.
+   * Virtual time advances in steps of 0.1 ms. This field holds the time left over after the last whole step,
+   * which is carried over to the next frame.
    */
   #left = 0;
 
@@ -52,8 +53,8 @@ export class Live implements Show {
   }
 
   /**
-   * Seeks to `at`, in ms. During a replay the old picture stays, so that shortcuts act on what the
-   * user sees.
+   * Seeks to `at`, in ms. The previous picture is kept until the replay ends, so that shortcuts act on what
+   * the user sees.
    */
   async goTo(at: number): Promise<void> {
     const end = toTenths(Math.max(0, at));

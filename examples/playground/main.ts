@@ -97,8 +97,8 @@ function openLink(): void {
 
 /**
  * Stores the run in the URL for reloading and sharing. The update is debounced, because browsers rate-limit
- * history updates. It also waits for the player's current task, so that it never captures a half-finished
- * one.
+ * history updates. The update also waits for the player's current task, so that the URL never reflects a
+ * half-finished task.
  */
 function keepLink(): void {
   clearTimeout(linkTimer);

@@ -6,9 +6,11 @@ export interface Point {
   readonly y: number;
 }
 
-/** The radii of the node, its lease arc and its click target. */
+/** The radius of a node. */
 export const PEER_R = 31;
+/** The radius of a node's lease arc. */
 const ARC_R = 40;
+/** The radius of a node's click target. */
 const HIT_R = 48;
 
 /** Draws a node, with an arc for the time left on its lease or on its promise to the leader. */

@@ -18,7 +18,7 @@ export interface PeerView {
   /** The result of the node's `isLeader()`. */
   readonly isLeader: boolean;
   readonly leaseLeftMs: number;
-  /** The leader that this node has promised not to replace for another `boundMs`. */
+  /** The leader that this node has promised not to replace. The promise expires in `boundMs`. */
   readonly boundTo: string | null;
   readonly boundMs: number;
 }

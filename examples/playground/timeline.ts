@@ -6,8 +6,9 @@ import type { Action } from './run.js';
 const ROW = 34;
 const TOP = 22;
 const LEFT = 30;
-/** The width of the visible window in ms, and the position of the current time within it. */
+/** The width of the visible window, in ms. */
 const WINDOW_MS = 1_800;
+/** The position of the current time, as a fraction of the window's width. */
 const NOW_SHARE = 0.96;
 
 /** Draws the latest events: a row for each peer, and the messages between them. */

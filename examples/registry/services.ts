@@ -48,7 +48,7 @@ export class Service {
     return started.pid;
   }
 
-  /** Sends SIGKILL. Messages that the process sent before still arrive. */
+  /** Sends SIGKILL. Messages that the process has already sent still arrive. */
   async kill(): Promise<void> {
     const killed = this.#process;
     if (killed === null || killed.exitCode !== null || killed.signalCode !== null) return;
@@ -58,7 +58,7 @@ export class Service {
     await closed;
   }
 
-  /** Stops the service's writes and waits for the last one. */
+  /** Tells the service to stop writing, and waits for its last write to finish. */
   async stopWriting(): Promise<void> {
     await this.#ask('stop writing', 'stopped');
   }

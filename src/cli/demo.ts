@@ -50,7 +50,7 @@ const PAUSE_MS = 1_000;
 /** How long the old leader stays paused after the failover. This is about three lease durations. */
 const STOPPED_MS = 1_500;
 
-/** What happens to each leader in the middle of a step of its job. */
+/** The signal that each successive leader receives in the middle of a job step, with its description. */
 const SCENES = [
   ['SIGTERM', 'receives SIGTERM (graceful shutdown)'],
   ['SIGKILL', 'receives SIGKILL (crash)'],

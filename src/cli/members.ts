@@ -138,8 +138,8 @@ async function retryUntil<T>(
 /** Whether the error is transient and the change was definitely not applied. */
 function isSafeToRetry(error: unknown): boolean {
   if (!(error instanceof RaftError)) return false;
-  // UNREACHABLE without an `ip` was sent by the contacted member, and means that it could not reach the node
-  // being added.
+  // An UNREACHABLE error without an `ip` comes from the member that we contacted. It means that the member
+  // could not reach the node that is being added.
   return RETRYABLE.has(error.code) || (error.code === 'UNREACHABLE' && error.ip === undefined);
 }
 

@@ -61,8 +61,8 @@ export interface Agreement {
   /** Empty if the nodes agree. */
   readonly problems: readonly string[];
   /**
-   * The cluster's health according to the leader or, without a leader, the first node with the newest data.
-   * Null if not reported.
+   * The cluster's health as reported by the leader. If there is no leader, the report comes from the first
+   * node that has the newest data. Null if that node does not report health.
    */
   readonly health: ReportedHealth | null;
 }
@@ -94,8 +94,8 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
 }
 
 /**
- * Describes a node that has no leader. If the leader does not list that node, only the node's own health text
- * can explain why, so it is used.
+ * Describes a node that knows of no leader. If the node is missing from the leader's member list, the
+ * description is the node's own health text, because only that text can explain the cause.
  */
 function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
   if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;
@@ -119,14 +119,14 @@ function agreementOfVoters(findings: readonly Finding[]): Agreement {
 }
 
 /**
- * Whether every member responds to the leader. A voter that lost its disk counts as responding, because the
- * runbook waits for plain `state` to succeed before it readmits that voter.
+ * Whether every member responds to the leader. A voter that lost its disk counts as responding. The runbook
+ * depends on this: it readmits such a voter only after a plain `raftbeat state` succeeds.
  */
 function allRespond(health: ReportedHealth | null): boolean {
   return health?.missing === undefined ? health?.ok !== false : health.missing.length === 0;
 }
 
-/** Queries the members that the first reply names and that were not queried yet. */
+/** Queries the remaining members, using the member list from the first reply. */
 async function queryOthers(
   addresses: readonly Address[],
   given: readonly Finding[],

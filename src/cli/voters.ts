@@ -2,8 +2,8 @@ import { isSameNodeId } from '../core/node-id.js';
 import type { VotingStatus } from '../wire/voting-status.js';
 
 /**
- * Returns the ids of all voters. Older versions do not report roles, so if only those replied, every member
- * counts as a voter.
+ * Returns the ids of all voters. Older versions do not report roles. If every reply came from an older
+ * version, every member counts as a voter.
  */
 export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
   const withRoles = statuses.flatMap(({ members }) => members ?? []);
@@ -15,11 +15,12 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
 }
 
 /**
- * Returns the reasons why any voter cannot vote yet. `raftbeat state --voters` succeeds only if there are
- * none.
+ * Returns a problem description for each voter that cannot vote yet. `raftbeat state --voters` succeeds only
+ * if the result is empty.
  *
  * Each voter must report that it can vote, because the leader takes an election timeout to notice a stopped
- * voter. The leader must report the same, because a voter cannot tell whether its replies count.
+ * voter. The leader must also confirm each voter, because a voter cannot tell whether the leader counts its
+ * replies.
  */
 export function voterProblems(statuses: readonly VotingStatus[]): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];

@@ -3,12 +3,12 @@ import type { RegistryOperation } from './registry-model.js';
 /** An operation that must appear in the linearization. */
 export interface Step {
   readonly source: RegistryOperation;
-  /** `source` with its observed or inferred result. */
+  /** The operation in `source`, with its observed or inferred result. */
   readonly op: RegistryOperation;
   readonly by: number;
   /**
-   * Orders the results that have a timestamp. It is twice the timestamp for a write, and one more for a read,
-   * so that a write precedes the reads of its value. Null if the result has no timestamp.
+   * The sort key of a result that has a timestamp, or null for any other result. A write has the rank
+   * `2 * timestamp` and a read has `2 * timestamp + 1`, so that a write precedes the reads of its value.
    */
   readonly rank: number | null;
 }
@@ -24,8 +24,8 @@ export interface Problem {
 
 /**
  * @param operations The operations on one key that may have taken effect.
- * @param known The subset whose results must be explained, sorted by return time. Operations called after the
- * last of these returned are dropped; the rest count as having an unknown outcome.
+ * @param known The operations whose results must be explained, sorted by return time. Any other operation is
+ *   treated as having an unknown outcome, or is dropped if it was called after all of `known` had returned.
  */
 export function problem(
   operations: readonly RegistryOperation[],
@@ -60,7 +60,10 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
   return groups;
 }
 
-/** The first read of a value: the value had `timestamp`, and was published no later than the time `by`. */
+/**
+ * The first read of a value. The read shows that the value has `timestamp`, and that the value was published
+ * at or before the time `by`.
+ */
 interface FirstRead {
   readonly timestamp: number;
   readonly by: number;

@@ -15,7 +15,10 @@ interface Position {
   readonly ahead: bigint;
   readonly ranked: number;
   readonly used: readonly number[];
-  /** If the last operation was a write with an unknown outcome, the state before it. */
+  /**
+   * The state before the last operation, if that operation was a write with an unknown outcome. Otherwise
+   * null.
+   */
   readonly unwritten: KeyState | null;
   /** The last operation and the position before it; null at the start. */
   readonly last: { readonly op: RegistryOperation; readonly position: Position } | null;
@@ -45,8 +48,9 @@ export function search(problem: Problem, budget: number): Order | null | 'unknow
 }
 
 /**
- * Returns false if an earlier position has the same remaining steps and state, and has used no more writes
- * from any pool. A compare-and-swap on a past timestamp can never succeed, so its pool is ignored.
+ * Whether `position` is worth visiting. It is redundant if an earlier position had the same remaining steps
+ * and the same state, and had used at most as many writes from each pool. The comparison ignores pools of
+ * compare-and-swap writes on a past timestamp, because those writes can never succeed.
  */
 function isNew(position: Position, { pools }: Problem, known: Map<string, number[][]>): boolean {
   const { state, from, ahead, unwritten } = position;
@@ -110,9 +114,10 @@ function positionAfterWrite(
 }
 
 /**
- * Whether the preceding write with an unknown outcome is unnecessary, because `op` was already valid before
- * it. The search can then defer or drop that write. If `op` is a conflict, it must also leave the possible
- * timestamps unchanged.
+ * Whether the previous operation was a write with an unknown outcome that `op` does not need. The write is
+ * not needed if `op` would also be valid without it, and the search can then defer or drop the write. If the
+ * result of `op` is a conflict, there is a second condition: applying `op` without the write must not rule
+ * out any timestamp.
  */
 function isNeedless({ unwritten }: Position, op: RegistryOperation): boolean {
   const after = unwritten === null ? undefined : applyCompleted(unwritten, op);

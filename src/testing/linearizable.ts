@@ -14,7 +14,10 @@ export type Linearizability =
   | {
       readonly ok: false;
       readonly key: string;
-      /** A linearization of the longest valid prefix of the history, by return time. */
+      /**
+       * A linearization of the longest prefix of the history that is linearizable. The history is ordered by
+       * return time.
+       */
       readonly longest: readonly RegistryOperation[];
       /** Names the first result that cannot be linearized, and the state after `longest`. */
       readonly explanation: string;

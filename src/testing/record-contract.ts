@@ -20,7 +20,7 @@ export interface RecordHarness {
   openSeparately?(name: string): SharedRecord | Promise<SharedRecord>;
 }
 
-/** Opens another handle to the case's record, or with `suffix` to a different record. */
+/** Opens another handle to the test case's record. With `suffix`, opens a different record instead. */
 type Open = (suffix?: string) => Promise<SharedRecord>;
 
 /**

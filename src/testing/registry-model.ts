@@ -46,7 +46,10 @@ export interface ReadOperation extends Invocation {
 /** One operation in a history. `output` is ignored if `return` is null. */
 export type RegistryOperation = PublishOperation | RemoveOperation | ReadOperation;
 
-/** All possible states of one key after some operations. They differ at most in the timestamp. */
+/**
+ * The state of one key after some operations. The timestamp may be uncertain, in which case this object
+ * stands for several possible states.
+ */
 export interface KeyState {
   /** Null if the key is absent. */
   readonly value: string | null;

@@ -91,7 +91,8 @@ export class StoreFixture<Store extends AnyStore<unknown> = RaftStore> {
   }
 
   /**
-   * Closes `store` and returns the store to reopen: a new instance if it is durable, otherwise the same one.
+   * Closes `store` and returns the store to reopen. The result is a new instance if `store` is durable, and
+   * `store` itself otherwise.
    */
   async successorOf(store: Store): Promise<Store> {
     await store.close();

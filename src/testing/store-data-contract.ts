@@ -26,7 +26,8 @@ const ODD_VALUES = [
 type Step = DataChanges | { readonly fold: number };
 
 /**
- * Steps to run, then the snapshot and log expected after reopening. In the log, `n` is short for `batch(n)`.
+ * A checkpoint in a test case: the steps to run, and the snapshot and log that the store must return after it
+ * is reopened. In the log, a number `n` is short for `batch(n)`.
  */
 type Point = readonly [steps: readonly Step[], base: Base, tail: readonly (number | Batch)[]];
 
@@ -197,7 +198,10 @@ function base(seq: number, datums: readonly StoredDatum[], stampFloor = 0): Base
   return { revision: { term: 1, seq }, stampFloor, datums: new Map(datums.map((each) => [each.key, each])) };
 }
 
-/** Tests `entries` in a snapshot, in the log, and after the log is applied. */
+/**
+ * Returns checkpoints that verify that the store preserves `entries` in a snapshot, in the log, and after the
+ * log is applied.
+ */
 function oddPoints(entries: readonly (readonly [key: string, value: string])[]): readonly Point[] {
   const held = entries.map(([key, value]) => datum(key, 1, 1, value));
   const added = entries.map(([key, value]) => datum(`${key}+`, 2, 2, value));
@@ -238,7 +242,10 @@ async function checkPoints(fixture: StoreFixture, points: readonly Point[]): Pro
   }
 }
 
-/** Compares the data after applying the log up to the expected revision. */
+/**
+ * Checks that the store returned the expected data. Before the comparison, the returned log is applied up to
+ * the expected revision.
+ */
 function expectData(read: Stored | null, expected: Base, tail: readonly Batch[], when: string): void {
   const actual = read?.data;
   check(actual !== undefined, `expected data ${when}, read none`);

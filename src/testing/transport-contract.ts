@@ -29,9 +29,9 @@ export interface TransportHarness {
 /** Options for {@link transportContract}. */
 export interface TransportContractOptions {
   /**
-   * Also checks what the built-in transports guarantee beyond a node's needs: they detect a stopped peer
-   * without a deadline, deliver no duplicates, survive a `receive` that rejects, and handle calls in any
-   * order.
+   * Also checks guarantees that the built-in transports give, but that a node does not need. The built-in
+   * transports detect a stopped peer without a deadline, deliver no duplicates, survive a `receive` that
+   * rejects, and handle calls in any order.
    *
    * @default false
    */
@@ -201,7 +201,8 @@ const RULES: Rules = {
 };
 
 /**
- * Behavior that a node never relies on: it orders its own starts and stops, and its `receive` never rejects.
+ * The cases for behavior that a node never relies on. A node calls `start` and `stop` in the proper order,
+ * and its `receive` never rejects.
  */
 const STRICT_RULES: Rules = {
   'rejects an already aborted request without sending it': async ([a, b]) => {

@@ -4,7 +4,7 @@ import { createServer } from 'node:net';
 export async function freeAddresses(count: number): Promise<string[]> {
   const ports = new Set<number>();
   while (ports.size < count) {
-    // Stay below the ephemeral range, so that an outgoing connection cannot take a killed node's
+    // Use ports below the ephemeral range, so that an outgoing connection cannot take a killed node's
     // port.
     const port = randomInt(20_000, 30_000);
     if (await isFree(port)) ports.add(port);

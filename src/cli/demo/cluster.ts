@@ -90,7 +90,7 @@ export class DemoCluster {
     Object.assign(member, { process, injectedSignal: null, report: null });
     process.on('message', (message: Message) => this.#onMessage(member, message));
     process.once('error', (error) => this.fail(error));
-    // Unlike `exit`, this event comes after the last message.
+    // Unlike `exit`, the `close` event fires after the process's last message has arrived.
     process.once('close', (code, signal) => {
       member.process = null;
       this.ledger.ended(ip);

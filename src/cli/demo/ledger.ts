@@ -29,8 +29,8 @@ export class Ledger {
   readonly injections: Injection[] = [];
   acceptedToken = 0;
   /**
-   * Whether the paused process still saw itself as leader on resuming. Starts true, so a missing
-   * report fails the demo.
+   * Whether the paused process still considered itself the leader when it resumed. The initial value is true,
+   * so that the demo fails if the process never reports.
    */
   wokeAsLeader = true;
 
@@ -90,7 +90,7 @@ export function judge({
     if (signal === 'SIGTERM' && overlapMs > 0)
       faults.push(`after SIGTERM two jobs overlapped for ${inMs(overlapMs)}`);
   }
-  // A step that starts after one with a higher fencing token cannot have held the lease.
+  // If an earlier step had a higher fencing token, the later step must have started without the lease.
   const late = inOrder.filter((step, at) =>
     inOrder.slice(0, at).some((former) => former.fencingToken > step.fencingToken),
   );
@@ -103,7 +103,7 @@ export function judge({
   return { summary, faults };
 }
 
-/** Rounds small values up, so that an overlap of microseconds does not look like none. */
+/** Rounds small values up, so that an overlap of a few microseconds is not printed as zero. */
 function inMs(ms: number): string {
   return `${ms < 1 ? Math.ceil(ms * 1000) / 1000 : Math.round(ms)} ms`;
 }

@@ -7,8 +7,8 @@
  * - `S3`: a node's term never decreases, and is at least the term of any heartbeat it accepts.
  * - `S4`: a node votes once per term, and persists its state before sending it.
  * - `L1`: within six election timeouts after the faults end, all running members agree on a leader, even if a
- *   minority stays down. If a wiped founder has started a second cluster, it has stopped leading that cluster
- *   by then.
+ *   minority stays down. By the same deadline, a wiped node that started a second cluster has stopped leading
+ *   it.
  * - `L2`: only a transfer or a pre-vote quorum starts a new term, and a vote request never deposes a leader.
  * - `JOB`: a job step starts only under the lease, and a handover waits for the running step.
  * - `HEALTH`: once the faults end, each node's reported health matches the real state.

@@ -58,7 +58,10 @@ const EXPECTED_CODES: ReadonlySet<string> = new Set([
 /** The linearizability search budget per key. */
 const BUDGET = 100_000;
 
-/** Closed-loop registry clients that run inside the nodes' processes and record a history. */
+/**
+ * Registry clients that run inside the nodes' processes and record a history. Each client waits for a reply
+ * or a timeout before it makes its next call.
+ */
 export class Clients {
   readonly #history: RegistryOperation[] = [];
   readonly #outcomes: Record<string, number> = {};

@@ -206,7 +206,8 @@ export class CommitChecker {
     }
     for (const batch of chain)
       this.#entries.push({ revision: batch.revision, term, hash: this.#apply(batch) });
-    // A member list takes effect when appended, so a quorum of a later list also counts.
+    // A member list takes effect as soon as it is appended, so a quorum of the voters in a later list can
+    // also commit this batch.
     const later = this.#memberLists.filter(({ seq }) => seq > revision.seq);
     if (![this, ...later].some(({ voters }) => this.#isOnQuorum(revision, voters)))
       this.#report('COMMIT', name, `commits ${nameOf(revision)} before a quorum has saved it`);

@@ -10,8 +10,8 @@ import { type Changes, HeldData, nameOf } from './held-data.js';
 import type { SimNode } from './subjects.js';
 
 /**
- * Derives from a process's saves which data it should hold, and compares that data with what its reads return
- * and its listeners receive. Checks COMMIT, BASE and LISTEN (see `CheckName`).
+ * Computes the data that a process should hold, based on its saves. The process's read results and listener
+ * notifications must match that data. Checks COMMIT, BASE and LISTEN (see `CheckName`).
  */
 export class DataChecker {
   held: HeldData = new HeldData();

@@ -14,8 +14,8 @@ export interface DataPlan {
   /** The number of nodes that join later. Any value above 0 enables membership changes. */
   readonly joiners: number;
   /**
-   * Whether heartbeats omit data while nothing is written. If so, the clients stop halfway through each fault
-   * phase, so that the run includes such heartbeats.
+   * Whether heartbeats omit data while nothing is written. When this option is on, the clients stop halfway
+   * through each fault phase, so that the run includes such heartbeats.
    */
   readonly sendBeatOnly: boolean;
 }

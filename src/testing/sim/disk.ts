@@ -163,7 +163,10 @@ export class SimDisk {
     return written;
   }
 
-  /** Applies a random share of the committed log to the snapshot, because a real store may do this lazily. */
+  /**
+   * Applies a random part of the committed log to the snapshot, because a real store may apply its log
+   * lazily.
+   */
   #fold(seq: number): void {
     const { data } = this;
     if (data === null || !this.#random.chance(this.#snapshotProbability)) return;

@@ -28,7 +28,7 @@ export class ElectionChecker {
   }
 
   /**
-   * Cancels any pre-vote round that the node opened before `now`. Called when it accepts a heartbeat or
+   * Cancels any pre-vote round that the node opened before `now`. Called when the node accepts a heartbeat or
    * grants a vote.
    */
   cancelPreVoteRound(member: GroupMember, now: number): void {
@@ -77,8 +77,8 @@ export class ElectionChecker {
     if (winner === name) return;
     if (winner !== undefined) this.#report('S1', name, `won term ${term}, which ${winner} also won`);
     this.#winners.set(term, name);
-    // A sole voter sends no vote requests, so the checker never sees its campaign and must count its own vote
-    // here.
+    // The only voter of a cluster sends no vote requests, so the checker never sees its campaign. Count that
+    // voter's vote for itself here.
     const votes =
       member.candidateTerm === term ? member.votes.size : Number(this.#votersOf(member).has(name));
     const majority = this.#majorityOf(member);

@@ -8,8 +8,8 @@ const MAX_CHANGE_TIMEOUTS = 5;
 
 /**
  * Decides whether a fault stays within the protocol's assumptions: a quorum must keep its disks, stay in each
- * group, and come back after the faults. A fault that would break them is skipped, so a missing leader after
- * the faults is always a violation.
+ * group, and come back after the faults. A fault that would break these assumptions is skipped, so a missing
+ * leader after the faults is always a violation.
  */
 export class FaultGuard {
   /**
@@ -49,9 +49,10 @@ export class FaultGuard {
   }
 
   /**
-   * Whether this node may stay down for good. The other voters must include a quorum of nodes that were never
-   * wiped or have recovered from a wipe. Such a node counts even if it considers itself empty or a learner.
-   * The exception is `bootstrap`, under which a node that starts late is not a founder.
+   * Whether this node may stay down permanently. A quorum of intact voters must remain, where intact means
+   * never wiped or recovered from a wipe. An intact voter counts even if it considers itself empty or a
+   * learner. With `bootstrap`, however, such a voter does not count, because the cluster may have been formed
+   * without it.
    */
   mayAbandon(machine: Machine): boolean {
     const { options, machines } = this.#state;

@@ -71,7 +71,7 @@ export interface Fault {
   readonly peer: number | 'leader';
   /** The index of a second node: the other end of a `cut`, or the target of a `transfer`. */
   readonly other: number;
-  /** Delays the fault until the node performs this action. The fault still ends at `at + ms`. */
+  /** Delays the fault until the affected node performs this action. The fault still ends at `at + ms`. */
   readonly when?: FaultTrigger;
   /**
    * A number in [0, 1) that selects the details, such as the partition's sides or the size of a clock jump.

@@ -76,13 +76,13 @@ export class GroupChecker {
 
   // ---- Incoming requests and their replies
 
-  /** May return a check to run after the request has been handled. */
+  /** Called when a request arrives. May return a check, which runs after the request has been handled. */
   onRequestReceived({ ip, peer, transferTerms }: GroupMember, request: RaftRequest): (() => void) | null {
     if (request.type === 'transfer') transferTerms.add(request.peer.term);
     const isLeader =
       request.type === 'vote' && peer.state === 'LEADER' && this.#state.mayCallIsLeader && peer.isLeader();
     if (!isLeader) return null;
-    // A leader holds promises from a quorum, so a vote request must not depose it.
+    // A quorum has promised not to replace this leader, so a vote request must not depose the leader.
     return () => {
       if (peer.state !== 'LEADER')
         this.report(
@@ -160,8 +160,8 @@ export class GroupChecker {
   }
 
   /**
-   * Cancels the node's pre-vote round. A host batches its replies, so it may have voted as early as the
-   * request arrived, and a round opened since then stays open.
+   * Cancels the node's pre-vote round. On a host, a round that was opened after the request arrived stays
+   * open. A host batches its replies, so it may have voted as soon as the request arrived.
    */
   #cancelPreVoteRound(from: GroupMember, { at }: Arrival): void {
     this.elections.cancelPreVoteRound(from, this.group === '' ? this.#now : at);
@@ -207,8 +207,8 @@ export class GroupChecker {
   }
 
   /**
-   * Checks that a quorum's promises cover the leader. This must also hold during a handover, when
-   * `isLeader()` is false but heartbeats continue until the job ends.
+   * Checks that a quorum has promised not to replace the leader. The promises are also required during a
+   * handover, when `isLeader()` is false but heartbeats continue until the job ends.
    */
   #checkLease({ ip, process }: GroupMember): void {
     this.promises.checkLease(ip, this.#state.votersOf(process), this.#now);

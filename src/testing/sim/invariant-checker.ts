@@ -43,7 +43,7 @@ export class InvariantChecker implements NetworkListener {
         if (this.faultGuard.hasVotingHistory(machine)) machine.isWiped = false;
         const { data } = disk;
         if (saved.learner !== undefined || data === null) return;
-        // Once a learner is promoted, everything that it holds counts toward the quorum.
+        // Once a learner is promoted, all the data already on its disk counts toward the commit quorum.
         const isPromoted = former?.learner !== undefined;
         this.commits?.onDurable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
       };

@@ -58,8 +58,8 @@ function checkReadmitted(sim: Simulation): void {
 }
 
 /**
- * Checks that a wiped founder no longer leads a second cluster. A founder that the original cluster has
- * removed in the meantime is exempt.
+ * Checks that a node that started a second cluster after a wipe no longer leads that cluster. The node is
+ * exempt if the original cluster has removed it in the meantime.
  */
 function checkSecondClusters(sim: Simulation): void {
   for (const { ip, blockedBy } of sim.state.machines)
@@ -101,7 +101,7 @@ class Agreement {
 
   /**
    * Reports a violation if the members disagree on the leader. While hosts are rebalancing, a handover may be
-   * in progress, so it is enough that they agreed earlier.
+   * in progress. During that time, the check passes if the members agreed at some earlier point.
    */
   check(): void {
     const isMoving = this.#sim.state.scheduler.now < this.#settled;

@@ -34,7 +34,7 @@ export interface Flight {
 /** Observes messages as they are sent and delivered. */
 export interface NetworkListener {
   onRequestSent(from: Process, to: string, request: RaftRequest): void;
-  /** May return a check to run after the request has been handled. */
+  /** Called when a request arrives. May return a check, which runs after the request has been handled. */
   onRequestReceived(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null;
   onReplySent(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void;
   onReplyReceived(by: string, to: Process, request: RaftRequest, reply: RaftReply): void;
@@ -55,7 +55,7 @@ interface Call {
   readonly reject: (cause: Error) => void;
 }
 
-/** A `hold` request, which stays open so that each side notices when the other exits. */
+/** A `hold` request, which stays open so that each process notices when the other process exits. */
 interface HoldRequest {
   readonly call: Call;
   readonly at: Process;
@@ -162,7 +162,10 @@ export class SimNetwork {
     });
   }
 
-  /** Tells the surviving process that the other end has exited, unless a network partition separates them. */
+  /**
+   * Tells the surviving process that its peer has exited, unless a network partition separates the two
+   * processes.
+   */
   #closeConnection(hold: HoldRequest, gone: SimRuntime): void {
     this.#holds.delete(hold);
     const { call, at } = hold;

@@ -11,7 +11,8 @@ export interface SimOptions {
   /** The number of observers. @default random: usually 0, sometimes 1 */
   readonly observers?: number;
   /**
-   * Virtual hours to simulate, rounded to whole cycles of 60 election timeouts with faults and 12 without.
+   * Virtual hours to simulate, rounded to whole cycles. A cycle lasts 60 election timeouts with faults,
+   * followed by 12 without faults.
    * @default 0.01
    */
   readonly hours?: number;
@@ -24,7 +25,10 @@ export interface SimOptions {
   readonly latencyMs?: number;
   /** The kinds of fault to inject. @default all */
   readonly faults?: readonly FaultKind[];
-  /** An explicit fault schedule, such as all or part of a report's. @default generated from the seed */
+  /**
+   * An explicit fault schedule, such as all or part of the schedule in a report.
+   * @default generated from the seed
+   */
   readonly schedule?: readonly Fault[];
   /** The node class to test, such as a subclass or another build of `RaftNode`. @default RaftNode */
   readonly nodes?: SimNodeClass;
@@ -33,7 +37,8 @@ export interface SimOptions {
   /** The host class to test, such as a subclass or another build of `RaftHost`. @default RaftHost */
   readonly hosts?: SimHostClass;
   /**
-   * The maximum clock drift, as a fraction in [0, 1). The nodes assume 0.05, so more can cause split brain.
+   * The maximum clock drift, as a fraction in [0, 1). The nodes assume 0.05, so a larger value can cause
+   * split brain.
    * @default 0.05
    */
   readonly clockError?: number;

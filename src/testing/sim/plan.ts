@@ -8,8 +8,9 @@ import type { GroupsOptions, SimulationConfig } from './state.js';
 
 // Turns a seed into a cluster and a fault schedule.
 
-/** The lengths of the faulty and fault-free phases, in election timeouts. */
+/** The length of a phase with faults, in election timeouts. */
 export const FAULT_PHASE_TIMEOUTS = 60;
+/** The length of a fault-free phase, in election timeouts. */
 export const HEAL_PHASE_TIMEOUTS = 12;
 
 /** The configuration generated from a seed. */
@@ -39,7 +40,8 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   const bootstrap = random.chance(0.15);
   const mayWipe = random.chance(0.3);
   const alwaysCallsIsLeader = random.chance(0.5);
-  // Avoid priority 0 with a registry: if only such voters had the latest data, no node could be elected.
+  // Avoid priority 0 with a registry. If only voters with priority 0 had the latest data, no node could be
+  // elected.
   const priorities = registry ? ([1, 2, 3] as const) : ([0, 1, 2] as const);
   const observers = random.chance(0.15) ? 1 : 0;
   const isNew = bootstrap || new SimRandom(seed, 'new').chance(0.4);

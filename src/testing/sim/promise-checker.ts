@@ -8,7 +8,10 @@ const ROUNDING_MS = 0.001;
 interface VotePromise {
   readonly holder: string;
   readonly until: number;
-  /** The arrival order of the first heartbeat in an unbroken series of promises. */
+  /**
+   * The arrival order of the heartbeat that began this promise. Later heartbeats have renewed the promise
+   * without a gap.
+   */
   readonly since: number;
   /** The arrival order of the latest heartbeat. */
   readonly order: number;
@@ -54,7 +57,10 @@ export class PromiseChecker {
     return this.#promises.get(voter) ?? null;
   }
 
-  /** A disconnect from `holder` releases the voter from its earlier promises. */
+  /**
+   * Records that the voter's connection to `holder` closed, which releases the voter from its earlier
+   * promises to `holder`.
+   */
   onDisconnected(voter: string, holder: string, { order }: Arrival): void {
     this.#released.set(`${voter} ${holder}`, order);
     if (this.#promises.get(voter)?.holder === holder) this.#promises.delete(voter);
@@ -89,7 +95,7 @@ export class PromiseChecker {
     );
   }
 
-  /** Checks that a node claiming leadership holds promises from a quorum. */
+  /** Checks that a quorum of voters has promised not to replace the node that claims leadership. */
   checkLease(leader: string, voters: ReadonlySet<string>, now: number): void {
     const isBound = (voter: string): boolean => {
       const promise = this.#promises.get(voter);

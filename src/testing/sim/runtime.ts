@@ -165,8 +165,9 @@ export class SimRuntime implements Clock {
   }
 
   /**
-   * Whether the process has read its clocks since the last jump or suspension. Until it has, further clock
-   * faults are skipped, because two in a row could cancel out in a way that no program can detect.
+   * Whether the process has read its clocks since the last jump or suspension. While this is false, further
+   * clock faults are skipped, because two consecutive faults could cancel out in a way that no program can
+   * detect.
    */
   get hasSeenClocks(): boolean {
     return this.#clocksSeen && !this.isSuspended;

@@ -72,8 +72,8 @@ function deferByMessage(): Defer | null {
 }
 
 /**
- * Defers until the microtask queue is empty. When called from a microtask, `nextTick` does so without an
- * event loop turn.
+ * Defers a callback until the microtask queue is empty. When called from a microtask, `nextTick` achieves
+ * this without waiting for the next iteration of the event loop.
  */
 const deferTick: Defer = nodeProcess?.nextTick ?? deferTask;
 

@@ -150,7 +150,7 @@ interface ProcessLike {
   off(event: 'unhandledRejection', listener: (cause: unknown) => void): void;
 }
 
-/** Calls `run`, and records each unhandled rejection that the platform reports as a violation. */
+/** Calls `run`, and records a violation whenever the platform reports an unhandled rejection. */
 async function reportingRejections<T>(
   sim: Simulation,
   keepsStacks: boolean,

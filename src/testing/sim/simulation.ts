@@ -131,7 +131,9 @@ export class Simulation {
     };
   }
 
-  /** Starts a wiped node that lists only itself, and so founds a second cluster. */
+  /**
+   * Starts a wiped node whose member list contains only itself. The node therefore founds a second cluster.
+   */
   async startSecondCluster(machine: Machine): Promise<void> {
     const disk = new SimDisk(this.state.scheduler, machine.random, null);
     machine.blockedBy = this.#processFactory.create(machine, machine.ip, disk, true);

@@ -29,8 +29,8 @@ export interface Process {
   /** Checks the process's registry data. Null without a registry. */
   readonly dataChecker: DataChecker | null;
   /**
-   * Whether the process is a wiped founder that has started a second cluster. It is exempt from the checks on
-   * the original cluster.
+   * Whether the process started a second cluster after its disk was wiped. Such a process is exempt from the
+   * checks on the original cluster.
    */
   readonly isSecondCluster: boolean;
   /** Whether the process is stopping or has failed, which exempts it from the data checks. */
@@ -50,16 +50,19 @@ export class GroupMember {
   readonly process: Process;
   readonly group: string;
   readonly peer: SimPeer;
-  /** The last terms in which this member claimed leadership, lost leadership, and won an election. */
+  /** The last term in which this member claimed leadership. */
   ledTerm = -1;
+  /** The last term in which this member lost leadership. */
   lostTerm = -1;
+  /** The last term in which this member won an election. */
   wonTerm = -1;
   /**
-   * This member's open pre-vote round, the term of its last candidacy, and the votes that it received in that
-   * term.
+   * This member's open pre-vote round, if any.
    */
   round: Round | null = null;
+  /** The term of this member's last candidacy. */
   candidateTerm = -1;
+  /** The votes that this member received in `candidateTerm`. */
   readonly votes: Set<string> = new Set();
   /** The terms in which this member received a leadership transfer request. */
   readonly transferTerms: Set<number> = new Set();

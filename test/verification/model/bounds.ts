@@ -13,8 +13,8 @@ export interface Bounds {
   /** The maximum number of crashes, each followed by a restart. */
   readonly crashes: number;
   /**
-   * The maximum number of disk wipes. A quorum of stores is never empty at the same time. With wipes,
-   * messages expire after one election timeout.
+   * The maximum number of disk wipes. The model never lets a quorum of nodes have empty stores at once. In a
+   * run with wipes, messages expire after one election timeout.
    */
   readonly wipes: number;
   /** The maximum number of leadership transfers. */
@@ -34,8 +34,9 @@ export interface Bounds {
   /** Whether acknowledgements go through `extendLease` first, as they do for the idle groups of a host. */
   readonly idleGroups: boolean;
   /**
-   * Whether to keep state that a correct core ignores but a buggy core might use: followers' vote tallies and
-   * lease tables, and replies to closed rounds or former leaders.
+   * Whether to keep state that a correct core ignores but a buggy core might use. This state consists of
+   * followers' vote tallies, followers' lease tables, replies to closed rounds, and replies to former
+   * leaders.
    */
   readonly keepDead: boolean;
   /**

@@ -28,11 +28,12 @@ export const NONE = -1;
  * The abstract state of one node: its core, and the output that waits for a save. Nodes are indexes, node
  * sets are bit masks, and times are relative to the node's own clock.
  *
- * It has no registry, membership changes or learners; `Cores.local` rejects those. The registry model uses
- * `RegistryNode` instead.
+ * This state cannot represent a registry, membership changes or learners, and `Cores.local` rejects a core
+ * that has any of them. The registry model uses `RegistryNode` instead.
  *
- * Election and heartbeat deadlines and the backoff after resigning are omitted, so that they can fire at any
- * time, which over-approximates reality. Peer views and events are omitted because they do not affect safety.
+ * The election deadline, the heartbeat deadline and the backoff after resigning are omitted. These timers can
+ * therefore fire at any time, so the model allows more than can happen in reality. Peer views and events are
+ * omitted because they do not affect safety.
  */
 export interface Local {
   owner: number;
@@ -46,8 +47,9 @@ export interface Local {
   promise: number;
   /** The nodes that granted a pre-vote in the current round, as a bit mask. */
   round: number;
-  /** `gained` is 1 once this leader has had a lease, and `over` is 1 once that lease has expired. */
+  /** 1 once this leader has had a lease. */
   gained: number;
+  /** 1 once this leader's lease has expired. */
   over: number;
   /** The time left on the lease, in milliseconds. */
   leaseLeft: number;
@@ -56,21 +58,27 @@ export interface Local {
   sent: number[];
   /** The remaining startup wait of a node recovering from an empty store, otherwise NONE. */
   rejoin: number;
-  /** Each peer's reply during recovery, encoded as twice its term, plus 1 if its store was also empty. */
+  /**
+   * Each peer's reply to this node during recovery. A reply is encoded as twice the peer's term, plus 1 if
+   * the peer's store was also empty.
+   */
   answers: number[];
   /** The highest term that this node has seen during recovery. */
   seenTerm: number;
   /**
-   * 1 if this node has ever lost its store, which exempts it from the checks on its earlier terms and votes.
+   * 1 if this node has ever lost its store. Such a node is exempt from the checks on its earlier terms and
+   * votes.
    */
   wiped: number;
   savedTerm: number;
-  /** The longest promise in the store, in units. */
+  /** The longest promise duration that is recorded in the store, in time units. */
   savedPromise: number;
   savedVote: number;
-  /** The record that is being saved, and the messages that wait for it. */
+  /** The term in the record that is being saved. */
   pendingTerm: number;
+  /** The vote in the record that is being saved. */
   pendingVote: number;
+  /** The messages that are held back until the save completes. */
   held: number[];
   /** The result of `isLeader(now)`. */
   leads: number;
@@ -97,9 +105,10 @@ export const FIELDS: {
     ] as const),
     // Timers may fire at any time.
     ...(['electionDue', 'heartbeatDue', 'campaignBackoffUntil', 'ineligibleUntil'] as const),
-    // The founding wait only delays the first campaign, which may begin at any time in this model.
+    // A new cluster's wait for all of its voters only delays the first campaign. In this model, a campaign
+    // may begin at any time.
     'founding',
-    // This only matters for inputs during a save, which this model defers.
+    // `openSaves` only matters for inputs that arrive during a save, and this model defers those inputs.
     'openSaves',
     // These are only used for bootstrap, the registry, machine suspension or releaseOnDisconnect.
     ...(['bootstrapPeerIds', 'bootstrapTerm', 'membersValue', 'aheadMs', 'lastSentAt'] as const),
@@ -179,8 +188,8 @@ export class Cores {
         term: local.term,
       });
       peers.state.lastLeader = leader;
-      // Set the leader while the promise lasts, so that the model also covers the fast path for steady
-      // heartbeats.
+      // Set the follower's leader as long as its promise has not expired, so that the model also covers the
+      // fast path for steady heartbeats.
       if (local.state === FOLLOWER && local.promise > 0 && local.lastLeader !== owner)
         peers.state.leader = leader;
     }
@@ -319,8 +328,8 @@ export class Cores {
   }
 
   /**
-   * Returns the lease fields of a `Local`. It omits acknowledgements from observers, because they count
-   * toward neither a lease nor the choice of a successor.
+   * Returns the lease fields of a `Local`. The result omits acknowledgements from observers, because they
+   * count toward neither a lease nor the choice of a successor.
    */
   #leaseOf({ peers, state: { lease } }: RaftCore, owner: number, state: number, now: number) {
     const { others, sentAt, electedAt, end, isGained, isOver: wasOver } = lease.state;

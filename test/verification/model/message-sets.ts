@@ -32,11 +32,12 @@ export class MessageSets {
   readonly all: (readonly number[])[] = [];
   readonly signatures: number[] = [];
   /**
-   * These arrays are indexed by set id. They hold a bit mask of the set's heartbeat terms, its highest term,
-   * and whether it has two votes in one term.
+   * For each set id, a bit mask of the terms of the set's heartbeats.
    */
   readonly beatTerms: number[] = [];
+  /** For each set id, the highest term in the set. */
   readonly maxTerm: number[] = [];
+  /** For each set id, whether the set contains two votes in one term. */
   readonly votesTwice: boolean[] = [];
   readonly #ids = new Map<string, number>();
   readonly #signatureIds = new Map<string, number>();
@@ -98,8 +99,8 @@ export class MessageSets {
   }
 
   /**
-   * Returns the messages of `owner` (set `id`) without those that became obsolete when `peer` ended the
-   * phases in `what`.
+   * Removes obsolete messages from set `id`, which `owner` sent, and returns the id of the resulting set.
+   * `what` holds the flags of the phases that `peer` has just ended, such as `END_ROUND`.
    */
   ended(id: number, owner: number, peer: number, what: number): number {
     const key = ((id * 8 + owner) * 8 + peer) * 16 + what;
@@ -138,7 +139,10 @@ export class MessageSets {
     return rest;
   }
 
-  /** Returns the messages of `owner` (set `id`) after the clocks of `peers` have advanced by one unit. */
+  /**
+   * Ages the messages in set `id`, which `owner` sent, and returns the id of the resulting set. `peers` is a
+   * bit mask of the nodes whose clocks have advanced by one time unit.
+   */
   aged(id: number, owner: number, peers: number): number {
     const key = (id * 8 + owner) * 256 + peers;
     const known = this.#aged.get(key);

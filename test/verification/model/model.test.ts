@@ -52,35 +52,35 @@ describe('the model checker', () => {
 // The election invariants are S1 to S4 in the specification: one winner per term, one leader at a time, terms
 // that never decrease, and one vote per term.
 describe('a three-node cluster', () => {
-  test('satisfies the election invariants in every state of one term with a crash and a transfer', () => {
+  test('satisfies the election invariants in every state reachable within one term, given one crash and one leadership transfer', () => {
     expect(explore({ ...SMALL, terms: 1, crashes: 1, transfers: 1 })).toMatchObject({
       violation: null,
       isExhausted: true,
     });
   });
 
-  test('satisfies the election invariants in every state of two terms', () => {
+  test('satisfies the election invariants in every state reachable within two terms', () => {
     const { states, ...outcome } = explore(SMALL);
     expect(outcome).toMatchObject({ violation: null, isExhausted: true, trace: [] });
     expect(states).toBeGreaterThan(20_000);
   });
 
-  test('satisfies the election invariants in every state of two terms with a transfer and a one-unit timeout', () => {
+  test('satisfies the election invariants in every state reachable within two terms, given one leadership transfer and the shortest election timeout', () => {
     const bounds = { ...SMALL, timeout: 1, transfers: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in every state of two terms with a disk wipe and a one-unit timeout', () => {
+  test('satisfies the election invariants in every state reachable within two terms, given one disk wipe and the shortest election timeout', () => {
     const bounds = { ...SMALL, timeout: 1, wipes: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in every state of two terms with unequal timeouts', () => {
+  test('satisfies the election invariants in every state reachable within two terms, given unequal election timeouts', () => {
     const bounds = { ...SMALL, timeout: 1, longer: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in every state of two terms when idle groups extend their leases late', () => {
+  test('satisfies the election invariants in every state reachable within two terms, when leases are extended late, as for the idle groups of a host', () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 
@@ -95,7 +95,7 @@ describe('a three-node cluster', () => {
   });
 });
 
-test('two voters and an observer satisfy the election invariants in every state of two terms', () => {
+test('two voters and an observer satisfy the election invariants in every state reachable within two terms', () => {
   const bounds = { ...SMALL, voters: 2, observers: 1 };
   expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
 });

@@ -22,8 +22,9 @@ import { readable } from './trace.js';
 const TIME = 8 * INPUTS;
 
 /**
- * The election state space. A state vector has two entries per node (its `Local` and sent messages, plus its
- * clock phase under drift), and one for the remaining budgets.
+ * The election state space. A state vector has two entries per node, and a last entry for the remaining
+ * budgets. A node's first entry is its `Local`. Its second entry is the set of messages that it has sent,
+ * plus its clock phase if clocks drift.
  */
 export class States implements Space {
   readonly cores: Cores;
@@ -41,7 +42,10 @@ export class States implements Space {
   readonly #from: readonly (readonly number[])[];
   /** Permutation indexes, keyed by their target positions. */
   readonly #byPlaces: ReadonlyMap<number, number>;
-  /** The first node of each node's symmetry class. Only nodes in one class are interchangeable. */
+  /**
+   * For each node, the index of the first node in its symmetry class. Nodes are interchangeable only within a
+   * class.
+   */
   readonly #firstAlike: readonly number[];
   readonly #timeMasks: readonly number[];
   readonly #noEmits: number;
@@ -259,8 +263,8 @@ export class States implements Space {
   }
 
   /**
-   * Drops acknowledgements that are older than the latest one that the leader has from `from`, because they
-   * change nothing.
+   * Drops the in-flight acknowledgements from node `from` that cannot change anything, because the leader has
+   * already received an equally recent or newer acknowledgement from that node.
    */
   #dropOvertaken(leader: number, from: number): void {
     const age = this.local(this.next, leader).sent[from] as number;
@@ -356,7 +360,10 @@ export class States implements Space {
   }
 }
 
-/** The remaining budgets share one integer. Each event subtracts its own unit from that integer. */
+/**
+ * The remaining budgets are packed into one integer. Each of these constants is the amount that one event of
+ * its kind subtracts from that integer.
+ */
 const A_TRANSFER = 16;
 const A_CRASH = 256;
 const A_WIPE = 4096;

@@ -53,11 +53,12 @@ export interface Step {
   /** Outgoing messages. */
   readonly emits: readonly number[];
   /**
-   * These flags say whether the node's pre-vote round, leadership or candidacy ended, which makes the related
-   * messages obsolete.
+   * Whether the node's pre-vote round ended, which makes the round's messages obsolete.
    */
   readonly endsRound: boolean;
+  /** Whether the node's leadership ended, which makes the related messages obsolete. */
   readonly endsLeadership: boolean;
+  /** Whether the node's candidacy ended, which makes the votes for it obsolete. */
   readonly endsCandidacy: boolean;
   /** Whether the node's recovery from an empty store has finished or started over. */
   readonly endsRejoin: boolean;
@@ -138,7 +139,10 @@ function changed(before: Local, after: Local): string | null {
   return `S4: the vote of term ${after.term} changes`;
 }
 
-/** Handles an input in a driver's order: the save, the outputs that depend on it, then the reply. */
+/**
+ * Handles an input in the same order as the real driver: first the save, then the outputs that depend on the
+ * save, then the reply.
+ */
 class Run {
   readonly emits: number[] = [];
   held: number[] = [];
@@ -249,8 +253,9 @@ class Run {
 
   /**
    * Extends the lease as the host of an idle group does, but under worst-case assumptions that allow more
-   * than a real host can do. The acknowledgement reached the host at once, and an expired lease ran out only
-   * just now, unobserved. Every late acknowledgement can therefore extend the lease.
+   * than a real host can do. The model assumes that the acknowledgement reached the host at once. It also
+   * assumes that an expired lease ran out only just now, before anything observed the expiry. Every late
+   * acknowledgement can therefore extend the lease.
    */
   #extendLease(from: string, sentAt: number): void {
     const { peers, timing, state } = this.#core;

@@ -27,7 +27,9 @@ export function readable(states: States, moves: readonly number[]): readonly str
   return lines;
 }
 
-/** Continues from `next`, tracking names through the symmetry reduction. */
+/**
+ * Copies the canonical form of `states.next` into `vector`. Returns `names` in the new order of the nodes.
+ */
 function settle(states: States, vector: Int32Array, names: readonly string[]): readonly string[] {
   const to = states.renamings[states.canonical()] as readonly number[];
   vector.set(states.next);

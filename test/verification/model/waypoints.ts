@@ -4,7 +4,8 @@ import { LEADER, type Local } from './local.js';
 type Rest = (other: Local, leader: Local, third: Local) => boolean;
 
 /**
- * Matches when a node has won `term` (and holds the lease, if `byLease`) and the other two satisfy `rest`.
+ * Returns a waypoint that matches when a node has won `term` and the other two nodes satisfy `rest`. With
+ * `byLease`, the winner must also hold the lease.
  */
 function led(term: number, byLease: boolean, rest: Rest): Waypoint {
   return (peers) =>
@@ -16,9 +17,9 @@ function led(term: number, byLease: boolean, rest: Rest): Waypoint {
 }
 
 /**
- * Directs the search through four terms within one time unit, with two transfers. Node x leads term 1. Node
- * y, which missed its heartbeats, wins term 2, and x wins term 3. y can then win term 4 with the third node's
- * promise, while x relies on that node's acknowledgement from term 1.
+ * Directs the search through four terms within one time unit, with two transfers. Node X is the leader of
+ * term 1. Node Y misses X's heartbeats and wins term 2. Node X then wins term 3. Node Y can now win term 4,
+ * because node Z's promise is to Y. Meanwhile, X still relies on Z's acknowledgement from term 1.
  */
 export const FOUR_TERMS: Partial<Bounds> = {
   timeout: 1,

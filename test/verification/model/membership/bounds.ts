@@ -7,14 +7,21 @@ export type Version = Pick<typeof raftbeat, 'RaftCore' | 'RaftPeerSet' | 'Regist
 /** A call to `addPeer`, `promote` or `removePeer`. */
 export type Call = `${'add' | 'promote' | 'remove'} ${'a' | 'b' | 'c'}`;
 
-/** What may happen to the nodes a, b and c. Numbers are upper limits per run. */
+/**
+ * The bounds of a run of the membership model, which has the nodes `a`, `b` and `c`. Each number is an upper
+ * limit per run.
+ */
 export interface MembershipBounds {
   readonly registry: boolean;
   /**
-   * - `running`: all three are voters, and a leads term 1.
-   * - `empty`: all three are voters with empty stores.
-   * - `growing`: a lists only itself and leads, while b and c are empty and list all three.
-   * - `single`: a lists only itself and leads, while b and c are empty, list no members and wait to be added.
+   * The initial state of the cluster.
+   *
+   * - `running`: all three nodes are voters, and node A is the leader of term 1.
+   * - `empty`: all three nodes are voters with empty stores.
+   * - `growing`: node A is the leader and lists only itself. Nodes B and C have empty stores and list all
+   *   three nodes.
+   * - `single`: node A is the leader and lists only itself. Nodes B and C have empty stores, list no members
+   *   and wait to be added.
    */
   readonly start: 'running' | 'empty' | 'growing' | 'single';
   readonly bootstrap: boolean;
@@ -25,14 +32,15 @@ export interface MembershipBounds {
    */
   readonly candidates: readonly string[];
   /**
-   * The maximum length of any log. Without this limit, two processes with one node id could be readmitted in
-   * turn forever.
+   * The maximum length of any log. Without this limit, the leader could alternate forever between readmitting
+   * two processes that have the same node id.
    */
   readonly batches: number;
   /** The nodes that lose their stores, in this order, each at any moment. */
   readonly wipes: readonly string[];
   /**
-   * Whether the first wiped process stays alive with its store, and may receive any request for its node id.
+   * Whether the process that the first wipe replaces keeps running with its old store. This survivor may
+   * receive any request that is sent to its node id.
    */
   readonly survivor: boolean;
   readonly writes: number;
@@ -42,7 +50,8 @@ export interface MembershipBounds {
    */
   readonly delays: number;
   /**
-   * How many crashes may happen in the middle of a save, after the state is written and before the data is.
+   * How many crashes may happen in the middle of a save, after the state is written but before the registry
+   * data is written.
    */
   readonly tornSaves: number;
   /** The nodes that restart and keep their stores, in this order, each at any moment. */

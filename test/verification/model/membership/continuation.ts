@@ -9,15 +9,15 @@ const ELECTION_LIMIT = 20;
 const STEP_MS = TIMING.leaderTimeoutMs / 4;
 
 /**
- * Runs cores without faults: the clock advances, timers fire, and every message arrives at once. Any node
- * without a core here is down. Unlike the search, this run has real pre-votes, promises and leases, and no
- * bounds on terms or logs, because a liveness check must allow exactly what reality allows.
+ * Runs cores without faults: the clock advances, timers fire, and every message arrives at once. A node that
+ * has no core in this run counts as down. Unlike the search, this run has real pre-votes, promises and
+ * leases, and no bounds on terms or logs. A liveness check must allow exactly what reality allows.
  */
 export class Continuation {
   readonly #cores: ReadonlyMap<string, RaftCore>;
   /**
-   * The clock starts after every lease has expired, so that a leader does not pass the check if it could not
-   * be re-elected after a brief pause.
+   * The clock starts after every lease has expired. A current leader therefore passes the check only if it
+   * could be re-elected after a brief pause.
    */
   #now = NOW + TIMING.leaderTimeoutMs;
 

@@ -34,7 +34,7 @@ export function queuedChange({ registry }: RaftCore): MemberChange | null {
   return registry?.changeQueue?.queued?.write?.change ?? null;
 }
 
-/** The voters that a founder waits for before its first campaign. */
+/** The voters that a node of a new cluster waits for before its first campaign. */
 export function awaitedFounders(core: RaftCore): readonly string[] {
   return core.rejoining ? [] : (core.awaitedVoters ?? []).map(({ ip }) => ip).sort();
 }

@@ -26,17 +26,17 @@ describe('a leader can be elected from every reachable state', () => {
   test.each<[string, Bounds]>([
     ['when two nodes restart before the first election', EARLY_RESTARTS],
     [
-      'when a node restarts before the first election with bootstrap',
+      'when `bootstrap` is on and a node restarts before the first election',
       { ...EARLY_RESTARTS, restarts: ['a'], bootstrap: true },
     ],
-    ['during a first start with a restart', { ...FIRST_START, restarts: ['b'] }],
-    ['during a first start with bootstrap', { ...FIRST_START, bootstrap: true }],
+    ['when a node restarts while a new cluster forms', { ...FIRST_START, restarts: ['b'] }],
+    ['while a new cluster forms with `bootstrap` on', { ...FIRST_START, bootstrap: true }],
     [
-      'during a first start with a restart and no registry',
+      'when a node restarts while a new cluster without a registry forms',
       { ...FIRST_START, registry: false, restarts: ['b'], candidates: ['a', 'b', 'c'] },
     ],
     [
-      'during a first start with a restart, bootstrap and no registry',
+      'when `bootstrap` is on and a node restarts while a new cluster without a registry forms',
       { ...FIRST_START, registry: false, restarts: ['b'], bootstrap: true },
     ],
   ])('%s', (_name, bounds) => {
@@ -54,15 +54,15 @@ describe('a leader can be elected from every reachable state', () => {
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 2 });
   });
 
-  test('while a healthy voter is removed and a wiped one awaits readmission', () => {
+  test('while a healthy voter is removed and a wiped voter awaits readmission', () => {
     expect(explore(REMOVAL)).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
-  test('while a healthy voter is removed and a reply from the wiped store is still in flight', () => {
+  test('while a healthy voter is removed and a reply that another voter sent before its disk was wiped is still in flight', () => {
     expect(explore({ ...REMOVAL, delays: 1, batches: 4 })).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
-  test('unless wipes destroy a quorum', () => {
+  test('unless disk wipes leave fewer than a quorum of intact stores', () => {
     const { excused, states, ...outcome } = explore({ wipes: ['c', 'b'], terms: 1 });
     expect(outcome).toMatchObject({ ...LIVE, readmitted: 2 });
     expect(excused).toBeGreaterThan(0);
@@ -80,7 +80,7 @@ function unchecked(action: MemberChange['action']): Plant {
 }
 
 describe('the checker finds a state in which no leader can be elected', () => {
-  test('and reports the shortest trace, if a restarted founder makes the others learners', async () => {
+  test('and reports the shortest trace, if a node that restarts before the first election turns its peers into learners', async () => {
     const bug = wrong(Rejoin, 'answered', function (right, from, reply) {
       right(from, reply);
       if (reply.empty === false && reply.term === 0) this.state.existingClusterReply = reply;
@@ -95,21 +95,26 @@ describe('the checker finds a state in which no leader can be elected', () => {
 
   test.each<[string, Plant, Bounds, RegExp]>([
     [
-      'if the first election does not wait for every founder',
+      'if the first election does not wait for every initial voter',
       isHasty,
       FIRST_START,
       /with a down: .*c is empty/,
     ],
     [
-      'if the first election does not wait for every founder, without a registry',
+      'if the first election of a cluster without a registry does not wait for every initial voter',
       isHasty,
       { ...FIRST_START, registry: false },
       /with a down: .*c is empty/,
     ],
-    ['if a learner is promoted', unchecked('promote'), PROMOTION, /voters \[a,b\]; b is a learner/],
+    [
+      'if the leader promotes a node that is still a learner',
+      unchecked('promote'),
+      PROMOTION,
+      /voters \[a,b\]; b is a learner/,
+    ],
     ['if a removal leaves no quorum', unchecked('remove'), REMOVAL, /voters \[a,c\].*c is a learner/],
     [
-      'if a removal relies on acknowledgements from before the call',
+      'if the quorum check for a removal counts acknowledgements from before the removal was requested',
       ignoresAge,
       REMOVAL,
       /voters \[a,c\].*c is a learner/,

@@ -2,7 +2,7 @@ import type { RaftCore } from '../../../../src/core/core.js';
 import { Continuation } from './continuation.js';
 import type { ProcessTable } from './process-table.js';
 
-/** Decides whether a set of running processes elects a leader, and remembers the sets that do. */
+/** Decides whether a set of running processes elects a leader, and caches the sets that succeed. */
 export class Liveness {
   readonly #table: ProcessTable;
   readonly #live = new Set<string>();

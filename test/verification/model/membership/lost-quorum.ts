@@ -5,8 +5,9 @@ type Members = readonly StoredMember[];
 
 /** A wipe that the model injects. */
 export interface Wipe {
-  /** The processes just before the wipe and just after it. */
+  /** The processes just before the wipe. */
   readonly before: readonly ProcessState[];
+  /** The processes just after the wipe. */
   readonly after: readonly ProcessState[];
   /** Every node that has been wiped, including this one. */
   readonly wiped: readonly string[];
@@ -15,9 +16,9 @@ export interface Wipe {
 }
 
 /**
- * Whether, after a wipe, some member list that may take effect lacks a quorum of intact stores. Only this
- * exempts a state from the liveness check. The model decides it at the moment of the wipe. If a later change
- * leaves too few intact voters, the leader that accepted the change is at fault.
+ * Whether a wipe leaves fewer than a quorum of intact stores in some member list that may take effect. Such a
+ * loss is the only exemption from the liveness check, and is evaluated at the moment of the wipe. If a later
+ * membership change leaves too few intact voters, the leader that accepted the change is at fault.
  */
 export function losesQuorum({ before, after, wiped, committed }: Wipe): boolean {
   const isIntact = (voter: StoredMember): boolean =>
@@ -28,7 +29,10 @@ export function losesQuorum({ before, after, wiped, committed }: Wipe): boolean 
     .some((voters) => voters.length > 0 && 2 * voters.filter(isIntact).length <= voters.length);
 }
 
-/** The latest committed list, and the later ones that `process` has appended or been asked to append. */
+/**
+ * Returns the latest committed member list, and any later member lists that `process` has appended or has
+ * been asked to append.
+ */
 function possibleLists(process: ProcessState, committed: string): readonly Members[] {
   if (!process.log.startsWith(committed)) return [];
   const { memberLists, queuedChange } = process;
@@ -45,8 +49,8 @@ function changed(members: Members, { action, ip }: MemberChange): Members {
 }
 
 /**
- * Whether the entry `voter` is bound to the store of `process`, and that store's own log contains the
- * binding.
+ * Whether `process` has been readmitted as `voter`. The member list entry `voter` must name the process's
+ * store, and the process's own log must contain such an entry too.
  */
 function isReadmitted({ origin, memberLists }: ProcessState, voter: StoredMember): boolean {
   const isBound = ({ ip, learner, readmit }: StoredMember): boolean =>

@@ -15,14 +15,14 @@ const SURVIVOR: Bounds = { survivor: true, batches: 4 };
 
 const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SMALL_MEMBERSHIP, ...bounds });
 
-describe('every reachable state is safe and can elect a leader', () => {
+describe('in every reachable state, the cluster is safe and can elect a leader', () => {
   test.each<[string, Bounds, number]>([
-    ['when new nodes start before the running node lists them', GROWING, 0],
+    ['when new nodes start before they are in the member list of the running node', GROWING, 0],
     ['when every in-memory node restarts', ALL_RESTARTED, 3],
-    ['with a second wipe during readmission', { wipes: ['c', 'c'] }, 2],
-    ['with a delayed message', { delays: 1, batches: 4 }, 1],
-    ['when the replaced process keeps running with its store', SURVIVOR, 1],
-    ['with a manual removal', { calls: ['remove c'] }, 1],
+    ['when a node loses its disk a second time while it is being readmitted', { wipes: ['c', 'c'] }, 2],
+    ['when a node loses its disk and a message is delayed', { delays: 1, batches: 4 }, 1],
+    ['when a node is replaced but its old process keeps running with the old store', SURVIVOR, 1],
+    ['when an operator removes the node that loses its disk', { calls: ['remove c'] }, 1],
   ])('%s', (_name, bounds, readmitted) => {
     expect(explore(bounds)).toMatchObject({
       violation: null,
@@ -37,38 +37,38 @@ describe('every reachable state is safe and can elect a leader', () => {
 describe('the checker finds a violation', () => {
   test.each<[string, Plant, Bounds, RegExp]>([
     [
-      'if an empty node forgets the terms of the requests that it rejects',
+      'if a node with an empty store forgets the terms of the requests that it rejects',
       wrong(Rejoin, 'noteTerm', () => {}),
       ALL_RESTARTED,
       /won twice/,
     ],
     [
-      'if a recovering node counts a reply from a peer that does not list it',
+      'if a recovering node counts a reply from a peer whose member list does not include the node',
       wrong(Rejoin, 'isListedIn', () => true),
       GROWING,
       /new node leads/,
     ],
     [
-      'if readmission gives the vote to a new store without suspending the vote first',
+      'if a wiped node is readmitted as a voter without first having its voting right suspended',
       wrong(Readmission, 'suspend', (_right, member, learner) => ({ ...member, learner })),
       {},
       /deposed leader/,
     ],
     [
-      'if readmission gives the vote to a new store before the suspension commits',
+      'if a wiped node is readmitted as a voter before the suspension of its voting right is committed',
       wrong(MemberChangePlanner, 'isIdle', () => true),
       {},
       /deposed leader/,
     ],
     ['if a learner counts toward a quorum', wrong(StoreBinding, 'counts', () => true), {}, /deposed leader/],
     [
-      'if a reply from the replaced store counts toward a quorum',
+      'if a reply from the old process of a replaced node counts toward a quorum',
       wrong(StoreBinding, 'counts', (right, ip, { store: _, ...reply }) => right(ip, reply)),
       SURVIVOR,
       /deposed leader|won twice/,
     ],
     [
-      'if the replaced process does not become a learner',
+      'if the old process of a replaced node does not become a learner',
       wrong(StoreBinding, 'onMembersChanged', (right, learner) => {
         const next = right(learner);
         return learner === undefined ? undefined : next;

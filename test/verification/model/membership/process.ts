@@ -26,7 +26,10 @@ export type Input =
   | { readonly type: 'call'; readonly change: MemberChange }
   | { readonly type: 'torn save'; readonly message: Message };
 
-/** How a process starts. A `store` above 0 is an empty store with that id. */
+/**
+ * How a process starts. If `store` is above 0, the process starts with an empty store, and `store` is the id
+ * of that store.
+ */
 export interface Origin {
   readonly ip: string;
   readonly members: readonly string[];
@@ -40,8 +43,9 @@ export function isRejection(error: unknown): error is RaftError {
 }
 
 /**
- * A real core and its store, with the clock stopped. Before each input every timer is due, every promise has
- * expired and a leader's lease is still valid, so the model allows more than can happen in reality.
+ * A real core and its store, with the clock stopped. Before each input, every timer is made due and every
+ * promise expires, but a leader's lease stays valid. The model therefore allows more than can happen in
+ * reality.
  */
 export class Process {
   core: RaftCore;
@@ -63,7 +67,7 @@ export class Process {
     this.core = this.#start();
   }
 
-  /** Whether the last input gave this leader a quorum for a heartbeat sent just now. */
+  /** Whether a quorum has acknowledged a heartbeat that this leader sent at `NOW`, as of the last input. */
   get hasRenewedLease(): boolean {
     return this.core.self.state === 'LEADER' && this.core.state.lease.majoritySentAt >= NOW;
   }
@@ -74,7 +78,10 @@ export class Process {
     return JSON.stringify([this.#origin, this.#stored, this.log, heardTerm, lastingState(this.core)]);
   }
 
-  /** Applies an input, and returns the reply to a request or the requests of a `send`. */
+  /**
+   * Applies an input. If the input is a request, returns the reply. If it is a `send`, returns the outgoing
+   * requests.
+   */
   apply(input: Input): readonly Message[] {
     expireTimers(this.core);
     let messages: readonly Message[] = [];

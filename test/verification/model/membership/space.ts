@@ -9,22 +9,23 @@ import { NODES } from './setting.js';
 
 const NONE = -1;
 
-// These constants are indexes into a state vector. The first four entries are processes: a, b, c and the
-// survivor of a wipe.
+// These constants are indexes into a state vector. The first four entries are the processes of nodes A, B and
+// C, and the old process that survives a wipe.
 const SURVIVOR = 3;
 const DELAYED = 4;
-/** The process that awaits the delayed message, if that is a reply. */
+/** If the delayed message is a reply, this entry holds the process that awaits the reply. */
 const DELAYED_FOR = 5;
 /** A bit mask of the terms that have had a winner. */
 const WON = 6;
-/** The longest committed log, and the term in which it was committed. */
+/** The longest committed log. */
 const COMMITTED = 7;
+/** The term in which the longest committed log was committed. */
 const COMMIT_TERM = 8;
 /** How much of each budget is spent. */
 const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, restarts: 13 } as const;
 /**
  * The nodes that founded the cluster and still have their stores, as a bit mask. The first election of an
- * empty cluster sets it.
+ * empty cluster sets this entry.
  */
 const FOUNDERS = 14;
 /** This entry is 1 once a wipe has destroyed a quorum. */
@@ -76,8 +77,8 @@ function firstOrigin(ip: string, { start }: MembershipBounds): Origin {
 }
 
 /**
- * The states of a cluster whose nodes join, leave and lose their stores. A request and its reply are one
- * move, unless one is lost or delayed.
+ * The states of a cluster whose nodes join, leave and lose their stores. A request and its reply form a
+ * single move, unless either message is lost or delayed.
  */
 class MembershipSpace implements Space {
   readonly size = SIZE;
@@ -271,7 +272,9 @@ class MembershipSpace implements Space {
     return this.#spend('delays');
   }
 
-  /** Delivers the delayed message. The reply to a delayed request is delayed in turn. */
+  /**
+   * Delivers the delayed message. If the message is a request, its reply becomes the next delayed message.
+   */
   #release(at: number): boolean {
     const id = this.#entry(DELAYED);
     if (id === NONE || this.next[at] === NONE) return false;
@@ -334,8 +337,8 @@ class MembershipSpace implements Space {
   }
 
   /**
-   * Records the founders at the first election. Every node is a founder, even if it is still empty, unless it
-   * was wiped or `bootstrap` left it behind.
+   * Records which nodes founded the cluster in its first election. A node with an empty store counts too,
+   * unless the node was wiped or `bootstrap` formed the cluster without it.
    */
   #recordFounders(): void {
     for (const [at, ip] of NODES.entries()) {

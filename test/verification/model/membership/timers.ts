@@ -5,8 +5,8 @@ import { NOW } from './setting.js';
 // The clock of the search stands still, so time passes by moving deadlines instead.
 
 /**
- * Makes every periodic timer due, ends every promise, and leaves a leader with a lease from heartbeats sent
- * before `NOW`.
+ * Makes every periodic timer due and ends every promise. A leader keeps a valid lease, which is based on
+ * heartbeats sent before `NOW`.
  */
 export function expireTimers(core: RaftCore): void {
   const { state, registry, self } = core;
@@ -17,7 +17,8 @@ export function expireTimers(core: RaftCore): void {
   state.lease.state.sentAt.fill(NOW - 1);
   Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
   for (const applicant of registry?.readmission?.applicants.values() ?? []) applicant.since = 0;
-  // Only the acknowledgements that follow a membership call are recent enough for it.
+  // A membership call counts only the acknowledgements that follow the call. While no change is queued,
+  // backdate all acknowledgements.
   const acknowledged = queuedChange(core) === null ? registry?.followers?.acknowledged : undefined;
   for (const ip of acknowledged?.keys() ?? []) acknowledged?.set(ip, NOW - 1);
 }

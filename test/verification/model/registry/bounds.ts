@@ -18,12 +18,14 @@ export interface RegistryBounds {
   readonly writes: readonly ModelWrite[];
   /** Whether the stored snapshot may lag, so that applied batches are back in the log after a restart. */
   readonly lag: boolean;
-  /** How much committed history is kept for followers that are behind, and how much fits into one message. */
+  /** How much committed history is kept for followers that are behind. */
   readonly history: number;
+  /** How much data fits into one message. */
   readonly messageSize: number;
   /**
-   * Whether to include messages and moves that only matter to a buggy core. Examples are a bare lease expiry
-   * and learning a term, which only reduce what a correct node can do.
+   * Whether to include messages and moves that only matter to a buggy core. For example, a lease may expire
+   * with no other effect, or a node may learn of a higher term. Both moves only reduce what a correct node
+   * can do.
    */
   readonly keepDead: boolean;
   /** See `Bounds.waypoints`. */

@@ -74,8 +74,8 @@ function withWinner(winners: readonly number[], { term, owner }: RegistryNode): 
 }
 
 /**
- * Checks that a node's snapshot matches the batches known to be committed, and records any further batches in
- * it as committed.
+ * Checks that a node's snapshot matches the batches that are known to be committed. If the snapshot includes
+ * later batches, records them as committed too.
  */
 function withBase(
   committed: readonly Committed[],
@@ -133,8 +133,8 @@ function withAnswers(
 }
 
 /**
- * Whether the write is committed at the reply's revision. Removing a missing key reports the revision that it
- * read.
+ * Whether the write is committed at the reply's revision. A `remove` of a missing key writes nothing, so its
+ * reply carries the revision at which the key was missing.
  */
 function isDone(
   id: number,
@@ -176,7 +176,10 @@ function lostBy(peer: RegistryNode, committed: readonly Committed[]): string | n
   return null;
 }
 
-/** Log matching: if two peers hold the same revision, everything before it is the same, too. */
+/**
+ * Log matching: if the logs of two nodes contain the same revision, the logs are identical up to that
+ * revision.
+ */
 function match(a: RegistryNode, b: RegistryNode): boolean {
   const first = Math.max(a.since.seq, b.since.seq) + 1;
   let isSame = true;

@@ -53,11 +53,12 @@ export interface ModelCatchUp {
 }
 
 /**
- * The abstract state of one registry node: its core and its store. Inputs are atomic, so both have the same
- * term and vote. Nodes are indexes, and membership is fixed.
+ * The abstract state of one registry node: its core and its store. Inputs are atomic, so the core and the
+ * store have the same term and vote. Nodes are indexes, and membership is fixed.
  *
- * The model is untimed, which over-approximates reality: a follower may campaign and a leader may step down
- * at any moment, and promises do not bind. No lease is gained, so there are no lease reads.
+ * The model has no time, so it allows more than can happen in reality. At any moment, a follower may
+ * campaign, a leader may step down, and a voter may break its promise to the leader. No lease is gained, so
+ * there are no lease reads.
  *
  * The model omits what does not affect safety: peer views, events, retransmission timers (any heartbeat may
  * resend), forwarded writes, and `sendBeatOnly` state.
@@ -74,7 +75,8 @@ export interface RegistryNode {
   readonly stored: { readonly base: ModelBase; readonly tail: readonly Batch[] };
   readonly base: ModelBase;
   /**
-   * The revision just before `batches`, which holds the committed history and then the uncommitted batches.
+   * The revision just before the first of `batches`. That array holds the committed history, followed by the
+   * uncommitted batches.
    */
   readonly since: Revision;
   readonly batches: readonly Batch[];

@@ -38,7 +38,7 @@ describe('the registry model checker', () => {
 describe('three registry nodes', () => {
   const whole = (given: Partial<RegistryBounds>) => exploreRegistry({ ...SMALL_REGISTRY, ...given });
 
-  test('satisfy every invariant in every state of two terms', () => {
+  test('satisfy every invariant in every state reachable within two terms', () => {
     const { states, ...outcome } = whole({ writes: [] });
     expect(outcome).toMatchObject({ violation: null, isExhausted: true, trace: [] });
     expect(states).toBeGreaterThan(3_000);
@@ -48,7 +48,7 @@ describe('three registry nodes', () => {
     expect(whole({ crashes: 1, lag: true, states: 3_000 })).toMatchObject({ violation: null });
   });
 
-  test('satisfy every invariant in the first 3,000 states when history is kept only for a pinned snapshot', () => {
+  test('satisfy every invariant in the first 3,000 states when the leader keeps committed batches only for a snapshot transfer in progress', () => {
     expect(whole({ terms: 1, history: 0, states: 3_000 })).toMatchObject({ violation: null });
   });
 });

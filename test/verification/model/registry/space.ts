@@ -29,7 +29,7 @@ interface Transition {
   readonly isCrash: boolean;
   /** Whether the input commits a batch, wins an election or answers a write, and so affects the history. */
   readonly affectsHistory: boolean;
-  /** Maps each history to its successor or to a violation. */
+  /** Maps the id of each history to the id of the history after this transition, or to a violation. */
   readonly histories: Map<number, number | string>;
   readonly violation: string | null;
 }
@@ -46,7 +46,10 @@ const SAVES = 2;
 const A_WRITE = 1;
 const A_CRASH = 16;
 
-/** A move consists of an input, the save during which the peer crashes, and the peer. */
+/**
+ * Encodes a move as an integer. In the move, `peer` handles `input`, and crashes during save number `crashAt`
+ * (0 for no crash).
+ */
 const moveOf = (peer: number, input: number, crashAt: number): number =>
   (input * (SAVES + 1) + crashAt) * 8 + peer;
 
@@ -399,8 +402,8 @@ function historyOf({ base, since, batches }: RegistryNode): readonly unknown[] {
 }
 
 /**
- * Whether a correct core will always ignore the message: it has an older term, answers a finished candidacy
- * or leadership, or tells the leader nothing new.
+ * Whether a correct core will always ignore the message. This is the case if the message has an older term,
+ * replies to a candidacy or leadership that has ended, or tells the leader nothing new.
  */
 function isObsolete({ state, term, voteFor, leads }: RegistryNode, { from, content }: Message): boolean {
   if (!('term' in content)) return false;

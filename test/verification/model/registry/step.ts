@@ -60,7 +60,8 @@ export interface Model {
  * Runs an input on a real core built from `node`.
  *
  * @param crashAt The save during which the node crashes, losing that save. 0 means no crash.
- * @returns null if there is no such save or nothing was sent before it, which equals a crash before the input
+ * @returns null if the input never reaches save `crashAt`, or if the node sends nothing before that save. A
+ *   crash with nothing sent is equivalent to a crash before the input.
  */
 export function step(
   model: Model,
@@ -117,7 +118,10 @@ function changed(before: RegistryNode, after: RegistryNode): string | null {
   return null;
 }
 
-/** Handles an input in a driver's order: the save, the outputs that depend on it, then the reply. */
+/**
+ * Handles an input in the same order as the real driver: first the save, then the outputs that depend on the
+ * save, then the reply.
+ */
 class Run {
   readonly emits: Message[] = [];
   readonly answers: Answer[] = [];
@@ -158,8 +162,8 @@ class Run {
   }
 
   /**
-   * Sends a heartbeat, without batches if earlier ones are in flight. Releasing the pinned snapshot is a
-   * separate move.
+   * Sends a heartbeat. If `isBusy`, earlier batches count as still in flight, so the heartbeat carries no
+   * batches. Releasing the pinned snapshot is a separate move.
    */
   beat(isBusy: boolean): void {
     const { state } = registryOf(this.#core);
@@ -332,8 +336,8 @@ class Run {
   }
 
   /**
-   * Returns the same list object that was asked for, if it is still open: a catch-up recognizes it by
-   * identity.
+   * Returns the original key list of the open catch-up request that equals `keys`, or `keys` if there is no
+   * such request. The catch-up compares key lists by identity, so a copy would not match.
    */
   #asked(keys: readonly ListedKey[]): readonly ListedKey[] {
     const { catchUp } = registryOf(this.#core).state;
@@ -389,7 +393,7 @@ class Run {
     else throw new Error(`unexpected ${request.type} request in the registry model`);
   }
 
-  /** Sends a message, and checks that the term or vote in it has been saved (D4). */
+  /** Sends a message, and checks that its term and vote have been saved (rule D4 in the specification). */
   #emit(to: number, content: Content): void {
     const from = this.#node.owner;
     if ('term' in content && content.term > this.term)
