@@ -187,7 +187,8 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   }
 
   /**
-   * Emits an event, and prints problems that have no listener, including the failure of a `found` listener.
+   * Emits an event. An error or warning that has no listener is printed to stderr. This includes the error
+   * that reports a failed `found` listener.
    */
   override emit<Name extends keyof DiscoveryEvents>(
     name: Name,

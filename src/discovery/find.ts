@@ -62,8 +62,9 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
   const isPort = Number.isInteger(port) && port > 0 && port < 65_536;
   checkOption('port', isPort, 'an integer from 1 to 65535', port);
   /**
-   * Whether an `A` query and an `AAAA` query have ever been answered. Some DNS servers always ignore one of
-   * the two types, so a failed query is tolerated if its type has never been answered.
+   * For each query type (`A`, then `AAAA`), whether a query of that type has ever been answered. Some DNS
+   * servers always ignore one of the two types. A failed query is therefore tolerated if its type has never
+   * been answered.
    */
   const wasEverAnswered = [false, false];
   return () =>
@@ -156,7 +157,7 @@ function isNoRecords(error: unknown): boolean {
 }
 
 /**
- * Queries `name` in each of the system's search domains until one has records. In a pod, for example,
+ * Queries `name` in each of the system's search domains until a query returns records. In a pod, for example,
  * `billing` resolves to the service in the same namespace.
  */
 async function search<T>(

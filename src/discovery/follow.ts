@@ -23,8 +23,8 @@ export interface FollowOptions extends WaitOptions {
 
 /**
  * Keeps the membership in sync with `discovery` until the node stops or `signal` is aborted. Requires the
- * registry. One change at a time, the leader adds new peers, promotes them once they have caught up, and
- * removes members according to `removeAfterMs`. Start new nodes with `members: []`.
+ * registry. The leader adds new peers, promotes them once they have caught up, and removes members according
+ * to `removeAfterMs`. It makes one change at a time. Start new nodes with `members: []`.
  *
  * A failed change is retried after each lookup. If it still fails after 30 s, the node emits a
  * `DISCOVERY_STALLED` warning.
@@ -99,7 +99,7 @@ async function promote(raft: RaftNode, ip: string): Promise<void> {
 /**
  * Tries the changes in order until one succeeds, and returns whether any succeeded.
  *
- * @param warnAt when to warn about each change that keeps failing
+ * @param warnAt for each change that keeps failing, the time at which to emit a warning
  */
 async function applyFirst(
   raft: RaftNode,

@@ -63,8 +63,9 @@ function onThisMachine(members: readonly string[], env: Environment): readonly s
 }
 
 /**
- * Returns the members on the host `name`. Either `name` or a member's host may be fully qualified: the pod
- * `billing-1` is the member `billing-1.billing:7001`, but not `billing-10:7001`.
+ * Returns the members that run on the host `name`. Either `name` or a member's host may be fully qualified.
+ * For example, the host name `billing-1` matches the member `billing-1.billing:7001`, but not
+ * `billing-10:7001`.
  */
 function onHost(members: readonly string[], name: string): readonly string[] {
   const own = `${nodeIdKey(name)}.`;
@@ -79,9 +80,9 @@ function hostOf(member: string): string {
 }
 
 /**
- * Returns where to listen, given `RAFTBEAT_BIND` as a host, a port or both. A member that is addressed by
- * name listens on all interfaces by default, because its own name may not resolve yet, or may resolve to a
- * loopback address.
+ * Returns the endpoint to listen on. `bind` is the value of `RAFTBEAT_BIND`: a host, a port or both. If the
+ * node's address has a host name other than a loopback name, the node listens on all interfaces by default,
+ * because the name may not resolve yet, or may resolve to a loopback address.
  */
 export function resolveBind(own: Endpoint, bind: string | undefined): Endpoint {
   const host = isIP(own.host) !== 0 || isLoopback(own.host) ? own.host : '::';

@@ -8,8 +8,8 @@ import type { Environment } from './parse.js';
 const MARKED_NAME = /^\uFEFF(?:.*\n)?\s*(?:export\s+)?(\w+)$/s;
 
 /**
- * Returns the variables whose names start with a byte order mark, by their intended names. A variable that is
- * also set under its intended name is left out.
+ * Returns the variables whose names start with a byte order mark, keyed by the intended name (without the
+ * mark). A variable that is also set under its intended name is left out.
  */
 export function markedVariables(env: Environment): ReadonlyMap<string, string | undefined> {
   const marked = new Map<string, string | undefined>();

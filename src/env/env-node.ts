@@ -21,7 +21,10 @@ export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
   readonly #clock: Clock;
   readonly #wait: Wait | null;
-  /** Counts the calls of `stop`, so that a waiting `start` can notice them. */
+  /**
+   * Counts the calls to `stop()`, so that a `start()` call that is still waiting can tell that the node was
+   * stopped.
+   */
   #stops = 0;
 
   constructor({ options, warnings }: Settings, wait: Wait | null) {

@@ -9,7 +9,10 @@ import { ignoredVariables } from './variables.js';
 
 export type { EnvOptions } from './options.js';
 
-/** `pm2 reload` starts the new worker first, and stops the old one once its `listen_timeout` has passed. */
+/**
+ * How long a new pm2 worker waits for the old worker to release the port and the store. `pm2 reload` starts
+ * the new worker first, and stops the old worker once pm2's `listen_timeout` has passed.
+ */
 const PM2_RELOAD_MS = 60_000;
 
 /**
@@ -43,8 +46,8 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
     return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, wait);
   } catch (error) {
     if (!(error instanceof RaftError) || ignored.length === 0) throw error;
-    // Add the warnings to the error, because an ignored variable is the likely cause and there is no node to
-    // emit them.
+    // An ignored variable is the likely cause of this error. There is no node that could emit the warnings
+    // about ignored variables, so add them to the error message.
     const notes = ignored.map(({ message }) => message).join('; ');
     throw new RaftError(error.code, `${error.message}. Note: ${notes}`, { cause: error.cause });
   }

@@ -26,8 +26,8 @@ export function unquote(text: string): string {
 export function parseMembers(name: string, text: string): readonly (string | Member)[] {
   // Treat a literal \n, \r or \t as a separator, because most env files do not interpret escapes.
   const list = unquote(text).replace(/\\[nrt]/g, ' ');
-  // Strip the brackets of an array. An IPv6 address also starts with a bracket, but does not match because it
-  // ends with its port.
+  // Strip the brackets of an array. An IPv6 address such as `[::1]:7001` also starts with a bracket, but the
+  // pattern does not match it, because the address ends with a port.
   if (!list.includes('{')) return list.replace(/^\[(.*)\],?$/s, '$1').match(/[^\s,;"'“”‘’\\]+/g) ?? [];
   const members = parseJson(list.replace(/,(?=\s*(?:[\]}]|$))/g, ''));
   const expected = 'a comma-separated list or a JSON array';

@@ -67,8 +67,8 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
 }
 
 /**
- * Returns undefined for a single node. With a registry, an explicit `[]` means that the node will join a
- * running cluster.
+ * Returns the members, or undefined if the node runs alone. With a registry, an explicit `[]` means that the
+ * node will join a running cluster.
  */
 function readMembers(env: Environment, canJoin: boolean): Members | undefined {
   const text = readVariable(env, 'RAFTBEAT_MEMBERS') ?? '';
@@ -96,7 +96,7 @@ function readAddress(env: Environment, members: Members | undefined): string | u
 }
 
 function readDataDirectory(env: Environment): string {
-  // No shell expands `~` in a .env file or a systemd unit.
+  // Expand `~` here, because a value from a .env file or a systemd unit does not pass through a shell.
   return readVariable(env, 'RAFTBEAT_DATA_DIR')?.replace(/^~(?=$|[/\\])/, () => homedir()) ?? '.raftbeat';
 }
 

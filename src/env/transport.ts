@@ -72,8 +72,8 @@ function requireAuthentication(
 }
 
 /**
- * Warns if `RAFTBEAT_SECRETS` is set although the application created its own transport, which would probably
- * miss the secret rotation.
+ * Warns if `RAFTBEAT_SECRETS` is set and the application created its own transport. `fromEnv` does not pass
+ * the secrets to such a transport, so a secret rotation would probably not reach it.
  */
 export function ownTransportWarnings(env: Environment): readonly RaftWarning[] {
   if (!secretVariables(env).includes('RAFTBEAT_SECRETS')) return [];

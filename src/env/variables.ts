@@ -17,15 +17,16 @@ const NAMES = [
 const VARIABLES: readonly string[] = NAMES.map((name) => PREFIX + name);
 
 /**
- * Returns a variable without surrounding whitespace and quotes or a trailing comma. An empty variable counts
- * as unset.
+ * Returns a variable's value after stripping surrounding whitespace, quotes and a trailing comma. An empty
+ * variable counts as unset.
  */
 export function readVariable(
   env: Environment,
   name: `RAFTBEAT_${(typeof NAMES)[number]}`,
 ): string | undefined {
-  // Only RAFTBEAT_MEMBERS is read despite a byte order mark, because every node would be a leader without it.
-  // Doing so for other variables could move the store or change the secret.
+  // Read RAFTBEAT_MEMBERS even if its name starts with a byte order mark: without a member list, every node
+  // would be a leader. Other variables with the mark stay ignored, because reading them could move the store
+  // or change the secret.
   const marked = name === 'RAFTBEAT_MEMBERS' ? markedVariables(env).get(name) : undefined;
   return unquote((marked ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
 }
@@ -67,8 +68,8 @@ function suggest(variable: string): string {
 }
 
 /**
- * Kubernetes sets variables such as `RAFTBEAT_PORT` and `RAFTBEAT_SERVICE_HOST` for a Service whose name
- * starts with raftbeat.
+ * Whether Kubernetes set the variable. Kubernetes sets variables such as `RAFTBEAT_PORT` and
+ * `RAFTBEAT_SERVICE_HOST` for a Service whose name starts with raftbeat.
  */
 function isServiceLink(name: string, env: Environment): boolean {
   return `${name.replace(/_(?:SERVICE_HOST|SERVICE_PORT|PORT).*$/, '')}_SERVICE_HOST` in env;

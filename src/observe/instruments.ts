@@ -221,8 +221,8 @@ function ofFollowers(name: ScalarField<LinkMetrics>): Read {
 }
 
 /**
- * Returns a source's health. A source that was written for an older version may have no health, or only some
- * of its fields.
+ * Returns the `health` field of a metrics source. A source that was written for an older version of raftbeat
+ * may have no health, or only some of its fields.
  */
 function healthOf({ health }: { readonly health?: Health }): Partial<Health> {
   return health ?? {};
@@ -268,7 +268,10 @@ function byName<Name extends string>(
   return Object.entries(all).map(([name, value = 0]) => ({ labels: { [label]: name }, value }));
 }
 
-/** Counts requests by type and outcome. `none` holds the initial counts for the common types. */
+/**
+ * Counts requests by type and outcome. The `none` parameter holds the zero counts that are reported for a
+ * common request type until the first request of that type.
+ */
 function ofRequests(kind: 'sent' | 'received', none: Readonly<Record<string, 0>>): Read {
   return (metrics) => {
     const usual = isNode(metrics) ? { beat: none, vote: none } : { beats: none, groups: none };

@@ -48,8 +48,8 @@ interface Point {
 
 function register(watched: Watched | readonly Watched[], meter: Meter): () => void {
   const observables = new Map(INSTRUMENTS.map((instrument) => [instrument, create(instrument, meter)]));
-  // With cumulative temporality, the SDK repeats the last value of a series forever. When a gauge stops being
-  // reported, it is therefore set to its `absentValue` once.
+  // With cumulative temporality, the SDK repeats the last value of a series forever. A gauge that no longer
+  // applies is therefore set to its `absentValue` once.
   let resets = new Map<string, Point>();
   let isEnded = false;
   const remove = (): void => meter.removeBatchObservableCallback(observe, [...observables.values()]);

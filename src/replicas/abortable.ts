@@ -1,5 +1,5 @@
 /**
- * Runs `work`, and rejects with the signal's reason as soon as it is aborted, even if `work` never settles.
+ * Runs `work`. Rejects with the signal's reason as soon as `signal` is aborted, even if `work` never settles.
  */
 export async function abortable<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
   signal.throwIfAborted();

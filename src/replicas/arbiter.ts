@@ -38,14 +38,17 @@ export class Arbiter {
   readonly lease: RecordLease;
   readonly #options: ArbiterOptions;
   readonly #receive: Receive;
-  /** The next write to make. A newer write replaces it, so that a slow database cannot build up a queue. */
+  /**
+   * The next write to the record. A newer write replaces the waiting write, so that a slow database cannot
+   * build up a queue.
+   */
   #waiting: Write | null = null;
   #failure: { readonly reason: string; readonly isWrite: boolean } | null = null;
   #forwarded: LeaseEntry | null = null;
   #heartbeatTerm = -1;
   /**
-   * The term that the node asked to acquire, until the first heartbeat of that term is acknowledged. No job
-   * has started in that term.
+   * The term in which the node tried to acquire the lease, while no job has started in that term. It is reset
+   * to null once the arbiter acknowledges the node's first heartbeat of the term.
    */
   #unusedTerm: number | null = null;
   #isStopped = false;
@@ -90,9 +93,9 @@ export class Arbiter {
     if (!(await this.#enqueue(request.type === 'beat' ? 'renew' : 'release', term, signal)))
       throw new RaftError('UNREACHABLE', this.problem ?? 'the shared record was not updated');
     if (request.type !== 'beat') return reply;
-    // The arbiter replies on behalf of all other replicas. It reports their jobs as failed until one of them
-    // asks to take over, so that a leader whose job is failing does not hand over to a replica that would
-    // fail too.
+    // The arbiter replies on behalf of all other replicas. It reports `jobFailed` until another replica asks
+    // to take over. Otherwise a leader whose job is failing could hand over to a replica on which the job
+    // fails too.
     return {
       ...reply,
       term,
@@ -109,8 +112,9 @@ export class Arbiter {
     this.#wake();
     const term = this.#unusedTerm;
     if (term !== null) {
-      // The node may hold the entry without knowing it, and then sends no transfer. Release the entry here,
-      // or the other replicas would wait for a full timeout.
+      // The node may have acquired the lease without learning that it won. In that case it sends no
+      // `transfer` request to release the lease. Release the lease here, or the other replicas would wait for
+      // a full election timeout.
       await this.#loop;
       await this.lease.release(term).catch(() => {});
     }
@@ -128,17 +132,17 @@ export class Arbiter {
   /** Makes all calls to the record, one at a time. */
   async #run(): Promise<void> {
     const { clock, timing } = this.#options;
-    // If the lease is already free, poll without delay, which starts an election.
+    // If the lease is already free, poll immediately. The poll starts an election.
     let calledAt = this.lease.isExpired ? -Infinity : clock.now();
     // Let `start()` resolve before the first event.
     await this.#sleep(0);
     while (!this.#isStopped) {
       this.#forwardChange();
       const { entry, expiresAt, ownTerm } = this.lease;
-      // Poll faster while the entry is a candidate's, because the candidate will renew it as soon as it
+      // Poll faster if a candidate wrote the current entry. The candidate renews the entry as soon as it
       // learns that it has won.
       const intervalMs = timing.heartbeatMs / (entry?.candidate === true && expiresAt > calledAt ? 5 : 1);
-      // A holder does not poll, because its renewals already reveal any change.
+      // The lease holder does not poll, because its renewals already detect any change to the record.
       const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : intervalMs;
       const pollAt = Math.min(calledAt + pollMs, expiresAt > calledAt ? expiresAt : Infinity);
       const write = this.#waiting;
@@ -159,13 +163,14 @@ export class Arbiter {
     } catch (error) {
       return this.#onFailure(error, false);
     }
-    // A successful read does not clear a write failure, because a read-only standby also answers reads. The
-    // failure is cleared once the read shows a new entry that is not merely a candidate's.
+    // A successful read does not clear a write failure, because a read-only standby also answers reads. A
+    // write failure is cleared only if the read returns a new entry that is not marked `candidate`.
     const { entry } = this.lease;
     if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
       this.#failure = null;
     if (this.#isStopped) return;
-    // If the request for a turn fails, the next poll repeats it.
+    // `requestTurn` asks to take over if the lease holder's job keeps failing. If the call fails, the next
+    // poll repeats it.
     if (!this.lease.isExpired) return this.lease.requestTurn().catch(() => {});
     this.#forwardChange();
     // The term is raised to the Unix time, so that fencing tokens keep increasing even if the record is lost.
@@ -196,8 +201,9 @@ export class Arbiter {
   }
 
   /**
-   * Calls `onChange` now, and again when the other holder's entry expires. This needs its own timer, because
-   * the loop may be stuck in a call at that time.
+   * Calls `onChange` now. If another replica holds the lease, also calls `onChange` when that lease expires.
+   * The expiry needs its own timer, because the polling loop may be stuck in a database call when the lease
+   * expires.
    */
   #watchExpiry(): void {
     const { clock, onChange } = this.#options;
@@ -210,8 +216,8 @@ export class Arbiter {
   }
 
   /**
-   * Makes the node a follower. The heartbeat's term is chosen so that the node accepts it: the node rejects a
-   * lower term, and a term in which it was the leader.
+   * Makes the node a follower by sending it a heartbeat. The heartbeat needs a term that the node accepts.
+   * The node rejects a term lower than its own, and also a term in which it was the leader.
    */
   #sendHeartbeat(minTerm = 0): PeerSnapshot {
     const nodeTerm = this.#options.node().term;

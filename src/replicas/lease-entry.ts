@@ -2,8 +2,8 @@ import { RaftError, shortText } from '../core/errors.js';
 import { MAX_MS } from '../core/timing.js';
 
 /**
- * The version of the entry's format. Readers ignore unknown fields, so raise it only to lock older replicas
- * out of the election.
+ * The version of the entry's format. A new field needs no new version, because readers ignore unknown fields.
+ * Raise the version only to lock older replicas out of the election.
  */
 const FORMAT = 1;
 const KIND = 'raftbeat-lease';
@@ -11,8 +11,8 @@ const KIND = 'raftbeat-lease';
 /** The content of a record that replicas use for their election. */
 export interface LeaseEntry {
   /**
-   * A replica writes `vacant` when it finds the record missing, because an unknown replica may still hold the
-   * lease.
+   * A replica writes `vacant` when it finds the record missing. Replicas must wait for a `vacant` entry to
+   * expire, because an unknown replica may still hold the lease.
    */
   readonly state: 'held' | 'released' | 'vacant';
   /** A random id that the writing replica generated when it started. */
@@ -29,8 +29,8 @@ export interface LeaseEntry {
    */
   readonly candidate?: true;
   /**
-   * The holder writes `offered` while its job keeps failing. A replica on which the job has not failed writes
-   * `requested` to take over.
+   * Negotiates a handover. While its job keeps failing, the lease holder sets this field to `offered`. A
+   * replica on which the job has not failed asks to take over by changing the field to `requested`.
    */
   readonly turn?: 'offered' | 'requested';
 }

@@ -57,7 +57,7 @@ const NOT_A_COLLECTION =
  * for a majority, and reads go to the primary, whatever the client's settings. Calls use the client's
  * connection pool, so the leader can lose its lease if the pool is exhausted.
  *
- * @param name the document's `_id`. Each election needs its own name, and so do the schedules of each service
+ * @param name the document's `_id`. Use a separate name for each election, and for each service's schedules
  * @throws RaftError `BAD_OPTION`
  */
 export function inMongo(collection: MongoCollection, name: string): SharedRecord {
@@ -99,8 +99,9 @@ function checkingAccess(record: SharedRecord): DedicatedRecord {
 }
 
 /**
- * Reads with the collection's own collation, as the `_id` index does, so that it also finds a differently
- * spelled `_id` that would block the insert.
+ * Reads the document with the collection's own collation, which the `_id` index also uses. The read therefore
+ * also finds a document whose `_id` is spelled differently but is equal under that collation. Such a document
+ * would block the insert.
  */
 async function read(documents: Collection, _id: string, common: object): Promise<string | null> {
   const document = await documents.findOne({ _id }, { ...common, ...PRIMARY_READ });

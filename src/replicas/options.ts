@@ -16,13 +16,14 @@ export interface ReplicaOptions
    */
   readonly record: SharedRecord;
   /**
-   * How other replicas, logs and metrics refer to this process, in 1 to 1,000 characters. Use its URL to
-   * forward requests to the leader. It does not have to be unique.
+   * The name of this process in logs, in metrics and on other replicas: 1 to 1,000 characters. If you use the
+   * process's URL, other replicas can forward requests to the leader. The label does not have to be unique.
    * @default the host name and process id
    */
   readonly label?: string | undefined;
   /**
-   * The election timeout, in ms: how long other replicas wait after this one's last renewal. At least 10.
+   * The election timeout, in ms: how long other replicas wait after this replica's last renewal before they
+   * take over. At least 10.
    * @default 5000
    */
   readonly leaderTimeoutMs?: number;

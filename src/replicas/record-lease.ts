@@ -12,7 +12,7 @@ export interface LeaseOptions {
   readonly timing: Timing;
   readonly clock: Clock;
   readonly warn: (warning: RaftWarning) => void;
-  /** Whether a job with `retry` has failed on this replica and has not recovered yet. */
+  /** Whether this replica has a failed `retry` job that has not recovered yet. */
   readonly hasFailedJob: () => boolean;
 }
 
@@ -20,8 +20,8 @@ type Change = Pick<LeaseEntry, 'state' | 'term' | 'candidate'>;
 
 /**
  * Holds a running replica's view of the record, and implements the rules for changing the record (protocol,
- * section 6). Calls must not overlap. A call that rejects leaves the view unchanged. If its swap took effect
- * anyway, the next swap fails and the record is read again.
+ * section 6). Calls must not overlap. A call that rejects leaves the view unchanged. If the rejected call's
+ * swap took effect anyway, the next swap fails and the record is read again.
  */
 export class RecordLease {
   /** The last entry read or written. */
@@ -31,14 +31,14 @@ export class RecordLease {
   /** The highest term seen. It can exceed the entry's term after the database is restored from a backup. */
   highestTerm = 0;
   /**
-   * The id is random. If it were derived from the label, two workers with the same label would each treat the
-   * other's entry as their own.
+   * This replica's random writer id. If the id were derived from the label, two workers with the same label
+   * would each treat the other's entry as their own.
    */
   readonly #id: string = crypto.randomUUID();
   readonly #options: LeaseOptions;
   readonly #dedicated: DedicatedRecord | undefined;
   #value: string | null = null;
-  /** The term of the last entry that showed an actual leader, as opposed to a candidate or a vacancy. */
+  /** The term of the last entry that a leader wrote. Entries marked `candidate` or `vacant` do not count. */
   #ledTerm: number | null = null;
   #sequence = 0;
   /** The latest term in which another replica asked to take over from this replica. */
@@ -61,22 +61,25 @@ export class RecordLease {
   }
 
   /**
-   * The unexpired entry of another replica, or null. A candidate's entry does not count, because the
-   * candidate may never learn that its write succeeded.
+   * The current entry if another replica holds an unexpired lease, otherwise null. A candidate's entry does
+   * not count, because the candidate may never learn that its write succeeded.
    */
   get otherHolder(): LeaseEntry | null {
     const isLeading = this.entry?.state === 'held' && this.entry.candidate !== true;
     return isLeading && this.ownTerm === null && !this.isExpired ? this.entry : null;
   }
 
-  /** Whether a replica on which no job has failed has asked for this replica's lease. */
+  /**
+   * Whether another replica has asked to take over this replica's lease. Only a replica without a failed job
+   * asks.
+   */
   get isTurnRequested(): boolean {
     return this.#requestedTerm !== null && this.#requestedTerm === this.ownTerm;
   }
 
   /**
-   * Asks to take over from a holder whose job keeps failing. The holder keeps the lease, and merely has to
-   * retry its next swap.
+   * Asks to take over from a lease holder whose job keeps failing. The request changes the record but does
+   * not end the lease: the holder only has to retry its next swap.
    */
   async requestTurn(): Promise<void> {
     const holder = this.otherHolder;
@@ -88,7 +91,7 @@ export class RecordLease {
   async refresh(): Promise<void> {
     if (await this.#read()) return;
     // The record may have been deleted while a leader held the lease, so write a unique `vacant` entry and
-    // wait for that to expire. Seeing no record for a whole timeout would prove nothing: a record can be
+    // wait for the entry to expire. Seeing no record for a whole timeout would prove nothing: a record can be
     // created and deleted again between two reads.
     const timeoutMs = Math.max(this.#options.timing.leaderTimeoutMs, this.entry?.timeoutMs ?? 0);
     if (!(await this.#swap(null, { state: 'vacant', term: this.highestTerm, timeoutMs }))) await this.#read();
@@ -117,7 +120,10 @@ export class RecordLease {
     this.#dedicated?.close();
   }
 
-  /** Tries twice, because a mismatch may come from this replica's own earlier swap, whose reply was lost. */
+  /**
+   * Writes `change` if `isAllowed` returns true. Tries twice, because the first compare-and-swap fails if an
+   * earlier write by this replica took effect but its reply was lost.
+   */
   async #writeIf(isAllowed: () => boolean, change: Change): Promise<boolean> {
     const timeoutMs = this.#options.timing.leaderTimeoutMs;
     for (let attempt = 0; attempt < 2 && isAllowed(); attempt++) {
@@ -143,8 +149,8 @@ export class RecordLease {
   async #store(expected: string | null, entry: LeaseEntry): Promise<boolean> {
     const next = encodeEntry(entry);
     const isStored = await this.#call((record, options) => record.swap(expected, next, options));
-    // A custom record might return its driver's result object. That is truthy even when no row matched, so
-    // every replica would become the leader.
+    // A custom record might return its driver's result object. Such an object is truthy even when no row
+    // matched, so every replica would become the leader.
     if (typeof isStored !== 'boolean')
       throw new RaftError('BAD_REPLY', `record.swap() must return a boolean, got ${typeof isStored}`);
     if (isStored) this.#observe(next);
@@ -152,8 +158,9 @@ export class RecordLease {
   }
 
   /**
-   * Takes note of a value. Its timeout counts from now, and not from the start of the read, because a slow
-   * read can return a renewal that was written after the read began.
+   * Updates the local view with a value that was read or written. The entry's timeout counts from now, not
+   * from the start of the read, because a slow read can return a renewal that was written after the read
+   * began.
    */
   #observe(value: string): void {
     if (value === this.#value) return;
@@ -168,8 +175,8 @@ export class RecordLease {
   }
 
   /**
-   * How long to wait before taking a released lease. A replica with a failed job waits, so that the others,
-   * which poll once per heartbeat, take it first.
+   * How long to wait before taking a released lease. A replica with a failed job waits two heartbeat
+   * intervals. The other replicas poll once per interval, so they can take the lease first.
    */
   get #deferralMs(): number {
     const { hasFailedJob, timing } = this.#options;
@@ -177,17 +184,17 @@ export class RecordLease {
   }
 
   /**
-   * Whether the entry is a release that lets this replica skip the timeout. The replica that released the
-   * lease must wait, so that another replica wins. So must a replica that has seen a higher term: the release
-   * then comes from a backup, and a later leader may be active.
+   * Whether the lease was released and this replica may take it without waiting for the timeout. The replica
+   * that released the lease must wait, so that another replica wins. A replica that has seen a higher term
+   * must also wait: the `released` entry was restored from a backup, and a later leader may still be active.
    */
   #isHandover({ state, writer, term }: LeaseEntry): boolean {
     return state === 'released' && writer !== this.#id && term >= this.highestTerm;
   }
 
   /**
-   * Warns if the record was deleted or its term went back. A lost write of a candidate is ignored, because no
-   * job has run in its term.
+   * Warns if the record was deleted or its term decreased. Losing a candidate's write causes no warning,
+   * because no job has run in the candidate's term.
    */
   #warnIfRolledBack({ state, term, candidate }: LeaseEntry): void {
     const ledTerm = this.#ledTerm;
@@ -204,8 +211,8 @@ export class RecordLease {
   }
 
   /**
-   * Calls the record with a limit of half the election timeout, which leaves a leader time to reconnect and
-   * renew before its lease ends.
+   * Runs one call to the record, with a time limit of half the election timeout. This limit leaves a leader
+   * time to reconnect and renew before its lease ends.
    */
   async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
     const { clock, timing, record } = this.#options;

@@ -4,7 +4,10 @@ import type { RaftWarning } from '../runtime/health/warnings.js';
 export interface RecordCallOptions {
   /** Aborted when the caller stops waiting. The call should then reject and free its resources. */
   readonly signal: AbortSignal;
-  /** The longest that the caller waits, in ms. A record can pass it on, so that its server gives up too. */
+  /**
+   * The caller's time limit, in ms. An implementation can pass the limit to its database server, so that the
+   * server gives up too.
+   */
   readonly timeoutMs?: number;
 }
 
@@ -19,14 +22,14 @@ export interface SharedRecord {
   /** Returns the current value, or null if there is none. */
   read(options: RecordCallOptions): Promise<string | null>;
   /**
-   * Stores `next` only if the record equals `expected`, and returns whether it did. If it rejects or is
-   * aborted, it may still take effect.
+   * Stores `next` only if the record equals `expected`, and returns whether `next` was stored. A call that
+   * rejects or is aborted may still take effect.
    */
   swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean>;
   /**
-   * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls it
-   * at each `start()`, makes one call at a time, and closes it at `stop()`. Omit it if the record does not
-   * share a connection pool.
+   * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls
+   * this method at each `start()`, makes one call at a time to the returned record, and closes that record at
+   * `stop()`. Omit this method if the record does not share a connection pool.
    *
    * @param warn a callback that makes the replica emit a warning
    */

@@ -51,14 +51,14 @@ const NO_STORE: RaftStore = {
 };
 
 /**
- * Elects a leader among identical processes that have no disks or stable names, with a lease in a shared
- * record.
+ * Elects a leader among identical processes, using a lease in a shared record. The processes need no disks or
+ * stable names.
  *
  * At most one replica is the leader at any time, provided that the database never loses an acknowledged write
  * and clocks run within `clockDrift` of real time. There is no leader while the database is down.
  */
 export class Replica extends Emitter<ReplicaEvents> implements Elector {
-  /** How other replicas, logs and metrics refer to this process. */
+  /** The name of this process in logs, in metrics and on other replicas. */
   readonly label: string;
   readonly #node: RaftNode;
   readonly #counters: Counters;
@@ -67,8 +67,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
   #arbiter: Arbiter | null = null;
   /**
-   * The leader in the last `makeLeader` event, until `leaderLost`. `isSelf` is needed because several
-   * replicas may have the same label.
+   * The leader that the last `makeLeader` event announced, or null after `leaderLost`. `isSelf` is needed
+   * because several replicas may have the same label.
    */
   #announced: { readonly leader: PeerSnapshot; readonly isSelf: boolean } | null = null;
 
@@ -124,8 +124,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * The current leader, or null. Its `ip` is its label. After a crash, it can be out of date for one election
-   * timeout.
+   * The current leader, or null. The `ip` field is the leader's label. After the leader crashes, this value
+   * can be out of date for one election timeout.
    */
   get leader(): PeerSnapshot | null {
     return this.#announced?.isSelf === true && !this.isLeader() ? null : (this.#announced?.leader ?? null);
@@ -172,8 +172,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
-    // Wait on the inner node first, because its wait survives a restart. It can resolve before a replica
-    // leads, so check again afterwards.
+    // Wait on the inner node first, because the node's `waitForLeader` survives a restart. That call can
+    // resolve before any replica is the leader, so check again afterwards.
     if (this.leader === null) await this.#node.waitForLeader(options);
     if (this.#arbiter === null) throw notRunning('node');
     return this.leader ?? this.#leaderWaiters.next(options.signal);
@@ -189,10 +189,10 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
 
   /**
    * Waits up to `handoverMs` for running jobs, then releases the lease to whichever replica reads the record
-   * next. If there is none, this replica becomes the leader again after one election timeout.
+   * next. If there is no other replica, this replica becomes the leader again after one election timeout.
    *
-   * @throws RaftError `NOT_LEADER` or `NOT_RUNNING`. After any other code leadership has ended too, and the
-   *   lease expires by itself
+   * @throws RaftError `NOT_LEADER` or `NOT_RUNNING`. Any other error code means that leadership has ended
+   *   despite the error, and the lease will expire by itself
    */
   async resign(): Promise<void> {
     try {
@@ -246,8 +246,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * Re-emits the inner node's events. Leader events pass only if they are about this replica, because the
-   * node sees every other replica as the arbiter.
+   * Re-emits the inner node's events. `makeLeader` and `leaderLost` are forwarded only if they are about this
+   * replica. The inner node cannot name another leader, because the arbiter stands in for all other replicas.
    */
   #forwardEvents(): void {
     const node = this.#node;
@@ -296,7 +296,10 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     this.emit('leaderLost', new LeaderLostEvent(leader, this.#snapshot()));
   }
 
-  /** Replaces the id of the inner node, which means nothing to the application, with this replica's label. */
+  /**
+   * Returns `error` with this replica's label in place of the inner node's id, which means nothing to the
+   * application.
+   */
   #withLabel(error: RaftError): RaftError {
     if (error.ip !== NODE_ID) return error;
     const { code, message, term, cause } = error;

@@ -106,7 +106,8 @@ export class LmdbStore implements RaftStore {
       if (opened.failure !== null) throw earlierWriteFailed(this.path, opened.failure);
       if (changes !== null) checkChanges(changes, opened.committedSeq, opened.lastSeq);
       try {
-        // Use a child transaction, because lmdb does not roll back any other kind when the callback throws.
+        // Use a child transaction, the only kind of transaction that lmdb rolls back when the callback
+        // throws.
         await committed(opened.root.childTransaction(() => write(opened, kept, changes)));
       } catch (cause) {
         opened.failure = cause;
@@ -138,8 +139,8 @@ export class LmdbStore implements RaftStore {
       noSubdir: true,
       encoding: 'string',
       overlappingSync: false,
-      // With batching, lmdb creates an internal promise, and a failed commit would become an unhandled
-      // rejection.
+      // With `eventTurnBatching`, lmdb creates an internal promise, and a failed commit would become an
+      // unhandled rejection.
       eventTurnBatching: false,
     });
     try {

@@ -12,7 +12,10 @@ export interface LockOwner {
   readonly boot: string | null;
   readonly namespace: string | null;
   readonly token: string;
-  /** The owner's touch interval; null for older versions, which never touch the file. */
+  /**
+   * How often the owner updates the lock file's modification time, in ms. Null if the owner runs an older
+   * raftbeat version, which never updates it.
+   */
   readonly beatMs: number | null;
 }
 
@@ -57,8 +60,9 @@ export async function isRunning(owner: LockOwner, self: LockOwner): Promise<bool
   const stat = await processStat(owner.pid);
   if (stat?.state === 'Z' || stat?.state === 'X') return false;
   if (stat !== null && owner.start !== null) return owner.start === stat.start;
-  // The pid may have been reused, for example after a reboot on macOS or Windows. Trust it only if the owner
-  // is an older version, which never touches the file.
+  // The pid may have been reused, for example after a reboot on macOS or Windows. Rely on the pid alone only
+  // if the owner runs an older raftbeat version. Those versions never touch the lock file, so there is no
+  // other evidence.
   return owner.beatMs === null ? true : null;
 }
 

@@ -4,15 +4,19 @@ import { RaftError } from '../core/errors.js';
 import { retryWhileBusy, rm } from './file/files.js';
 import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.js';
 
-/** If the owner's process cannot be checked, its lock is stale after this many missed touches. */
+/**
+ * The owner of a lock touches the lock file periodically. If the owner's process cannot be checked, the lock
+ * is stale after this many missed touches.
+ */
 const MISSED_TOUCHES = 5;
 const GUARD_ABANDONED_MS = 10_000;
 const ACQUIRE_TIMEOUT_MS = 2 * GUARD_ABANDONED_MS;
 const RETRY_MS = 20;
 
 /**
- * Tokens of released locks whose files could not be removed. A lock with our pid and any other token is still
- * held, perhaps by a worker thread or a second copy of this module.
+ * Tokens of released locks whose files could not be removed. If a lock file has this process's pid but its
+ * token is not in this set, the lock is still held, perhaps by a worker thread or a second copy of this
+ * module.
  */
 const releasedTokens = new Set<string>();
 
@@ -44,8 +48,8 @@ export class FileLock {
   }
 
   /**
-   * Acquires the lock. May wait up to 20 s for another process's takeover, or to see whether the owner still
-   * touches the file.
+   * Acquires the lock. May wait up to 20 s, either while another process takes over a stale lock, or to see
+   * whether the current owner still touches the file.
    *
    * @param onLost called once if the lock is removed or taken over while it is held
    * @throws RaftError `STORE_IN_USE` with the owner's pid, `STORE_FAILED`; or a file system error
@@ -68,15 +72,15 @@ export class FileLock {
       }
       return new FileLock(path, self.token, fileId, onLost);
     } finally {
-      // A leftover draft is harmless, whereas throwing here would leak the lock.
+      // A leftover temporary file is harmless, whereas throwing here would leak the lock.
       await rm(draft, { force: true }).catch(() => {});
     }
   }
 
   /**
-   * Whether the lock is still ours. Every save waits for this check, so it normally costs one `stat` instead
-   * of the four calls of a read. NFS may answer `stat` from a cache, so the file is read after any pause that
-   * is long enough for a takeover.
+   * Whether this instance still holds the lock. Every save waits for this check, so it normally uses one
+   * `stat` call instead of reading the file, which takes four calls. NFS may answer `stat` from a cache. The
+   * file is therefore read if enough time for a takeover has passed since the last read.
    */
   async isHeld(): Promise<boolean> {
     const isSameFile = (await ifExists(fileIdOf(this.#path))) === this.#fileId;
@@ -84,15 +88,19 @@ export class FileLock {
     return (isSameFile && isRecent) || this.#verifyToken();
   }
 
-  /** Removes the file if it is still ours. Even if that fails, this process can acquire the lock again. */
+  /**
+   * Removes the lock file if this instance still holds the lock. Even if the removal fails, this process can
+   * acquire the lock again.
+   */
   async release(): Promise<void> {
     this.#isReleased = true;
     clearInterval(this.#timer);
     try {
       if (await retryWhileBusy(() => this.#verifyToken())) await rm(this.#path, { force: true });
     } catch (error) {
-      // Record the token only now. If it were recorded before the removal, another store in this process
-      // could take over the lock, and the removal would delete its file.
+      // Mark the token as released only after the removal has failed. If the token were marked earlier,
+      // another store in this process could take over the lock, and the removal would delete that store's
+      // lock file.
       releasedTokens.add(this.#token);
       throw error;
     }
@@ -117,13 +125,17 @@ export class FileLock {
         onLost();
       }
     } catch {
-      // An unreadable file may still be ours. If the error persists, a save will report it.
+      // An unreadable lock file does not mean that the lock is lost. If the error persists, a save will
+      // report it.
     }
     this.#isTouching = false;
   }
 }
 
-/** Decides over repeated attempts whether someone else's lock is stale, and removes it if so. */
+/**
+ * Removes another owner's lock if the lock is stale. Deciding whether it is stale can take several calls to
+ * `removeIfStale`.
+ */
 class Takeover {
   readonly #path: string;
   readonly #self: LockOwner;
@@ -172,11 +184,11 @@ class Takeover {
 
   /**
    * Removes the lock if it still contains `staleText`. A guard directory makes the check and the removal
-   * exclusive. Without it, two processes could both find the lock stale, and the slower one would remove the
-   * faster one's new lock.
+   * exclusive. Without the guard, two processes could both find the lock stale, and the slower process would
+   * remove the faster process's new lock.
    *
-   * Removing an abandoned guard would cause the same race. It therefore stays until the stale lock is gone,
-   * and the contenders compete for a second guard, at `level + 1`, instead.
+   * Removing an abandoned guard would cause the same race. An abandoned guard therefore stays until the stale
+   * lock is gone, and the processes compete for a second guard at `level + 1`.
    */
   async #remove(staleText: string, level: number): Promise<boolean> {
     const guard = `${this.#path}.takeover${level === 0 ? '' : `.${level}`}`;

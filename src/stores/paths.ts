@@ -2,8 +2,8 @@ import { resolve, win32 } from 'node:path';
 
 /**
  * Returns the absolute path of a store. Stores are often named after the node id, as in
- * `./data/127.0.0.1:7001`. Windows does not allow a colon in a file name, so it becomes `%3A` there. Other
- * platforms use the name as given.
+ * `./data/127.0.0.1:7001`. Windows does not allow a colon in a file name, so on Windows the colon becomes
+ * `%3A`. Other platforms use the name as given.
  */
 export function resolveStorePath(path: string): string {
   return process.platform === 'win32' ? escapeColons(resolve(path)) : resolve(path);

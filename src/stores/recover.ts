@@ -2,12 +2,13 @@ import { emptyStore, type Recovery, recover } from '../runtime/store/recovery.js
 import type { RaftStore } from '../runtime/store/store.js';
 
 /**
- * Recovers a cluster that has permanently lost its quorum, from the store of the stopped node `ip`. With a
- * registry, `ip` becomes the only member and you then add others; without one, membership comes from the
- * options. Data held only by the lost nodes is gone. Terms, fencing tokens and timestamps continue from the
- * wall-clock time, far above all earlier values.
+ * Recovers a cluster that has permanently lost its quorum, using the store of the stopped node `ip`. With a
+ * registry, `ip` becomes the only member, and you then add the other nodes. Without a registry, the
+ * membership comes from the node's options. Data held only by the lost nodes is gone. Terms, fencing tokens
+ * and timestamps continue from the wall-clock time, far above all earlier values.
  *
- * No other node may be running, or ever restart with its old store: those nodes could elect a second leader.
+ * All other nodes must be stopped, and must never restart with their old stores. Otherwise they could elect a
+ * second leader.
  *
  * @returns the new contents of the store
  * @throws RaftError `BAD_TARGET` if the store is empty, `STORE_IN_USE`, or any other store error; safe to

@@ -135,11 +135,14 @@ function isWrapped(message: unknown): message is Wrapped {
 }
 
 /**
- * Sends to one process. Drops messages once it stops reading, so a paused process cannot grow the
- * queue forever.
+ * Sends messages to one process. If that process stops reading, further messages are dropped, so that the
+ * queue for a paused process cannot grow forever.
  */
 class IpcSender {
-  /** Maps the id of each node in that process to its incarnation id. */
+  /**
+   * Maps the id of each node in the receiving process to the node's incarnation id, which is random for each
+   * start.
+   */
   readonly peers: Map<string, string> = new Map();
   readonly #port: IpcPort;
   /** When the channel began to report backpressure, as a `performance.now()` time. */

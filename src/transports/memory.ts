@@ -68,8 +68,8 @@ interface Running {
   readonly ip: string;
   readonly stopped: AbortController;
   /**
-   * One abort callback per in-flight request. Listening to `stopped` instead would trigger the
-   * max-listeners warning.
+   * One abort callback per in-flight request. Adding a listener to the `stopped` signal for each request
+   * would trigger the max-listeners warning.
    */
   readonly aborts: Set<() => void>;
 }

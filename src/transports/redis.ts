@@ -10,8 +10,8 @@ import { soleRecipient, subscribeWithTimeout, wellFormed, withTimeout } from './
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /**
- * How often a node publishes a probe to itself, in ms. It reconnects after `MAX_LOST_ECHOES`
- * consecutive losses.
+ * How often a node publishes a probe message to itself, in ms. The subscriber reconnects after
+ * `MAX_LOST_ECHOES` probes in a row are lost.
  */
 const ECHO_MS = 500;
 const MAX_LOST_ECHOES = 3;
@@ -116,8 +116,8 @@ class RedisBus implements Bus {
   #echoes: NodeJS.Timeout | undefined;
   #failed: BusListener['failed'] = () => {};
   /**
-   * Whether PUBLISH counts every subscriber. It misses those on replicas and other Redis Cluster
-   * nodes.
+   * Whether the count that PUBLISH returns includes every subscriber. The count omits subscribers on Redis
+   * replicas and on other Redis Cluster nodes.
    */
   #countsAll = false;
 

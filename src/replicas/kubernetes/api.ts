@@ -1,9 +1,10 @@
-// Node's modules are loaded on first use, so that `raftbeat/replicas` also loads where they do not exist.
+// Node's built-in modules are loaded on first use, so that `raftbeat/replicas` also loads in runtimes that
+// lack them.
 import type { IncomingMessage } from 'node:http';
 import type { Agent } from 'node:https';
 import type { ServiceAccount } from './service-account.js';
 
-/** Where a Lease is, and how to reach it. */
+/** The location of a Kubernetes Lease, and the settings for reaching its API server. */
 export interface LeaseAddress {
   readonly host: string;
   readonly port: number;
@@ -14,7 +15,7 @@ export interface LeaseAddress {
 
 export interface ApiReply {
   readonly status: number;
-  /** A Lease, or a Status for an error. */
+  /** A Kubernetes `Lease` object, or a `Status` object if the request failed. */
   readonly body: { readonly reason?: string; readonly message?: string };
   /** How long the server asks clients to wait, or 0. */
   readonly retryAfterMs: number;
@@ -37,8 +38,8 @@ export class LeaseApi {
   }
 
   /**
-   * Updates the Lease, or creates it if it is missing. POST is not used, because RBAC cannot restrict a POST
-   * to one resource name.
+   * Updates the Lease with PUT, which also creates a missing Lease. POST is not used, because RBAC cannot
+   * restrict a POST to one resource name.
    */
   put(
     lease: object,

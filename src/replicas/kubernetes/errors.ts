@@ -11,7 +11,7 @@ export function isDenied({ status }: ApiReply): boolean {
 
 /**
  * Converts a reply to an error. If retrying cannot help, the result is a `RaftError`, which fails `start()`.
- * An outage gives a plain `Error`.
+ * For an outage, the result is a plain `Error`.
  */
 export function errorOf(reply: ApiReply, address: LeaseAddress): Error {
   const { status, body } = reply;

@@ -6,7 +6,8 @@ import { errorOf, foreignHolderWarning, isDenied } from './errors.js';
 import { foreignEntry, type Lease, newLease, readValue, withValue } from './lease.js';
 
 /**
- * The maximum number of attempts at a swap that keeps conflicting with changes to other fields of the Lease.
+ * The maximum number of attempts per swap. A swap is retried if it conflicts with a change to another field
+ * of the Lease.
  */
 const MAX_ATTEMPTS = 5;
 const MAX_RETRY_AFTER_MS = 30_000;
@@ -62,8 +63,8 @@ export class LeaseRecord implements SharedRecord {
   }
 
   /**
-   * The returned record checks the permissions before its first read. Otherwise a replica that lacks `update`
-   * would find out only when the leader is gone.
+   * The returned record checks the permissions before its first read. Otherwise a missing `update` permission
+   * would go unnoticed until the leader is gone and this replica tries to take over.
    */
   dedicated(warn?: (warning: RaftWarning) => void): DedicatedRecord {
     const record = new LeaseRecord(this.#address);
@@ -116,8 +117,8 @@ function isSuccess({ status, body }: ApiReply): boolean {
 }
 
 /**
- * Besides 409, a conflict can be a 422 about `resourceVersion`, which the server sends for an attempt to
- * create a Lease that already exists.
+ * Whether the reply reports a conflicting write. The status is usually 409. For an attempt to create a Lease
+ * that already exists, the server instead sends a 422 error that mentions `resourceVersion`.
  */
 function isConflict({ status, body }: ApiReply): boolean {
   return status === 409 || (status === 422 && /resourceVersion/.test(body.message ?? ''));

@@ -7,13 +7,13 @@ const ANNOTATION = 'raftbeat/record';
 /** The API server's limit for all annotations of an object. */
 const MAX_ANNOTATION_BYTES = 256 * 1_024;
 /**
- * The duration assumed for a holder that does not state one. Programs that use client-go usually default to
- * this value.
+ * The lease duration to assume if the holder did not set `leaseDurationSeconds`. Programs that use client-go
+ * usually default to this value.
  */
 const DEFAULT_DURATION_SECONDS = 15;
 const MAX_INT32 = 2 ** 31 - 1;
 
-/** The fields that raftbeat uses. An update sends all others back unchanged. */
+/** The fields of a Kubernetes Lease that raftbeat uses. An update sends all other fields back unchanged. */
 export interface Lease {
   readonly metadata: {
     readonly name: string;
@@ -42,9 +42,10 @@ export function readValue(lease: Lease): string | null {
 }
 
 /**
- * Returns an entry for a holder that is not a raftbeat replica, or null if there is no such holder. Other
- * electors, such as client-go, ignore the annotation, so their `holderIdentity` takes precedence over it. The
- * entry changes with each of their renewals.
+ * If a program other than raftbeat holds the Lease, returns a `LeaseEntry` that represents that program.
+ * Otherwise returns null. Other election libraries, such as client-go, ignore raftbeat's annotation, so
+ * `holderIdentity` takes precedence over the annotation. The returned entry changes each time the program
+ * renews the Lease.
  */
 export function foreignEntry(lease: Lease): LeaseEntry | null {
   const { metadata, spec: { holderIdentity, leaseDurationSeconds } = {} } = lease;
@@ -95,7 +96,7 @@ function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNul
   return {
     ...spec,
     holderIdentity,
-    // Add a second, because client-go notices a renewal only when its time changes by a whole second.
+    // Add one second, because client-go notices a renewal only when `renewTime` changes by a whole second.
     leaseDurationSeconds: Math.ceil(entry.timeoutMs / 1_000) + 1,
     renewTime: now,
     ...(isAcquired && { acquireTime: now, leaseTransitions }),
@@ -103,8 +104,8 @@ function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNul
 }
 
 /**
- * Returns the `holderIdentity` for an entry, which is empty only after a release. A `vacant` entry must look
- * held, because the previous holder may still be active.
+ * Returns the `holderIdentity` for an entry. The identity is empty only if the lease was released. A `vacant`
+ * entry gets a non-empty identity too, because the previous holder may still be active.
  */
 function identityOf({ state, label, writer }: LeaseEntry): string {
   return state === 'released' ? '' : `${label}_${writer.slice(0, 8)}`;

@@ -22,7 +22,7 @@ const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
  * Returns a record stored in a `coordination.k8s.io/v1` Lease, which is created on first use. The pod's
  * service account needs the verbs `get`, `update` and `create` on it.
  *
- * @param name the Lease's name. Each election needs its own, and so do the schedules of each service
+ * @param name the Lease's name. Use a separate name for each election, and for each service's schedules
  * @throws RaftError `BAD_OPTION` for an invalid argument, or if the process is not running in a pod
  */
 export function inKubernetes(name: string, options: KubernetesOptions = {}): SharedRecord {

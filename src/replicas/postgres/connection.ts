@@ -20,7 +20,7 @@ export function loginTimeoutMs({ options }: Pool): number {
   return Math.max(LOGIN_TIMEOUT_MS, Number(options.connectionTimeoutMillis) || 0);
 }
 
-/** One connection outside the pool, with the pool's settings and hooks. */
+/** A connection that does not belong to the pool, but uses the pool's settings and hooks. */
 export class Connection {
   readonly #pool: Pool;
   readonly #client: Client;
@@ -30,8 +30,8 @@ export class Connection {
   #isAnnounced = false;
 
   /**
-   * Logs in, and runs the pool's `onConnect` hook and `connect` listeners, but not `verify`. Aborting
-   * `signal` closes the connection, even after it has opened.
+   * Logs in, and runs the pool's `onConnect` hook and `connect` listeners. The pool's `verify` hook is not
+   * run. Aborting `signal` closes the connection, even after it has opened.
    */
   static async open(pool: Pool, signal: AbortSignal): Promise<Connection> {
     signal.throwIfAborted();
@@ -124,8 +124,8 @@ export class Connection {
 
   /**
    * Runs a query on behalf of one of the application's hooks. If the connection fails, the query never
-   * settles. Hooks often lack error handling, so a rejection would crash the process over a connection that
-   * the application does not even use.
+   * settles. Hooks often lack error handling, so a rejection would crash the process, even though the
+   * application does not use this connection.
    */
   #queryForHook(args: readonly unknown[]): unknown {
     const isMuted = (error: unknown): boolean => {

@@ -32,7 +32,7 @@ export interface Pool extends PostgresPool {
 }
 
 export interface Client extends EventEmitter {
-  /** The native bindings have neither this field nor `readyForQuery`. */
+  /** A `pg-native` client has neither this field nor `readyForQuery`. */
   readonly connection?: { readonly stream: { destroy(): void; unref?(): void } };
   readonly readyForQuery?: boolean;
   connect(): Promise<unknown>;
@@ -58,13 +58,13 @@ export function rowsOf(results: unknown): Rows {
 }
 
 /**
- * Waits for the queries of the pool's `connect` listeners, which `pg` does not wait for. Rejects if the
- * connection fails.
+ * Waits for any queries that the pool's `connect` listeners have started. `pg` itself does not wait for these
+ * queries. Rejects if the connection fails.
  */
 export async function untilIdle(client: Client): Promise<void> {
   while (client.readyForQuery === false) {
     await once(client, 'drain');
-    // Wait for one more turn, because a listener may start another query when its first one ends.
+    // Wait one more event loop turn, because a listener may start a second query when its first query ends.
     await setImmediate();
   }
 }

@@ -6,8 +6,8 @@ import type { Pool, Rows } from './driver.js';
 import { isContention } from './errors.js';
 
 /**
- * The age at which a connection is replaced. It is under a minute, so that the replacement can log in before
- * the minute is over.
+ * The age at which a connection is replaced. The goal is a new connection at least once a minute, so this
+ * value leaves ten seconds for the replacement to log in.
  */
 const MAX_LIFETIME_MS = 50_000;
 const MAX_RETRY_MS = 5_000;
@@ -20,9 +20,10 @@ interface Attempt {
 }
 
 /**
- * The dedicated connection of one lease. It opens on demand, and is replaced after an error and at the end of
- * its lifetime, so that it follows the database to a new address. At most two connections are open at a time:
- * the current connection and its replacement, or two that are still logging in.
+ * The dedicated connection of one lease, opened on demand. The connection is replaced after an error and at
+ * the end of its lifetime, so that the replica follows the database to a new address. At most two connections
+ * are open at a time: either the current connection and its replacement, or two connections that are still
+ * logging in.
  */
 export class LeaseConnection {
   readonly #pool: Pool;
@@ -71,8 +72,8 @@ export class LeaseConnection {
   }
 
   /**
-   * Races a new connection attempt against the oldest pending attempt. The oldest is kept because its login
-   * may only be slow, and a new attempt is started because that login may hang.
+   * Races a new connection attempt against the oldest pending attempt. The oldest attempt is kept in case its
+   * login is merely slow. The new attempt is needed in case the old login never completes.
    */
   async #connect(): Promise<void> {
     if (this.#isClosed) throw new Error('the connection was closed');
@@ -132,7 +133,8 @@ export class LeaseConnection {
 
   /**
    * Opens a replacement, but keeps using the current connection until the replacement has answered a query. A
-   * pooler can accept a login and then queue its queries.
+   * successful login is not enough, because a connection pooler can accept the login and then queue the
+   * queries.
    */
   async #replace(): Promise<void> {
     const current = this.#current;

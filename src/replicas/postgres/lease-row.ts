@@ -7,15 +7,16 @@ import { bounded } from './sql.js';
 import { Table } from './table.js';
 
 /**
- * Bounds the wait for a lock while a connection is being opened. Without it, each abandoned connection
- * attempt would leave a waiting backend on the server.
+ * Bounds the wait for a lock while a connection is being opened. Without this limit, each abandoned
+ * connection attempt would leave a waiting backend on the server.
  */
 const LOOKUP_TIMEOUT_MS = 1_000;
 
 /**
- * A row that holds a lease, and the connections to it. Version 0.3.0 did not run the pool's `verify` hook,
- * which can select another schema or role. If the hook hides an existing lease, which a 0.3.0 replica may
- * still use, the hook is skipped here too: moving the lease would elect a second leader.
+ * Opens connections to the row that stores a lease. The pool's `verify` hook can select another schema or
+ * role, but raftbeat 0.3.0 did not run the hook. A 0.3.0 replica may therefore still use a lease that is only
+ * visible without the hook. If such a lease exists, this class skips the hook too, because moving the lease
+ * would elect a second leader.
  */
 export class LeaseRow {
   readonly #pool: Pool;
@@ -31,8 +32,8 @@ export class LeaseRow {
   }
 
   /**
-   * The schema in which the lease's connection found the table. It is null until then, and if that connection
-   * skips the `verify` hook.
+   * The schema in which the lease's connection found the table. Null if the table has not been found yet, or
+   * if the connection skips the `verify` hook.
    */
   get schema(): string | null {
     return this.#unverifiedSchema === null ? this.#table.schema : null;

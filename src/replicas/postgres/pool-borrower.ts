@@ -5,8 +5,8 @@ import { type Pool, type PooledClient, type Rows, rowsOf, untilIdle } from './dr
 import { isContention } from './errors.js';
 
 /**
- * Limits both the pending requests to the pool and the connections outside it, because many records can be
- * queried at the same moment.
+ * The maximum number of pending requests for a pooled connection. The same limit applies separately to
+ * connections opened outside the pool. The limit is needed because many records can be queried at once.
  */
 const MAX_AT_ONCE = 2;
 
@@ -18,8 +18,8 @@ const BYPASS_MS = 10_000;
 
 /**
  * Runs queries on connections that it borrows from the application's pool. If the pool is full, stuck or
- * failing, it opens its own connections. Asking the pool again would do harm: the pool cannot cancel a
- * request, and leaks a socket whenever a password function throws.
+ * failing, this class opens its own connections instead. Retrying through the pool would be harmful: the pool
+ * cannot cancel a request for a connection, and it leaks a socket whenever a password function throws.
  */
 export class PoolBorrower {
   readonly #pool: Pool;
@@ -89,8 +89,8 @@ async function queryAndGiveBack(client: PooledClient, text: string, signal: Abor
   try {
     return rowsOf(await abortable(signal, async () => client.query(text)));
   } catch (error) {
-    // Discard the connection unless the error is contention. After a timeout it may never answer again, and
-    // after an SQL error its server may have become a read-only standby.
+    // Discard the connection unless a concurrent transaction caused the error. After a timeout, the
+    // connection may never respond again. After an SQL error, the server may have become a read-only standby.
     isBroken = !isContention(error);
     throw error;
   } finally {
@@ -99,8 +99,8 @@ async function queryAndGiveBack(client: PooledClient, text: string, signal: Abor
 }
 
 /**
- * Waits for the queries of the pool's `connect` listeners to end. If the connection were destroyed after a
- * timeout while they are pending, they would fail, which can crash the process.
+ * Waits for any queries that the pool's `connect` listeners have started. Otherwise a timeout could destroy
+ * the connection while those queries are pending. The queries would then fail, which can crash the process.
  */
 async function prepare(client: PooledClient): Promise<PooledClient> {
   client.on('error', ignore);
@@ -119,7 +119,7 @@ function giveBack(client: PooledClient, isBroken: boolean): void {
 }
 
 /**
- * The `error` listener of a borrowed client, from which the pool has removed its own. It can ignore the
- * error, because the query rejects with it too.
+ * The `error` listener for a borrowed client. The pool removes its own listener while a client is borrowed.
+ * Ignoring the error is safe, because the query rejects with the same error.
  */
 function ignore(): void {}

@@ -28,13 +28,13 @@ const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
 
 /**
  * Returns a record stored in one row of the table `raftbeat_records`, which is created on first use. Calls go
- * through `pool`, except that a `Replica` has a dedicated connection with the pool's settings and hooks. A
- * call through a pool that has no `error` listener adds one, so that a database restart does not crash the
- * process.
+ * through `pool`, except that a `Replica` has a dedicated connection with the pool's settings and hooks. If
+ * the pool has no `error` listener, raftbeat adds one when it queries the pool, so that a database restart
+ * does not crash the process.
  *
  * @param pool a `Pool` from the `pg` package, connected to the primary server
- * @param name the row's key, 1 to 500 characters. Each election needs its own name, and so do the schedules
- *   of each service
+ * @param name the row's key, 1 to 500 characters. Use a separate name for each election, and for each
+ *   service's schedules
  * @throws RaftError `BAD_OPTION`
  */
 export function inPostgres(pool: PostgresPool, name: string, options: PostgresOptions = {}): SharedRecord {

@@ -5,10 +5,11 @@ import { PoolBorrower } from './pool-borrower.js';
 import { Table } from './table.js';
 
 /**
- * The records that share one pool and one `schema` option. They all use the schema in which the first lease
- * found the table, because the application cannot have changed the search path of a lease's connection. The
- * exception is a pool with an `acquire` listener or a `verify` hook. These can select another schema on
- * purpose, and version 0.3.0 may have stored rows there.
+ * The records that share one pool and one `schema` option. All of these records use the schema in which the
+ * first lease connection found the table. That schema is reliable, because the application cannot have
+ * changed the search path of a lease connection. The exception is a pool with an `acquire` listener or a
+ * `verify` hook. Such a listener or hook can select another schema on purpose, and raftbeat 0.3.0 may have
+ * stored rows in the other schema.
  */
 export class Scope {
   readonly #pool: Pool;
@@ -17,8 +18,8 @@ export class Scope {
   readonly #borrower: PoolBorrower;
   readonly #leases = new Set<LeaseRow>();
   /**
-   * One object per row. Schedules compare these objects to batch their writes, and to reject the row that
-   * holds a replica's lease.
+   * Caches one `SharedRecord` per row, because schedules compare records by identity. Schedules use the
+   * comparison to batch their writes, and to reject a record that stores a replica's lease.
    */
   readonly #records = new Map<string, SharedRecord>();
 

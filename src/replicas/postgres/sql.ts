@@ -10,16 +10,16 @@ const LOCK_SHARE = 0.4;
  * Makes the server give up on `statement` no later than the caller does. A backend that waits for a lock does
  * not notice that its client is gone, so each timeout would otherwise leave a waiting backend behind.
  *
- * The result is one message and one implicit transaction. It leaves no session state, as PgBouncer's
- * transaction mode requires, and a paused client cannot keep the transaction open. Such a message cannot have
- * parameters, so values are passed as literals. A statement with parameters is not an option, because it
- * waits for a table lock before it can set any timeout.
+ * The returned SQL is sent as one message and runs as one implicit transaction. It leaves no session state,
+ * which PgBouncer's transaction mode requires, and a paused client cannot keep the transaction open. Such a
+ * message cannot have parameters, so values are passed as literals. A parameterized statement would not work,
+ * because it waits for a table lock before it can set any timeout.
  */
 export function bounded(statement: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): string {
   return [
     `SET LOCAL lock_timeout = ${Math.ceil(LOCK_SHARE * timeoutMs)}`,
     `SET LOCAL statement_timeout = ${Math.ceil(timeoutMs)}`,
-    // With `off`, a server crash could undo an acknowledged swap.
+    // With `synchronous_commit = off`, a server crash could undo an acknowledged swap.
     'SET LOCAL synchronous_commit = on',
     statement,
   ].join('; ');

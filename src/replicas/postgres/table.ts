@@ -32,8 +32,9 @@ const locate = (preferred: string): string => `SELECT
 type Run = (text: string) => Promise<Rows>;
 
 /**
- * The table of records. Its schema is pinned once it is known: a search path can change, or leak from another
- * client of PgBouncer, and a second table would hold a second election.
+ * The table that stores the records. Its schema is pinned once it is known, because the search path can
+ * change, or can leak from another PgBouncer client. A different search path could select a second table,
+ * which would run a separate election.
  */
 export class Table {
   #schema: string | null;
@@ -41,7 +42,7 @@ export class Table {
   readonly #known: () => string | null;
 
   /**
-   * @param schema a schema that never changes. By default, the search path decides
+   * @param schema a fixed schema for the table. By default, the search path selects the schema
    * @param known returns the schema in which this process has already found the table, or null if there is
    *   none to reuse
    */
@@ -121,8 +122,8 @@ export class Table {
   }
 
   /**
-   * Looks for the table, which may have been moved to another schema. If it is missing, it is created in its
-   * previous schema, even if the search path has changed since.
+   * Looks for the table, which may have been moved to another schema. If the table is missing, creates it in
+   * its previous schema, even if the search path has changed.
    */
   async #findOrCreate(run: Run): Promise<void> {
     const [{ found = null, fallback = null } = {}] = this.#isFixed
@@ -135,7 +136,7 @@ export class Table {
     this.#schema = found ?? fallback;
   }
 
-  /** Rethrows `cause`, as a RaftError if it needs an operator. */
+  /** Rethrows `cause`. An error that an operator must fix is wrapped in a `RaftError`. */
   #explain(cause: unknown): never {
     if (!isNotPermitted(cause) && !isMisconfigured(cause)) throw cause;
     const table = qualified(this.#schema);

@@ -40,7 +40,9 @@ export class AppendOnlyFile {
     return this.#end - this.initialBytes;
   }
 
-  /** Resolves once `lines` are durable. After a rejection, the end of the file is undefined. */
+  /**
+   * Resolves once `lines` are durable. If the call rejects, the contents at the end of the file are unknown.
+   */
   async append(lines: Buffer): Promise<void> {
     const end = this.#end + lines.length;
     const hasRoom = end <= this.#allocatedEnd;

@@ -17,7 +17,7 @@ import { encodeHeader, encodeLine } from './lines.js';
 export interface DataOptions {
   readonly path: string;
   readonly ip: string;
-  /** Compaction starts when the log is larger than both this and the snapshot. */
+  /** Compaction starts when the log exceeds both this many bytes and the size of the snapshot. */
   readonly compactAfterBytes: number;
 }
 
@@ -59,8 +59,9 @@ export class DataFiles {
   }
 
   /**
-   * Loads the data and rewrites the logs, which a killed process may have left unsynced. Rewriting also
-   * fences off a process that lost the lock: its open descriptor refers to the old file.
+   * Loads the data and rewrites the logs, because a killed process may have left them unsynced. Rewriting
+   * also fences off a process that lost the lock, because that process's file descriptor still refers to the
+   * old file.
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the files unchanged
    */
@@ -90,7 +91,10 @@ export class DataFiles {
     this.#data.check(changes);
   }
 
-  /** @throws RaftError `STORE_FAILED` after a failed write, which leaves the end of the files undefined */
+  /**
+   * @throws RaftError `STORE_FAILED` if an earlier write failed, because the contents at the end of the files
+   *   are then unknown
+   */
   checkWritable(): void {
     if (this.#failure !== null) throw earlierWriteFailed(this.#options.path, this.#failure);
   }

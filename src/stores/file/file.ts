@@ -25,8 +25,8 @@ import {
 import { removeUnused } from './generations.js';
 
 /**
- * State file formats. Format 2 means that data files exist. An older version, which would ignore those files,
- * rejects that format.
+ * State file formats. Format 2 means that data files exist. Older raftbeat versions would ignore the data
+ * files, so the higher format number makes them reject the store.
  */
 const FORMATS = { withoutData: 1, withData: 2 };
 const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;
@@ -50,11 +50,11 @@ interface Opened {
  * `<path>.tail.<n>`, to which each save appends one line with one sync. These files form a unit: never delete
  * one or restore one from a backup.
  *
- * An open store holds the lock file `<path>.lock` and touches it once a second. A dead process's lock is
- * taken over immediately, or after 5 s without a touch if the process cannot be checked (another container or
- * host, or after a reboot). A store that loses its lock, for example during a long pause, rejects further
- * saves, and its node stops. Terminating a worker thread that has the store open can leave it locked until
- * the process exits.
+ * An open store holds the lock file `<path>.lock` and touches it once a second. If the lock's owner is known
+ * to be dead, the lock is taken over immediately. If the owner cannot be checked (in another container, on
+ * another host, or after a reboot), the lock is taken over after 5 s without a touch. A store that loses its
+ * lock, for example during a long pause, rejects further saves, and its node stops. Terminating a worker
+ * thread that has the store open can leave it locked until the process exits.
  *
  * The file system must support hard links.
  */
@@ -171,7 +171,8 @@ function encode(content: Content): string {
 
 function decode(text: string, path: string): Content {
   const [, checksum, payload] = LAYOUT.exec(text) ?? [];
-  // A file that starts with a zero byte was damaged by a crash, so it is not reported as an unrelated file.
+  // Reject a file that is not a raftbeat store. A file that starts with a zero byte is exempt from this
+  // check: a crash damaged it, so it is reported as malformed below.
   if (/^(?!\{"checksum":)[^\0]/.test(text))
     throw new RaftError('STORE_CORRUPT', `${path} is not a raftbeat store`);
   if (payload === undefined)

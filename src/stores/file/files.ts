@@ -50,7 +50,7 @@ export async function retryWhileBusy<T>(action: () => T | Promise<T>): Promise<T
 /** Reads a file, or its first `length` bytes. Returns null if it does not exist. */
 export async function readFileOrNull(path: string, length?: number): Promise<Buffer | null> {
   try {
-    // Reject symbolic links: the first save would replace the link, and a dangling one would look like an
+    // Reject symbolic links: the first save would replace the link, and a dangling link would look like an
     // empty store.
     const file = await open(path, constants.O_RDONLY | (constants.O_NOFOLLOW ?? 0));
     try {
@@ -112,8 +112,8 @@ export async function replaceSmallFile(path: string, text: string): Promise<void
     open(tempPath(path), O_WRONLY | O_CREAT | O_TRUNC | O_SYNC),
     open(dirname(path), O_RDONLY),
   ] as const;
-  // Wait for both opens even if one fails. Otherwise the other could still be truncating the file during the
-  // next save.
+  // Wait for both `open` calls, even if one fails. Otherwise the `open` of the temporary file could still be
+  // pending, and could truncate that file during the next save.
   const opened = await Promise.allSettled(handles);
   try {
     const [file, parent] = await Promise.all(handles);
@@ -156,7 +156,10 @@ export async function makeDirectory(path: string): Promise<void> {
   for (let made = path; made.length >= first.length; made = dirname(made)) await syncDirectory(dirname(made));
 }
 
-/** The error for every save after a failed write, which leaves the end of the files undefined. */
+/**
+ * The error that every save throws after a write has failed. A failed write leaves unknown contents at the
+ * end of the files.
+ */
 export function earlierWriteFailed(path: string, cause: unknown): RaftError {
   const reason = `an earlier write failed (${textOf(cause)}); fix the cause and reopen the store`;
   return new RaftError('STORE_FAILED', `cannot save ${path}: ${reason}`, { cause });
@@ -173,7 +176,8 @@ export function corrupt(path: string, reason: string, cause?: unknown): RaftErro
 
 /**
  * Checks a file's format number. Files use the lowest format that can hold their contents, so a downgrade
- * works until a newer feature is used. A field that older versions may ignore and drop needs no new format.
+ * works until a newer feature is used. A new field needs no new format if older versions can safely ignore
+ * and drop the field.
  *
  * All formats share the same framing, so that a file in a newer format can be told apart from a corrupt file.
  *

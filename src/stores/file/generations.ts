@@ -35,7 +35,7 @@ export interface TailRecord extends Omit<DataChanges, 'base'> {
   readonly committedSeq: number;
 }
 
-/** The data at some point, and the sequence number of the log record that follows. */
+/** The registry data at one position in the log, and the sequence number of the next log record. */
 export interface Checkpoint {
   readonly data: RegistryState;
   readonly nextSequence: number;
@@ -46,15 +46,15 @@ export interface Checkpoint {
 export interface ReadData extends Checkpoint {
   /** The generation of the newest snapshot. */
   readonly first: number;
-  /** The complete lines of each log, starting with that generation. */
+  /** The complete lines of each log, from generation `first` onward. */
   readonly tails: readonly Buffer[];
   /** Whether the log ends with a torn, and therefore unacknowledged, record. */
   readonly isTorn: boolean;
 }
 
 /**
- * Yields the lines of a snapshot. It includes uncommitted batches, so that all older generations can be
- * deleted.
+ * Yields the lines of a snapshot. The snapshot includes uncommitted batches, so that all older generations
+ * can be deleted.
  *
  * @throws the abort reason of `signal`
  */

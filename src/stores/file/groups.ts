@@ -94,8 +94,8 @@ interface LogOptions {
 class GroupLog {
   readonly #options: LogOptions;
   /**
-   * Each group's latest entry. It is kept in memory because votes wait for a compaction, and rereading the
-   * log would delay them.
+   * Each group's latest entry. The entries are kept in memory so that compaction does not have to reread the
+   * log. Votes cannot be saved during a compaction, so rereading would delay them.
    */
   readonly #newest = new Map<string, Entry>();
   #file: AppendOnlyFile | null = null;
@@ -128,8 +128,8 @@ class GroupLog {
   }
 
   /**
-   * Appends one save. After a failed write it always rejects, because a retried sync can succeed even though
-   * the data was lost.
+   * Appends one save. Once a write has failed, every later call rejects, because a retried sync can succeed
+   * even though the data was lost.
    */
   async append(entries: readonly Entry[]): Promise<void> {
     if (this.#failure !== null) throw earlierWriteFailed(this.#options.path, this.#failure);
@@ -150,8 +150,9 @@ class GroupLog {
   }
 }
 
-/** The two sections of the log: the states at the last compaction, then one line per save. */
+/** The id of the log's first section, which holds each group's state at the last compaction. */
 const LIVE = 0;
+/** The id of the log's second section, which holds one line per save since the last compaction. */
 const SAVES = 1;
 
 /** The header fields specific to a group log. */

@@ -130,8 +130,8 @@ export class LineReader {
   }
 
   /**
-   * Distinguishes an interrupted write from later corruption: a torn line is the last one, and is either
-   * truncated or has an unwritten sector.
+   * Whether the next line is torn, meaning that its write was interrupted. Unlike a line that was corrupted
+   * later, a torn line is always the last line, and it either is truncated or has an unwritten sector.
    */
   #isTorn(): boolean {
     const rest = this.#bytes.subarray(this.position);

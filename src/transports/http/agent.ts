@@ -14,7 +14,7 @@ const UNUSED_MS = 4_000;
 
 export interface PeerRequestOptions extends Omit<RequestOptions, keyof Endpoint>, Endpoint {
   /**
-   * Aborts when the caller abandons the request, which lets another request adopt its connection
+   * Aborts when the caller abandons the request. Another request can then reuse the pending connection
    * attempt.
    */
   readonly requestSignal: AbortSignal;
@@ -28,9 +28,9 @@ interface Attempt {
 }
 
 /**
- * A keep-alive agent whose connection attempts outlive aborted requests: the next request to the
- * same endpoint adopts the attempt. Otherwise a peer would be unreachable whenever connecting (slow
- * DNS, for example) takes longer than the request timeout.
+ * A keep-alive agent whose connection attempts outlive aborted requests: the next request to the same
+ * endpoint adopts the attempt. Otherwise a peer would be unreachable whenever connecting takes longer than
+ * the request timeout, for example because DNS is slow.
  */
 export class PeerAgent extends Agent {
   readonly #tls: ConnectionOptions | null;

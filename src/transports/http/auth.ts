@@ -24,7 +24,10 @@ export interface Signature {
 export interface Verified {
   readonly digest: string;
   readonly timeMs: number;
-  /** The secret that the sender used. The reply must use it too, because the sender may know no other. */
+  /**
+   * The secret that the sender used. The reply must be signed with the same secret, because the sender may
+   * not know the other secrets.
+   */
   readonly secret: string;
 }
 
@@ -89,8 +92,8 @@ export class HttpAuth {
           `${this.#windowMs}); synchronize the clocks`,
       );
     }
-    // Reject a request that is older than this instance. Allow 1 ms more, because both wall-clock times are
-    // truncated.
+    // Reject a request that was signed before this `HttpAuth` was created. Allow 1 ms of slack, because both
+    // wall-clock times are truncated to whole milliseconds.
     if (now - verified.timeMs > performance.now() - this.#createdAt + 1)
       throw new RaftError('UNAUTHORIZED', 'request was signed before this node started');
     this.#rotateCache(now);
@@ -125,8 +128,9 @@ export class HttpAuth {
   }
 
   /**
-   * Rotates the replay cache. A timestamp is valid for one window on either side, so each
-   * generation is filled for two windows and retained for two more.
+   * Rotates the two sets of the replay cache. A request is accepted from one `authWindowMs` before its
+   * timestamp until one `authWindowMs` after it. Each set therefore collects digests for two windows, and is
+   * then kept for two more windows.
    */
   #rotateCache(now: number): void {
     const ageMs = Math.abs(now - this.#rotatedAt);

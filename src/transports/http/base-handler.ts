@@ -29,7 +29,8 @@ export abstract class BaseHandler {
   protected readonly signers: WeakMap<ServerResponse, Sign> = new WeakMap();
   readonly #encodeError: ErrorEncoder;
   /**
-   * The latest response on each connection. HTTP/1.1 responses are ordered, so it finishes last.
+   * The latest response on each connection. HTTP/1.1 sends responses in order, so the latest response is the
+   * last to finish.
    */
   readonly #lastResponses = new Map<Socket, ServerResponse>();
 
@@ -58,8 +59,8 @@ export abstract class BaseHandler {
     if (!this.#lastResponses.has(socket)) socket.once('close', () => this.#lastResponses.delete(socket));
     this.#lastResponses.set(socket, res);
     try {
-      // Browsers send Origin with every method except GET and HEAD. Rejecting such requests stops a page that
-      // appears to be same-origin (DNS rebinding) from acting as a peer.
+      // Browsers send Origin with every method except GET and HEAD. Reject such requests, so that a web page
+      // cannot act as a peer, even if DNS rebinding makes the page appear same-origin.
       if (req.headers.origin !== undefined && req.method !== 'GET' && req.method !== 'HEAD')
         throw new RaftError('UNAUTHORIZED', 'requests with an Origin header must use GET or HEAD');
       const reply = await this.answer(req, res, type);
@@ -124,7 +125,10 @@ export function remoteAddressOf({ remoteAddress, remotePort }: Socket): string {
 
 type ErrorFields = Pick<ErrorReply, 'code' | 'message'>;
 
-/** @param status defaults to 200, or for an error reply to the status of its code */
+/**
+ * @param status defaults to 200. For an error reply, the default is the HTTP status that matches the error
+ *   code
+ */
 export function jsonResponse(
   reply: RaftReply,
   status: number = 'code' in reply ? statusOf(reply.code) : 200,

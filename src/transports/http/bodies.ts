@@ -9,7 +9,10 @@ import { isShort, parseJsonIncrementally } from '../../wire/parse-json.js';
  * those queued for parsing.
  */
 const BUDGET_BODIES = 8;
-/** A body may arrive in this many chunks, plus one for every `MIN_CHUNK_BYTES` of its length. */
+/**
+ * The base limit on the number of chunks in a body. The limit grows by one chunk for every `MIN_CHUNK_BYTES`
+ * received.
+ */
 const MAX_CHUNKS = 1_000;
 const MIN_CHUNK_BYTES = 256;
 /** The initial buffer size for a body with several chunks. */

@@ -18,7 +18,10 @@ export function unreadableReply(to: string, cause: RaftError): RaftError {
   return new RaftError(code, `cannot read the reply from ${to}: ${reasonOf(cause)}`, { ip: to, cause });
 }
 
-/** The error for a response from a proxy or another application. It says nothing about the peer's secret. */
+/**
+ * The error for a response that came from a proxy or another application. Such a response does not show
+ * whether the peer has the right secret.
+ */
 export function foreignReply(to: string, response: IncomingMessage): RaftError {
   const { statusCode } = response;
   if (GATEWAY_ERRORS.has(statusCode))

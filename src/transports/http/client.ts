@@ -12,9 +12,9 @@ import { type Permit, RequestLimiter } from './request-limiter.js';
 import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
 
 /**
- * The client's keep-alive timeout, in ms: longer than any sensible heartbeat interval, and half the
- * server's timeout. If the server closed first, a request could race with the close, and it would
- * be unsafe to retry because it might already have been handled.
+ * The client's keep-alive timeout, in ms. It is longer than any sensible heartbeat interval, and half of the
+ * server's timeout. If the server closed idle connections first, a request could race with the close.
+ * Retrying that request would be unsafe, because the server might already have handled it.
  */
 export const CLIENT_IDLE_MS = 30_000;
 
@@ -114,8 +114,8 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       const onAbort = (): void => {
         const error = aborted(to, signal.reason);
         reject(error);
-        // A request without a socket has sent nothing, so it can be closed. The agent passes its connection
-        // attempt on to the next request.
+        // A request without a socket has sent nothing, so it can be closed. The agent passes the request's
+        // connection attempt on to the next request.
         if (closeOnAbort || request.socket === null) fail(error);
         else permit.markOverdue(() => fail(error));
       };
@@ -152,8 +152,8 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       agent: this.#agent,
       requestSignal: signal,
     };
-    // With TLS, bypass `http.request`. Packages such as global-agent patch it to replace our agent, which
-    // provides the TLS, so the request would be sent in clear text.
+    // With TLS, bypass `http.request`, which packages such as global-agent patch to replace our agent. Our
+    // agent provides the TLS, so without it the request would be sent in clear text.
     const request = this.options.tls === null ? http.request(options) : new http.ClientRequest(options);
     return request.end(body);
   }

@@ -47,7 +47,7 @@ export class ConnectionTracker {
     if (this.#all.size > this.#max) this.#evictOldestIdle();
   }
 
-  /** Passes a request to the handler, or disconnects a client that pipelines too many. */
+  /** Passes a request to the handler, or disconnects the client if it has pipelined too many requests. */
   readonly received: RequestListener = (req, response) => {
     const name = remoteAddressOf(req.socket);
     const connection = this.#all.get(name);
@@ -60,8 +60,8 @@ export class ConnectionTracker {
       if (connection.pipelined <= MAX_PIPELINED) return this.#handler(req, response);
       connection.socket.destroy();
     }
-    // Destroy the request now. A client may pipeline thousands, and Node would capture a stack trace for each
-    // one that is still open when the socket closes.
+    // Destroy the request now. A client may pipeline thousands of requests, and Node would capture a stack
+    // trace for each request that is still open when the socket closes.
     req.destroy();
   };
 

@@ -5,8 +5,8 @@ import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { isLoopback } from './wire.js';
 
 /**
- * Returns the address of a server that listens beyond loopback without requiring client certificates, or
- * null.
+ * Returns the server's address if the server listens beyond loopback and does not require client
+ * certificates. Otherwise returns null.
  */
 export function exposedAddressOfServer(server: Server): string | null {
   const bound = server.address();

@@ -74,8 +74,8 @@ export class HttpHandler extends BaseHandler {
   }
 
   /**
-   * A newer peer may send an unknown request type. Verify its signature anyway, because only then can the 404
-   * be signed, and the peer trusts only signed replies.
+   * A newer peer may send an unknown request type. Verify the request's signature anyway. The peer trusts
+   * only signed replies, and the 404 can be signed only for a verified request.
    */
   async #rejectUnknown(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
     const { auth, path } = this.#options;
@@ -130,7 +130,7 @@ export class HttpHandler extends BaseHandler {
     }
     if (Object(request).type !== type)
       throw new RaftError('BAD_REQUEST', `request type must be '${type}' to match the path`);
-    // An AbortSignal is expensive to create, and only `hold` needs one.
+    // An AbortSignal is expensive to create. Only a `hold` request, which detects a disconnect, needs one.
     const gone = type === 'hold' ? disconnectSignal(res) : undefined;
     return jsonResponse(await receive(request, remoteAddressOf(req.socket), gone));
   }
@@ -153,7 +153,7 @@ export class HttpHandler extends BaseHandler {
   }
 
   /**
-   * Returns the local id in the sender's spelling, or null if the request is addressed to another
+   * Returns this node's id as the sender spelled it, or null if the request is addressed to another
    * node.
    */
   #recipientOf({ headers }: IncomingMessage): string | null {

@@ -147,7 +147,7 @@ export interface HttpSettings {
   readonly bodyLimitBytes: number;
   readonly address: (ip: string) => string;
   readonly tls: HttpTlsOptions | null;
-  /** Null disables the status page. A null token makes it public. */
+  /** The status page settings, or null if the page is disabled. If `token` is null, the page is public. */
   readonly ui: { readonly token: string | null } | null;
 }
 

@@ -1,18 +1,21 @@
 import { aborted, stopped } from '../shared/rpc-channel.js';
 
 /**
- * With this many overdue requests, a peer is throttled: new requests wait for one of its connections instead
- * of opening another.
+ * A peer is throttled once this many requests to it are overdue, meaning that their callers have stopped
+ * waiting. New requests to a throttled peer wait for an existing connection instead of opening a new
+ * connection.
  */
 export const THROTTLE_AT = 4;
 /**
- * How often a throttled peer still gets a new connection, in ms. It needs one because all of its existing
- * connections may be dead.
+ * How often a new connection is still opened to a throttled peer, in ms. All existing connections to the peer
+ * may be dead, so waiting for them is not enough.
  */
 export const PROBE_MS = 1_000;
 /** How long an overdue request stays open before its connection is presumed dead, in ms. */
 export const OVERDUE_MS = 10_000;
-/** The limit on overdue requests per peer. Only a burst that times out together reaches it. */
+/**
+ * The limit on overdue requests per peer. The limit is reached only if a burst of requests times out at once.
+ */
 export const MAX_OVERDUE = 16;
 
 /** Permission to keep one request open. */

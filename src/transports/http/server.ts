@@ -17,7 +17,7 @@ const SLOW_CLIENT_MS = 5_000;
 export interface HttpListener {
   open(): Promise<void>;
   /**
-   * Stops accepting requests and closes connections after `drained`. Resolves once the port is
+   * Stops accepting requests, and closes the connections once `drained` resolves. Resolves once the port is
    * released.
    */
   close(drained: Promise<void>): Promise<void>;
@@ -132,17 +132,18 @@ class SharedServer {
   readonly #server: Server | TlsServer;
   readonly #mounted = new Map<string, Mounted>();
   /**
-   * Receives the upgrades that no transport took, and rejects them unless the application listens for
-   * upgrades too.
+   * Receives the upgrade requests that no transport accepted. Rejects them, unless the application has its
+   * own `upgrade` listener.
    */
   readonly #onUpgrade = (...[, socket]: Parameters<UpgradeHandler>): void => {
     if (this.#server.listenerCount('upgrade') === 1) rejectUpgrade(socket, UNKNOWN_UPGRADE);
   };
 
   /**
-   * Wraps `emit` to intercept requests and upgrades. A listener could not hide them from the application's
-   * own handler or `WebSocketServer`, which would respond as well. The wrapper is never removed, because
-   * other code may wrap `emit` later; without a transport it does nothing.
+   * Wraps the server's `emit` to intercept requests and upgrades. An ordinary listener could not hide these
+   * events from the application's own handler or `WebSocketServer`, which would respond as well. The wrapper
+   * is never removed, because other code may wrap `emit` later. While no transport is mounted, the wrapper
+   * passes every event through.
    */
   constructor(server: Server | TlsServer) {
     this.#server = server;

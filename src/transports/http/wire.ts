@@ -4,9 +4,9 @@ import { RaftError, type RaftErrorCode } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 
 /**
- * The media type of peer traffic. It differs from `application/json` so that the application's body
- * parsers skip it, because the signature covers the raw bytes. It also forces a CORS preflight,
- * which always fails.
+ * The media type of peer traffic. The signature covers the raw bytes, so the application's body parsers must
+ * skip these requests, which they would not do for `application/json`. In a browser, this media type also
+ * forces a CORS preflight, which always fails.
  */
 export const CONTENT_TYPE = 'application/vnd.raftbeat+json';
 

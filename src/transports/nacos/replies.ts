@@ -39,8 +39,8 @@ export function writeReply(type: RaftRequest['type'], reply: RaftReply): HttpRep
 }
 
 /**
- * Encodes an error like Nacos: 400 with the plain message for an invalid argument, and 500 with
- * `caused: <message>;` for an unparsable request or an error without a status of its own.
+ * Encodes an error as Nacos does. An invalid argument gets status 400 and the plain message. An unparsable
+ * request, or an error code that is not in `STATUSES`, gets status 500 and the body `caused: <message>;`.
  */
 export function writeRefusal({
   code,

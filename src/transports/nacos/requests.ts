@@ -136,8 +136,8 @@ function urlEncode(text: string): string {
 }
 
 /**
- * Escapes the characters that a header cannot carry. This is safe because Nacos repeats the key in a header,
- * but reads it from the body.
+ * Escapes the characters that a header cannot carry. Changing the key in this way is safe: the header is only
+ * a copy, and Nacos reads the key from the body.
  */
 function keyHeader(key: string): string {
   return key.replaceAll(/[^ -~]+/g, urlEncode);
@@ -183,7 +183,10 @@ function fullyDecoded(text: string): string {
   return decoded;
 }
 
-/** Parses the body. Nacos labels some uncompressed bodies as gzip, so the header is ignored. */
+/**
+ * Parses the body. The `Content-Encoding` header is ignored, because Nacos labels some uncompressed bodies as
+ * gzip.
+ */
 async function json(incoming: NacosIncoming): Promise<unknown> {
   const { body, bodyLimitBytes } = incoming;
   const plain = isGzip(body) ? await inflate(body, bodyLimitBytes) : body;
@@ -194,7 +197,7 @@ function isGzip(body: Buffer): boolean {
   return body[0] === 0x1f && body[1] === 0x8b;
 }
 
-/** Bodies are decompressed one at a time, because each small one can expand to the full limit. */
+/** Bodies are decompressed one at a time, because even a small body can expand to the full size limit. */
 let inflateQueue: Promise<unknown> = Promise.resolve();
 
 function inflate(body: Buffer, maxOutputLength: number): Promise<Buffer> {
@@ -228,7 +231,10 @@ function fieldsOf(name: string, value: unknown): Readonly<Record<string, unknown
   throw unreadable(`${name} must be an object`);
 }
 
-/** The error for an unparsable request. Its cause makes the status 500, as in Nacos. */
+/**
+ * The error for an unparsable request. It always has a `cause`, which makes `writeRefusal` send status 500,
+ * as Nacos does.
+ */
 function unreadable(message: string, cause: unknown = message): RaftError {
   return new RaftError('BAD_REQUEST', message, { cause });
 }

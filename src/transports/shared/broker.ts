@@ -20,9 +20,9 @@ export function wellFormed(ip: string): string {
 }
 
 /**
- * Runs `task` with a signal that aborts after `ms`. Time is counted in ticks, and a period in which the event
- * loop is blocked counts as only one. Services often block while they start, and the broker's reply may then
- * be waiting to be read.
+ * Runs `task` with a signal that aborts after `ms`. The timeout counts timer ticks, so a long block of the
+ * event loop counts as only one tick. Services often block the event loop while they start, and the broker's
+ * reply may be waiting to be read when the block ends.
  */
 export async function withTimeout<T>(ms: number, task: (timeout: AbortSignal) => Promise<T>): Promise<T> {
   const timeout = new AbortController();

@@ -6,11 +6,9 @@ import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 
 /** How often to check the liveness of peers with pending requests, in ms. */
 const LIVENESS_CHECK_MS = 250;
-/**
- * Requests to a peer fail after this many liveness checks without a message from it. A peer known to be
- * running may just be busy, so it gets ten seconds.
- */
+/** Requests to a peer fail after this many liveness checks without a message from the peer. */
 const MAX_SILENT_CHECKS = 2;
+/** The higher limit, ten seconds, for a peer that is known to be running and may just be busy. */
 const MAX_SILENT_CHECKS_IF_ALIVE = 40;
 
 export interface BusMessage {
@@ -27,11 +25,11 @@ export interface BusMessage {
 }
 
 export interface BusListener {
-  /** Call for every incoming message. The transport filters by recipient. */
+  /** The bus must call this for every incoming message. The transport filters by recipient. */
   onMessage(message: unknown): void;
-  /** Call when a message to `ip` was undeliverable, but never synchronously from `send`. */
+  /** The bus must call this when a message to `ip` was undeliverable, but never synchronously from `send`. */
   onUndeliverable(ip: string): void;
-  /** Call for a failure that needs an operator's attention. */
+  /** The bus must call this for a failure that needs an operator's attention. */
   failed(error: RaftError): void;
 }
 
@@ -57,7 +55,10 @@ interface Running {
   readonly failed: (error: RaftError) => void;
   hasReportedDuplicate: boolean;
   readonly peers: Map<string, BusPeer>;
-  /** Each peer's own spelling of its id. Broker channel names must match exactly. */
+  /**
+   * Each peer's id as the peer itself spells it. The exact spelling is needed because broker channel names
+   * must match exactly.
+   */
   readonly names: Map<string, string>;
   /** The peers in `names` that have sent a message and have not announced their shutdown. */
   readonly alive: Set<string>;
@@ -76,8 +77,8 @@ export class BusTransport implements Transport {
   /** Broadcast ids are negative, so they never collide with unicast ids. */
   #lastBroadcastId = 0;
   /**
-   * All incarnation ids of this transport. A late message from before a restart must not look like
-   * a duplicate node.
+   * The incarnation id of every start of this transport. Earlier ids are kept so that this node's own late
+   * message from before a restart is not mistaken for a duplicate node.
    */
   readonly #processes = new Set<string>();
 
@@ -260,8 +261,8 @@ class BusPeer extends RpcChannel {
   #silentChecks = 0;
 
   /**
-   * Records a message from the peer. A new incarnation id fails the requests sent before its
-   * restart.
+   * Records a message from the peer. A new incarnation id means that the peer has restarted, so the requests
+   * sent before the restart are rejected.
    */
   onMessage(process: string): void {
     this.#silentChecks = 0;
@@ -269,7 +270,10 @@ class BusPeer extends RpcChannel {
     this.#process = process;
   }
 
-  /** Handles the exit of an incarnation, unless a newer one has already replaced it. */
+  /**
+   * Handles the exit of the peer's incarnation `process`. The exit is ignored if the peer has already
+   * restarted with another incarnation id.
+   */
   ended(process: string): void {
     if (this.#process === null || this.#process === process) this.end(unreachable(this.ip));
   }
@@ -278,7 +282,9 @@ class BusPeer extends RpcChannel {
     this.rejectPending(unreachable(this.ip));
   }
 
-  /** Fails the pending requests of a peer that has been silent for too long. Returns whether to ping it. */
+  /**
+   * Rejects the pending requests if the peer has been silent for too long. Returns whether to ping the peer.
+   */
   checkLiveness(isAlive: boolean): boolean {
     this.#silentChecks = this.isWaiting ? this.#silentChecks + 1 : 0;
     if (this.#silentChecks > (isAlive ? MAX_SILENT_CHECKS_IF_ALIVE : MAX_SILENT_CHECKS))

@@ -5,8 +5,8 @@ import type { Endpoint } from '../http/wire.js';
 import { addressesOf } from './dns.js';
 
 /**
- * Timeout of a TCP connection attempt, in ms. It is short because a new attempt succeeds sooner than an old
- * one when a partition heals.
+ * Timeout of a TCP connection attempt, in ms. The timeout is short because, when a network partition heals, a
+ * new attempt succeeds sooner than an attempt that is already waiting.
  */
 const CONNECT_MS = 1_000;
 /**

@@ -8,9 +8,10 @@ const SLOW_LOOKUP_MS = 1_000;
 const pendingLookups = new Map<string, Promise<readonly LookupAddress[]>>();
 
 /**
- * Resolves a host name. By default libuv runs only two `getaddrinfo` calls at a time, and an
- * unanswered one takes ten seconds or more. To keep one dead name from blocking the others,
- * concurrent lookups of a name are shared, and a slow lookup is raced against a direct DNS query.
+ * Resolves a host name. By default libuv runs only two `getaddrinfo` calls at a time, and an unanswered call
+ * takes ten seconds or more. One unresponsive name could therefore block the lookups of all other names. To
+ * prevent this, concurrent lookups of the same name share one call, and a slow lookup is raced against a
+ * direct DNS query.
  *
  * @throws the system resolver's error
  */

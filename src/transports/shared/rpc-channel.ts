@@ -118,7 +118,7 @@ export class RpcChannel {
       send({ a: id, m: { code: 'BUSY', message } });
       return;
     }
-    // An AbortSignal is expensive to create, and only `hold` needs one.
+    // An AbortSignal is expensive to create. Only a `hold` request, which detects a disconnect, needs one.
     const gone = detectsDisconnect && Object(request).type === 'hold' ? new AbortController() : null;
     this.#inbound.set(id, gone);
     receive(request, ip, gone?.signal).then(

@@ -9,7 +9,7 @@ import { MessageSigner } from './message-signer.js';
 /** The sender's id. Browsers cannot set WebSocket headers, so a web page cannot act as a peer. */
 const IP_HEADER = 'x-raftbeat-ip';
 const PROCESS_HEADER = 'x-raftbeat-process';
-/** The status covered by the response's signature. */
+/** The HTTP status of an accepted upgrade. The response's signature covers this status. */
 const ACCEPTED_STATUS = 101;
 
 /** The remote peer's identity, which is authenticated only if there is a secret. */

@@ -11,8 +11,8 @@ import type { MessageBudget } from './message-budget.js';
 import type { MessageSigner } from './message-signer.js';
 
 /**
- * The send buffer limit, as a multiple of the message limit. Beyond it, the peer is assumed to have
- * stopped reading.
+ * The send buffer limit, as a multiple of the message size limit. If the buffer grows beyond this limit, the
+ * peer is assumed to have stopped reading.
  */
 const MAX_UNSENT = 4;
 /** The maximum overhead of the frame envelope and signature. */
@@ -48,7 +48,7 @@ export interface LinkOptions {
 export class Link extends RpcChannel {
   readonly peer: LinkPeer;
   readonly isDialed: boolean;
-  /** Always true if there is no secret. */
+  /** Whether the peer has authenticated. Always true if there is no secret. */
   isAuthenticated: boolean;
   onEnd: () => void = () => {};
   /**
@@ -117,7 +117,8 @@ export class Link extends RpcChannel {
   }
 
   /**
-   * Calls `then` after a ping round trip, which flushes all earlier messages in both directions.
+   * Calls the `then` callback after a ping round trip. The round trip flushes all earlier messages in both
+   * directions.
    */
   whenCaughtUp(then: () => void): void {
     const mark = String(++this.#marks);
@@ -156,8 +157,8 @@ export class Link extends RpcChannel {
   }
 
   /**
-   * Charges the budget for the incomplete message that `ws` is buffering. Its size is the number of bytes
-   * received since the last message, minus control frames.
+   * Counts the incomplete message that `ws` is buffering against the memory budget. The message's size is the
+   * number of bytes received since the last complete message, excluding control frames.
    */
   #meterIncoming(): void {
     const { stream, budget, isDialed } = this.#options;
@@ -264,8 +265,9 @@ export class Link extends RpcChannel {
   }
 
   /**
-   * Sends a reply and charges it to the shared budget, because any client can cause replies. Requests are not
-   * charged: they go only to members, so the limit per connection is enough.
+   * Sends a reply and counts it against the shared memory budget, because any client can make this node send
+   * replies. Outgoing requests are not counted: they go only to members, so the per-connection limit is
+   * enough.
    */
   #sendReply(message: string): void {
     const { budget } = this.#options;
@@ -274,7 +276,10 @@ export class Link extends RpcChannel {
     budget.charge(this, bytes);
   }
 
-  /** Pings the peer after two checks without a message from it, and terminates the connection after three. */
+  /**
+   * Pings the peer after two liveness checks without a message from the peer. Terminates the connection after
+   * three such checks.
+   */
   checkLiveness(): void {
     // Skip the check while reading is paused, because no pong could be received.
     if (this.#unparsed.length > 0) return;

@@ -3,8 +3,9 @@ import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import type { Link } from './link.js';
 
-/** The initial and maximum reconnect backoff, in ms. */
+/** The initial reconnect backoff, in ms. */
 const MIN_BACKOFF_MS = 20;
+/** The maximum reconnect backoff, in ms. */
 const MAX_BACKOFF_MS = 250;
 
 /**
@@ -108,9 +109,9 @@ export class Links {
   /**
    * Whether `link` replaces `former`. Both ends must reach the same decision:
    * - If both sides dialed, the connection dialed by the smaller id wins.
-   * - If one side dialed twice, it has lost the older connection, so the newer one wins.
-   * - If two processes claim one id, the process listening at that id's address wins; otherwise the
-   *   latest does.
+   * - If one side dialed twice, that side has lost the older connection, so the newer connection wins.
+   * - If two processes claim one id, the connection that this node dialed wins, because it reaches the
+   *   process that listens at that id's address. If this rule does not decide, the newer connection wins.
    */
   #isBetter(link: Link, former: Link): boolean {
     if (link.peer.process !== former.peer.process) return link.isDialed || !former.isDialed;
@@ -152,9 +153,9 @@ export class Links {
 }
 
 /**
- * Whether this end is responsible for closing `other`. If both connections join the same two processes, the
- * end that dialed `better` closes it, because that end can tell when both have switched. Otherwise the end
- * that dialed `other` closes it.
+ * Whether this node must close `other`, the superseded connection. If both connections join the same two
+ * processes, the node that dialed `better` closes `other`, because that node can tell when both nodes have
+ * switched to `better`. If the processes differ, the node that dialed `other` closes it.
  */
 function shouldClose(better: Link, other: Link): boolean {
   return better.peer.process === other.peer.process ? better.isDialed : other.isDialed;

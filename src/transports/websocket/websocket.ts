@@ -26,8 +26,8 @@ const MIN_LIMIT_BYTES = 128;
 /** Options for {@link WebSocketTransport}: all `HttpTransport` options, plus `pingMs`. */
 export interface WebSocketTransportOptions extends HttpTransportOptions {
   /**
-   * The interval between liveness checks, in ms. An integer of at least 10. A peer is pinged after
-   * two silent checks and disconnected after three. Values above Node's timer limit (about 24.8
+   * The interval between liveness checks, in ms. An integer of at least 10. A peer is pinged after two checks
+   * without a message from it, and disconnected after three. Values above Node's timer limit (about 24.8
    * days) are capped.
    *
    * @default 1_000

@@ -2,10 +2,14 @@ import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { WebSocketServer } from '../../workarounds/esbuild/ws.js';
 
 /**
- * Limits on the fragments and packets of one message, because each takes memory, however small it is. Peers
- * send a message as one frame, which the network splits into packets.
+ * The limit on WebSocket fragments per message. Each fragment takes memory, however small it is. Peers send a
+ * message as a single frame.
  */
 const MAX_FRAGMENTS = 1_024;
+/**
+ * The base limit on network packets per message. Each packet takes memory, however small it is. The limit
+ * grows by one packet for every `MIN_PACKET_BYTES` of the maximum message size.
+ */
 const MAX_PACKETS = 16_384;
 const MIN_PACKET_BYTES = 256;
 
