@@ -1,5 +1,11 @@
-import type { RaftWarning } from 'raftbeat';
-import { type ScheduleContext, type ScheduleOptions, schedule } from 'raftbeat/schedule';
+import type { JobFault, RaftWarning, ScheduleStatus } from 'raftbeat';
+import {
+  controlSchedule,
+  type ScheduleContext,
+  type ScheduleControl,
+  type ScheduleOptions,
+  schedule,
+} from 'raftbeat/schedule';
 import { A } from '../constants.js';
 import { NodeCluster, type NodeClusterOptions, type Peer } from '../virtual/node-cluster.js';
 import { World } from '../virtual/time.js';
@@ -17,7 +23,7 @@ export interface Attempt extends ScheduleContext {
   readonly at: number;
 }
 
-type Job = (context: ScheduleContext, peer: Peer) => unknown;
+export type Job = (context: ScheduleContext, peer: Peer) => unknown;
 
 /** Nodes with a registry on virtual time. Records every attempt of their schedules. */
 export class ScheduleCluster extends NodeCluster {
@@ -80,6 +86,24 @@ export class ScheduleCluster extends NodeCluster {
     return this.warnings.filter((warning) => warning.code === code).map(({ message }) => message);
   }
 
+  /** The controls of `report` on the first node. */
+  get control(): ScheduleControl {
+    return controlSchedule(this.node(A), 'report');
+  }
+
+  /** The status of the first schedule on the first node. */
+  get status(): ScheduleStatus | undefined {
+    return this.node(A).metrics().schedules?.[0];
+  }
+
+  faults({ node }: Peer = this.peer(A)): readonly JobFault[] {
+    return node.metrics().health.jobFaults;
+  }
+
+  get errorMessages(): string[] {
+    return this.peers.flatMap(({ errors }) => errors.map(({ message }) => message));
+  }
+
   get errorCodes(): string[] {
     return this.peers.flatMap(({ errors }) => errors.map(({ code }) => code));
   }
@@ -89,4 +113,9 @@ export const delay = ({ host }: Peer, ms: number): Promise<void> =>
   new Promise((done) => void host.setTimer(done, ms));
 export const hang = (): Promise<never> => new Promise(() => {});
 export const fail = (): Promise<never> => Promise.reject(new Error('mail server is down'));
-export const iso = (seconds: number): string => new Date(START + seconds * 1_000).toISOString();
+/** A job that never finishes, and rejects when its signal is aborted. */
+export const untilAborted = ({ signal }: ScheduleContext): Promise<never> =>
+  new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+/** The wall-clock time after `seconds` of virtual time. */
+export const wallMs = (seconds: number): number => START + seconds * 1_000;
+export const iso = (seconds: number): string => new Date(wallMs(seconds)).toISOString();

@@ -1,15 +1,19 @@
 import { MemoryRecord } from 'raftbeat/testing';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { A, B, C } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import {
   delay,
   EVERY_SECOND,
   fail,
+  HOUR,
   hang,
+  iso,
   ScheduleCluster,
   START,
+  wallMs,
 } from '../../support/schedules/schedule-cluster.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -166,4 +170,40 @@ test('a shutdown aborts only the current attempt, which is retried if it throws'
   expect(cluster.ticks()).toEqual([10, 20, 20]);
   expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(1);
   expect(cluster.errorCodes).toEqual([]);
+});
+
+test.each([
+  ['throws', 2, fail, `will retry the run for ${iso(10)}; attempt 1 of 2 failed: mail server is down`],
+  ['times out', 2, hang, `will retry the run for ${iso(10)} once the job has returned; attempt 1 of 2`],
+  ['times out', 1, hang, `gave up on the run for ${iso(10)}; attempt 1 of 1 failed: timed out`],
+])(
+  'the error says what happens next when a job %s with maxAttempts: %d',
+  async (_, maxAttempts, job, text) => {
+    const { cluster } = singleNode({ maxAttempts, timeoutMs: 100 }, job);
+    await cluster.runTo(10.5);
+    expect(cluster.errorMessages).toEqual([expect.stringContaining(text)]);
+  },
+);
+
+test('does not lengthen the backoff if a node with a fast clock has planned the retry', async () => {
+  const run = storedRun(0, { result: 'failed', retryAtMs: START + HOUR });
+  const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
+  await cluster.runTo(2);
+  expect(cluster.attempts).toMatchObject([{ attempt: 2, at: 1_000 }]);
+});
+
+test('claims an attempt again if the node was re-elected while the claim was being stored', async () => {
+  const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
+  const { leader, followers } = await cluster.elect();
+  const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
+  vi.spyOn(record, 'swap').mockImplementationOnce((...args) =>
+    delay(leader, 2_000).then(() => record.swap(...args)),
+  );
+  void cluster.add({ record }, hang, [leader]);
+  for (const { node } of [leader, followers[0]]) {
+    await cluster.advance(300);
+    await cluster.finish(node.resign());
+  }
+  await cluster.runTo(4);
+  expect(cluster.attempts).toMatchObject([{ attempt: 1, fencingToken: record.state.run?.term }]);
 });

@@ -1,6 +1,18 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { Backlog } from '../../../src/schedule/backlog.js';
+import { Calendar } from '../../../src/schedule/calendar.js';
 import { A, B, C } from '../../support/constants.js';
-import { DAY, delay, EVERY_SECOND, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import {
+  DAY,
+  delay,
+  EVERY_SECOND,
+  iso,
+  ScheduleCluster,
+  wallMs,
+} from '../../support/schedules/schedule-cluster.js';
+import { fault } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+import { World } from '../../support/virtual/time.js';
 
 describe('a schedule that misses runs', () => {
   test.each([
@@ -50,5 +62,67 @@ describe('a schedule that misses runs', () => {
     await cluster.runTo(8);
     expect(cluster.ticks()).toEqual([1, 4, 7]);
     expect(cluster.warned('SCHEDULE_SKIPPED')).toHaveLength(2);
+  });
+});
+
+describe('a schedule on a single node', () => {
+  test.each([
+    ['makes up every run if its node starts within the time of a failover', 4_500, [1, 2, 3, 4]],
+    ['applies catchUp if its node starts later than that', 6_500, [6]],
+  ])('%s', async (_, ms, ticks) => {
+    const { cluster } = singleNode({ cron: EVERY_SECOND });
+    await cluster.advance(ms);
+    await cluster.start();
+    await cluster.advance(100);
+    expect(cluster.ticks()).toEqual(ticks);
+  });
+
+  test('applies catchUp to the runs that were due before it was registered, however recent', async () => {
+    const { cluster, record } = singleNode({ cron: EVERY_SECOND });
+    await cluster.runTo(1.5);
+    await cluster.restart(3_000);
+    void cluster.add({ cron: EVERY_SECOND, record });
+    await cluster.advance(100);
+    expect(cluster.ticks()).toEqual([1, 4]);
+  });
+
+  test('lists skipped runs as a fault until a run succeeds that was due after they were skipped', async () => {
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(-20) }));
+    await cluster.runTo(9);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining('raise catchUp')]);
+    expect(cluster.faults()).toMatchObject(fault('failed', `skipped the run for ${iso(-10)}`));
+    await cluster.runTo(11);
+    expect([cluster.ticks(), cluster.faults()]).toEqual([[0, 10], []]);
+  });
+
+  test("does not skip a run that a manual run has delayed, even with catchUp: 'none'", async () => {
+    const { cluster } = singleNode({ catchUp: 'none' }, (_, peer) => delay(peer, 11_000));
+    await cluster.runTo(5.5);
+    await cluster.finish(cluster.control.runNow());
+    await cluster.runTo(17);
+    expect(cluster.ticks()).toEqual([5.5, 10]);
+  });
+});
+
+describe('a backlog', () => {
+  const backlogOf = (limit: number) => {
+    const afterMail = vi.fn((resume: () => void) => resume());
+    const calendar = new Calendar(EVERY_SECOND, 'UTC');
+    const clock = Object.assign(new World().host(), { afterMail });
+    return { backlog: new Backlog(calendar, limit, clock), afterMail };
+  };
+
+  test('yields to the event loop after every 100 ticks, and computes each tick only once', async () => {
+    const { backlog, afterMail } = backlogOf(120);
+    expect(await backlog.oldest(wallMs(1), wallMs(130))).toBe(wallMs(11));
+    expect(await backlog.oldest(wallMs(12), wallMs(130))).toBe(wallMs(12));
+    expect(afterMail).toHaveBeenCalledTimes(1);
+  });
+
+  test('forgets the ticks that are in the future after the clock jumps back', async () => {
+    const { backlog } = backlogOf(3);
+    await backlog.oldest(wallMs(1), wallMs(10));
+    await backlog.oldest(wallMs(8), wallMs(9));
+    expect(await backlog.oldest(wallMs(8), wallMs(11))).toBe(wallMs(9));
   });
 });

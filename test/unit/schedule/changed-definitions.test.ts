@@ -1,8 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { DAY, EVERY_SECOND, iso, ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
+import {
+  DAY,
+  EVERY_SECOND,
+  iso,
+  ScheduleCluster,
+  START,
+  wallMs,
+} from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -144,4 +152,38 @@ describe('a schedule whose expression changes', () => {
     await cluster.runTo(17);
     expect(cluster.ticks()).toEqual([2, 4, 6, 10, 12, 14, 15, 16]);
   });
+});
+
+describe('a node that replaces the stored expression', () => {
+  const other = { id: '5/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: null };
+
+  test.each([
+    ['lists them as a fault', undefined, 1],
+    ['lists no fault if the schedule is paused', wallMs(-20), 0],
+  ])("warns about the old expression's missed runs, and %s", async (_, pausedAtMs, faults) => {
+    const record = new ScheduleRecord().edit({ definitions: [other], cursorMs: wallMs(-15), pausedAtMs });
+    const { cluster } = singleNode({}, undefined, record);
+    await cluster.runTo(1);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`run for ${iso(-5)}; the schedule has changed`),
+    ]);
+    expect(cluster.faults()).toHaveLength(faults);
+  });
+
+  test('reports only the runs that its own expression has missed since it was last in use', async () => {
+    const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
+    const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));
+    record.edit({ definitions: [other, ...own], cursorMs: wallMs(25) });
+    await cluster.advance(26_000);
+    await cluster.start();
+    await cluster.runTo(27);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(`run for ${iso(20)};`)]);
+  });
+});
+
+test('ignores whitespace in an expression, so that reformatting it does not count as a change', async () => {
+  const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
+  const { cluster } = singleNode({ cron: ' */10  * * * * *\n' }, undefined, record);
+  await cluster.runTo(1);
+  expect([cluster.ticks(), cluster.status?.cron]).toEqual([[0], '*/10 * * * * *']);
 });

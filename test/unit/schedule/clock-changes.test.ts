@@ -2,7 +2,17 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { A, B } from '../../support/constants.js';
-import { DAY, EVERY_SECOND, HOUR, ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
+import {
+  DAY,
+  EVERY_SECOND,
+  HOUR,
+  iso,
+  ScheduleCluster,
+  START,
+  wallMs,
+} from '../../support/schedules/schedule-cluster.js';
+import { fault } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 
 /** Returns a one-node cluster with very long timeouts, so that days of virtual time pass quickly. */
 const quietCluster = (): ScheduleCluster =>
@@ -113,4 +123,19 @@ describe('a schedule', () => {
     await cluster.runTo(9.5 - skew);
     expect(cluster.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
   });
+});
+
+test('a schedule whose stored time is ahead clears its fault once the clock is within a failover of it', async () => {
+  const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(10) }));
+  await cluster.runTo(4.9);
+  expect(cluster.faults()).toMatchObject(fault('retrying', iso(10)));
+  await cluster.runTo(5);
+  expect(cluster.faults()).toEqual([]);
+});
+
+test('schedules with different expressions each run on time', async () => {
+  const cluster = new ScheduleCluster();
+  for (const cron of ['21 * * * * *', '23 * * * * *', '22 * * * * *']) void cluster.add({ name: cron, cron });
+  await cluster.runTo(4);
+  expect(cluster.attempts.map(({ at }) => at)).toEqual([1_000, 2_000, 3_000]);
 });

@@ -110,3 +110,30 @@ describe.each(['the registry', 'a record'])('with the state in %s,', (place) => 
     expect(node.metrics().schedules).toMatchObject([{ pausedAtMs: START }]);
   });
 });
+
+test('processes that write different schedules in one record do not conflict', async () => {
+  const cluster = new ScheduleCluster();
+  const record = new MemoryRecord();
+  const open = (name: string) => new RecordStore(record, cluster.peer(A).host, L, () => {}).open(name);
+  const [first, second] = [open('first'), open('second')];
+  await cluster.finish(Promise.all([first.read(), second.read()]));
+  await cluster.finish(first.write(INITIAL));
+  await cluster.finish(second.write(INITIAL));
+  expect(JSON.parse(record.value ?? '').schedules).toEqual({ first: INITIAL, second: INITIAL });
+});
+
+test('the leader acts on a request that is stored while it is reading the state', async () => {
+  const cluster = new ScheduleCluster();
+  const node = cluster.node(A);
+  void cluster.add();
+  await cluster.runTo(1);
+  const state = node.getDatum(KEY)?.value as State;
+  vi.spyOn(node, 'readDatum').mockImplementationOnce(async (key) => {
+    const outdated = await node.readDatum(key);
+    await node.publish(KEY, { ...state, requestedRunAtMs: START });
+    return outdated;
+  });
+  await cluster.finish(node.publish(KEY, { ...state, pausedAtMs: START }));
+  await cluster.runTo(2);
+  expect(cluster.ticks()).toEqual([0]);
+});

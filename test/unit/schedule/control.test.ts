@@ -1,9 +1,11 @@
 import type { RaftNode } from 'raftbeat';
 import { controlSchedule } from 'raftbeat/schedule';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { fail, START } from '../../support/schedules/schedule-cluster.js';
+import { fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { type Job, KINDS, Service } from '../../support/schedules/service.js';
+import { singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -217,5 +219,78 @@ test.each<readonly [string, (raft: never) => unknown]>([
   await expect((async () => call(raft as never))()).rejects.toMatchObject({
     code: 'BAD_OPTION',
     message: expect.stringContaining(name),
+  });
+});
+
+describe('on a single node,', () => {
+  test('pausing twice keeps the time of the first pause, and the status shows no next run', async () => {
+    const { cluster } = singleNode();
+    for (const seconds of [1, 2]) {
+      await cluster.runTo(seconds);
+      await cluster.finish(cluster.control.pause());
+    }
+    expect(cluster.status).toMatchObject({ pausedAtMs: wallMs(1), nextRunAtMs: null });
+  });
+
+  test('resume writes nothing unless the schedule is paused', async () => {
+    const { cluster, record } = singleNode();
+    await cluster.runTo(1);
+    const swap = vi.spyOn(record, 'swap');
+    await cluster.finish(cluster.control.resume());
+    expect(swap).not.toHaveBeenCalled();
+  });
+
+  test.each([10, 11])(
+    "catchUp: 'none' skips a run without a fault if a pause ends at %d s",
+    async (seconds) => {
+      const { cluster } = singleNode({ catchUp: 'none' });
+      await cluster.runTo(1);
+      await cluster.finish(cluster.control.pause());
+      await cluster.runTo(seconds);
+      await cluster.finish(cluster.control.resume());
+      await cluster.runTo(12);
+      expect([cluster.ticks(), cluster.faults()]).toEqual([[], []]);
+      expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([
+        expect.stringContaining('the schedule was paused'),
+      ]);
+    },
+  );
+
+  test('runNow accepts the current time, and rejects a second request until the first has started', async () => {
+    const { cluster } = singleNode();
+    await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(START) }));
+    await expect(cluster.finish(cluster.control.runNow())).rejects.toMatchObject({
+      code: 'BUSY',
+      message: expect.stringContaining(iso(0)),
+    });
+    await cluster.runTo(1);
+    expect(cluster.status?.lastRun).toMatchObject({ scheduledAtMs: START, isManual: true });
+  });
+
+  test.each([
+    [null, 'options'],
+    [START, 'options'],
+    [{ scheduledat: new Date(START) }, 'scheduledAt'],
+  ])('runNow(%j) is rejected with a message that mentions %s', async (options, text) => {
+    await expect(singleNode().cluster.control.runNow(options as never)).rejects.toMatchObject({
+      code: 'BAD_OPTION',
+      message: expect.stringContaining(text),
+    });
+  });
+
+  test('controlSchedule says that an unknown name is not registered', () => {
+    expect(() => controlSchedule(singleNode().cluster.node(A), 'other')).toThrow(
+      'registered on this instance',
+    );
+  });
+
+  test.each([
+    ['gives up after 50 retries of a conflict', async () => false, 51],
+    ['does not retry a write whose outcome is unknown', fail, 1],
+  ])('a control %s', async (_, answer, calls) => {
+    const { cluster, record } = singleNode();
+    const swap = vi.spyOn(record, 'swap').mockImplementation(answer);
+    await expect(cluster.finish(cluster.control.pause())).rejects.toThrow();
+    expect(swap).toHaveBeenCalledTimes(calls);
   });
 });

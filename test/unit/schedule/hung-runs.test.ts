@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
-import { hang, iso } from '../../support/schedules/schedule-cluster.js';
+import { hang, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.js';
+import { singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -65,5 +67,54 @@ describe.each(KINDS)('on %s,', (kind) => {
       await service.runTo(60);
       expect(service.messages('SCHEDULE_OVERDUE')).toEqual([expect.stringContaining(iso(40))]);
     });
+  });
+});
+
+test('a job counts as hung one election timeout after it times out, even if handoverMs is shorter', async () => {
+  const cluster = new ScheduleCluster([A], { handoverMs: 200 });
+  void cluster.add({ timeoutMs: 500 }, hang);
+  await cluster.runTo(11.499);
+  expect(cluster.faults()).toEqual([]);
+  await cluster.runTo(11.5);
+  expect(cluster.faults()).toMatchObject(fault('hung', `${iso(10)} has not ended`));
+});
+
+test('a hung job is listed instead of the lost run that it has caused', async () => {
+  const { cluster } = singleNode({ timeoutMs: 500, maxAttempts: 1 }, hang);
+  await cluster.runTo(12);
+  expect(cluster.faults()).toMatchObject([{ state: 'hung' }]);
+});
+
+describe('a former leader whose job still hangs', () => {
+  /** Starts the job at 10 s. It counts as hung four seconds after its signal is aborted. */
+  async function hanging() {
+    const cluster = new ScheduleCluster([A, B], {
+      leaderTimeoutMs: 4_000,
+      heartbeatMs: 1_000,
+      handoverMs: 1_000,
+    });
+    const { leader } = await cluster.elect();
+    void cluster.add({}, hang, [leader]);
+    await cluster.runTo(11);
+    return { cluster, leader };
+  }
+
+  test('warns after a further handoverMs, and then every minute', async () => {
+    const { cluster, leader } = await hanging();
+    await cluster.finish(leader.node.resign());
+    const counts: number[] = [];
+    for (const seconds of [15.9, 16, 75.9, 76]) {
+      await cluster.runTo(seconds);
+      counts.push(cluster.warned('JOB_NOT_RUNNING').length);
+    }
+    expect(counts).toEqual([0, 1, 1, 2]);
+  });
+
+  test('lists the fault, but does not warn while there is no leader', async () => {
+    const { cluster, leader } = await hanging();
+    cluster.network.isolate(leader.ip);
+    await cluster.runTo(25);
+    expect(cluster.faults(leader)).toMatchObject([{ state: 'hung' }]);
+    expect(cluster.warned('JOB_NOT_RUNNING')).toEqual([]);
   });
 });

@@ -5,6 +5,7 @@ import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { singleNode } from '../../support/schedules/stored-state.js';
 import { World } from '../../support/virtual/time.js';
 
 describe('the check for likely mistakes', () => {
@@ -64,3 +65,10 @@ test.each([
     ],
   ]);
 });
+
+test.each(['UCT', 'GMT', 'EET', 'MET', 'WET', 'PRC', 'ROC', 'ROK'])(
+  'does not mistake the time zone %s for an abbreviation',
+  (timeZone) => {
+    expect(singleNode({ timeZone }).cluster.warned('SCHEDULE_AMBIGUOUS')).toEqual([]);
+  },
+);

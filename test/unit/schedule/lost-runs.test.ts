@@ -1,7 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import type { Run } from '../../../src/schedule/state.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, iso, START } from '../../support/schedules/schedule-cluster.js';
+import { delay, fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, fault, KINDS, Service } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -60,4 +62,80 @@ describe.each(['groups', 'replicas'] as const)('on %s with a record,', (kind) =>
       expect([billing, shipping].flatMap(({ leader }) => leader.faults)).not.toEqual([]);
     },
   );
+});
+
+describe('a run that has used up its attempts', () => {
+  test('is a health fault after a restart, until a later run succeeds', async () => {
+    const { cluster, record } = singleNode({ maxAttempts: 2 }, fail);
+    await cluster.runTo(10.5);
+    expect(cluster.faults()).toEqual([]);
+    await cluster.runTo(12);
+    await cluster.restart(0);
+    void cluster.add({ record });
+    await cluster.runTo(19);
+    expect(cluster.faults()).toMatchObject(
+      fault('failed', `gave up on the run for ${iso(10)}; use runNow()`),
+    );
+    await cluster.runTo(21);
+    expect(cluster.faults()).toEqual([]);
+  });
+
+  test('is a health fault even if the loss was never stored, until a later run succeeds', async () => {
+    const { cluster, record } = singleNode({ maxAttempts: 1 }, (_, peer) => {
+      if (cluster.attempts.length !== 2) return;
+      // A successor's verdict takes precedence over this attempt's, and it stores no loss.
+      record.edit({ run: storedRun(20, { result: 'interrupted' }) });
+      return delay(peer, 100).then(fail);
+    });
+    await cluster.runTo(29);
+    expect(cluster.faults()).toMatchObject(fault('failed', `gave up on the run for ${iso(20)}`));
+    await cluster.runTo(31);
+    expect(cluster.faults()).toEqual([]);
+  });
+
+  test('is listed with the advice to use runNow once the loss is stored', async () => {
+    const { cluster } = singleNode({ maxAttempts: 1 }, fail);
+    await cluster.runTo(11);
+    expect(cluster.faults()).toMatchObject(fault('failed', 'use runNow()'));
+  });
+});
+
+describe('when another process writes to the same record, the leader', () => {
+  const takeRun = (change: Partial<Run> = {}) => ({ cursorMs: wallMs(10), run: storedRun(10, change) });
+
+  test.each(['succeeded', 'failed', 'timedOut'] as const)(
+    'warns once about a foreign run with the result %s, and lists it until its own run succeeds',
+    async (result) => {
+      const { cluster, record } = singleNode();
+      await cluster.runTo(9.5);
+      record.edit(takeRun({ result }));
+      await cluster.runTo(11.5);
+      record.edit();
+      await cluster.runTo(19);
+      expect(cluster.warned('SCHEDULE_CONFLICT')).toEqual([expect.stringContaining(iso(10))]);
+      expect(cluster.faults()).toMatchObject(fault('failed', 'give each service its own record'));
+      await cluster.runTo(21);
+      expect([cluster.ticks(), cluster.faults()]).toEqual([[20], []]);
+    },
+  );
+
+  test.each([
+    ['a run that was interrupted', takeRun({ result: 'interrupted' })],
+    ['a run that started before its leadership', takeRun({ startedAtMs: wallMs(-1) })],
+    ['a late result for a run that was already claimed', { run: storedRun(0, { startedAtMs: wallMs(1) }) }],
+  ])('reports no conflict for %s', async (_, change) => {
+    const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
+    await cluster.runTo(8.5);
+    record.edit(change);
+    await cluster.runTo(9.5);
+    expect(cluster.warned('SCHEDULE_CONFLICT')).toEqual([]);
+  });
+
+  test('reports no conflict for its own run', async () => {
+    const { cluster, record } = singleNode();
+    await cluster.runTo(10.5);
+    record.edit();
+    await cluster.runTo(12);
+    expect([cluster.ticks(), cluster.warned('SCHEDULE_CONFLICT')]).toEqual([[10], []]);
+  });
 });

@@ -33,3 +33,13 @@ describe('when daylight saving time skips the hour before midnight,', () => {
     );
   });
 });
+
+test.each([
+  ['Europe/Berlin', ['03-28T22:30', '03-29T22:30', '03-30T21:30']],
+  ['Asia/Kolkata', ['03-28T18:00', '03-29T18:00', '03-30T18:00']],
+  ['America/New_York', ['03-29T03:30', '03-30T03:30', '03-31T03:30']],
+])('a run at 23:30 is not moved in %s, where that hour is never skipped', (timeZone, times) => {
+  expect(new Calendar('30 23 * * *', timeZone).upcoming(Date.parse('2025-03-28T12:00Z'), 3)).toEqual(
+    times.map((time) => Date.parse(`2025-${time}Z`)),
+  );
+});

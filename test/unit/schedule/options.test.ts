@@ -1,7 +1,10 @@
-import type { ScheduleOptions } from 'raftbeat/schedule';
+import { Replica } from 'raftbeat/replicas';
+import { type ScheduleOptions, schedule } from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { A, B, C } from '../../support/constants.js';
 import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { World } from '../../support/virtual/time.js';
 
 const badOption = (text: string) => ({ code: 'BAD_OPTION', message: expect.stringContaining(text) });
 
@@ -66,4 +69,25 @@ test('rejects a duplicate name until the first schedule has stopped', async () =
   void cluster.add();
   await cluster.runTo(21);
   expect(cluster.ticks()).toEqual([10, 20]);
+});
+
+test.each<[string, (node: never) => Promise<void>]>([
+  ['raft', () => schedule({} as never, { name: 'report', cron: '@daily' }, () => {})],
+  ['options', (node) => schedule(node, null as never, () => {})],
+  ['options', (node) => schedule(node, '@daily' as never, () => {})],
+  ['job', (node) => schedule(node, { name: 'report', cron: '@daily' }, undefined as never)],
+  ['signal', (node) => schedule(node, { name: 'report', cron: '@daily', signal: null as never }, () => {})],
+  [
+    'record',
+    (node) => schedule(node, { name: 'report', cron: '@daily', record: { read() {} } as never }, () => {}),
+  ],
+])('schedule rejects an invalid %s, and names it in the message', async (name, call) => {
+  await expect(call(new ScheduleCluster().node(A) as never)).rejects.toMatchObject(badOption(`${name}:`));
+});
+
+test('rejects a replica without a record, and does not suggest the registry', async () => {
+  const replica = new Replica({ label: A, record: new MemoryRecord(), clock: new World().host() });
+  await expect(schedule(replica, { name: 'report', cron: '@daily' }, () => {})).rejects.toThrow(
+    /-schedules`\)$/,
+  );
 });

@@ -5,6 +5,7 @@ import { expect, test, vi } from 'vitest';
 import { A, B, C } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { delay, fail, hang, ScheduleCluster, START } from '../../support/schedules/schedule-cluster.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 import { HostCluster } from '../../support/virtual/host-cluster.js';
 import { World } from '../../support/virtual/time.js';
 
@@ -141,4 +142,57 @@ test('runs on replicas, but refuses to keep its state in the record that holds t
   expect(tokens).toEqual(replicas.flatMap(({ fencingToken }) => fencingToken ?? []));
   for (const replica of replicas)
     expect(replica.metrics().schedules).toMatchObject([{ lastSuccessAtMs: START + 20_000 }]);
+});
+
+test.each(['{"schedules":{}}', '{"version":1,"schedules":null}'])(
+  'reports that a record holds other data if it contains %s',
+  async (value) => {
+    const { cluster } = singleNode({}, undefined, Object.assign(new ScheduleRecord(), { value }));
+    await cluster.runTo(1);
+    expect(cluster.peer(A).errors[0]).toMatchObject({ cause: { code: 'STORE_MISMATCH' } });
+  },
+);
+
+test('polls a record at most once a second, even with a shorter election timeout', async () => {
+  const cluster = new ScheduleCluster([A], {
+    leaderTimeoutMs: 500,
+    heartbeatMs: 100,
+    requestTimeoutMs: 50,
+    staggerMs: 10,
+    randomMs: 10,
+  });
+  const record = new MemoryRecord();
+  const read = vi.spyOn(record, 'read');
+  void cluster.add({ record });
+  await cluster.advance(2_500);
+  expect(read).toHaveBeenCalledTimes(3);
+});
+
+test('a schedule that joins a record in use shows its stored status, even on a follower', async () => {
+  const record = new ScheduleRecord().edit({ lastSuccessAtMs: START });
+  const { cluster } = singleNode({ name: 'other' }, undefined, record);
+  await cluster.advance(500);
+  void cluster.add({ record });
+  await cluster.advance(1);
+  expect(cluster.node(A).metrics().schedules?.[1]).toMatchObject({ name: 'report', lastSuccessAtMs: START });
+});
+
+test('warns when a record exceeds 500 schedules, and again when their number has doubled', async () => {
+  const { cluster, record } = singleNode();
+  const warnings: number[] = [];
+  for (const count of [500, 501, 1_002, 1_003]) {
+    record.value = JSON.stringify({ version: 1, schedules: { ...Array(count).fill(0) } });
+    await cluster.advance(1_000);
+    warnings.push(cluster.warned('LARGE_RECORD').length);
+  }
+  expect(warnings).toEqual([0, 1, 1, 2]);
+});
+
+test('polls a record of 400 kB only every four seconds', async () => {
+  const { cluster, record } = singleNode();
+  record.value = JSON.stringify({ version: 1, schedules: { other: 'x'.repeat(400_000) } });
+  await cluster.advance(1_500);
+  const read = vi.spyOn(record, 'read');
+  await cluster.advance(8_000);
+  expect(read).toHaveBeenCalledTimes(2);
 });

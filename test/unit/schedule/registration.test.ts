@@ -1,7 +1,10 @@
 import { RaftHost } from 'raftbeat/host';
-import { describe, expect, test } from 'vitest';
-import { forbidUnhandledRejections } from '../../support/promises.js';
+import { describe, expect, test, vi } from 'vitest';
+import { A } from '../../support/constants.js';
+import { forbidUnhandledRejections, gate, outcome } from '../../support/promises.js';
+import { hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { elected, KINDS } from '../../support/schedules/service.js';
+import { singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -25,5 +28,70 @@ describe.each(KINDS)('on %s,', (kind) => {
     for (const other of service.instances) if (other !== leader) void other.add();
     await service.runTo(41);
     expect(service.ticks.at(-1)).toBe(40);
+  });
+});
+
+describe('aborting a schedule', () => {
+  test('lets a new schedule take its name, which waits for the old job and lists it once as hung', async () => {
+    const aborter = new AbortController();
+    const oldJob = gate();
+    const { cluster, record, done } = singleNode({ signal: aborter.signal }, () => oldJob.shut);
+    await cluster.runTo(10.5);
+    aborter.abort();
+    void cluster.add({ record, cron: '*/4 * * * * *' });
+    await cluster.runTo(13);
+    expect([cluster.ticks(), await outcome(done)]).toEqual([[10], 'pending']);
+    expect(cluster.faults()).toMatchObject([{ state: 'hung' }]);
+    oldJob.open();
+    await cluster.runTo(14);
+    expect([cluster.ticks(), await outcome(done)]).toEqual([[10, 12], 'resolved']);
+    expect(cluster.status?.cron).toBe('*/4 * * * * *');
+  });
+
+  test('that is waiting for an old job does not let a third schedule overlap that job', async () => {
+    const [first, second] = [new AbortController(), new AbortController()];
+    const { cluster, record } = singleNode({ signal: first.signal }, hang);
+    await cluster.runTo(10.5);
+    first.abort();
+    const waiting = cluster.add({ record, signal: second.signal });
+    await cluster.runTo(11);
+    second.abort();
+    await cluster.finish(waiting);
+    void cluster.add({ record });
+    await cluster.runTo(14);
+    expect(cluster.ticks()).toEqual([10]);
+  });
+
+  test('before it is registered resolves the call without a run', async () => {
+    const { cluster, done } = singleNode({ signal: AbortSignal.abort() });
+    await cluster.runTo(11);
+    expect([cluster.ticks(), await outcome(done)]).toEqual([[], 'resolved']);
+  });
+
+  test('removes its listener from the registry', async () => {
+    const cluster = new ScheduleCluster();
+    const [listen, unlisten] = [vi.spyOn(cluster.node(A), 'listen'), vi.spyOn(cluster.node(A), 'unlisten')];
+    const aborter = new AbortController();
+    const done = cluster.add({ signal: aborter.signal });
+    await cluster.runTo(1);
+    aborter.abort();
+    await cluster.finish(done);
+    expect(unlisten).toHaveBeenCalledExactlyOnceWith(...(listen.mock.calls[0] ?? []));
+  });
+
+  test('stops the polling of its record once no other schedule or control uses the record', async () => {
+    const [first, second] = [new AbortController(), new AbortController()];
+    const { cluster, record } = singleNode({ signal: first.signal });
+    void cluster.add({ name: 'other', record, signal: second.signal });
+    await cluster.runTo(1.5);
+    await cluster.finish(cluster.control.pause());
+    const read = vi.spyOn(record, 'read');
+    for (const aborter of [first, second]) {
+      aborter.abort();
+      await cluster.advance(2_000);
+      expect(read).toHaveBeenCalledTimes(2);
+    }
+    await cluster.finish(cluster.node(A).stop());
+    expect(cluster.peer(A).host.timers).toBe(0);
   });
 });

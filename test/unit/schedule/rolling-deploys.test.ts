@@ -1,7 +1,15 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { hang, iso, START } from '../../support/schedules/schedule-cluster.js';
+import {
+  hang,
+  iso,
+  type ScheduleCluster,
+  START,
+  untilAborted,
+  wallMs,
+} from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Job, KINDS } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -88,5 +96,55 @@ describe.each(KINDS)('on %s,', (kind) => {
       await service.runTo(70);
       expect([service.ticks, service.messages('JOB_FAILED').length]).toEqual([[40, 40, 40], 1]);
     });
+  });
+});
+
+describe('on a single node,', () => {
+  /** Restarts the node during a run that never finishes, at each of the given times. */
+  async function restartAt(times: readonly number[], options = {}): Promise<ScheduleCluster> {
+    const { cluster, record } = singleNode(options, untilAborted);
+    for (const seconds of times) {
+      await cluster.runTo(seconds);
+      await cluster.restart(0);
+      void cluster.add({ record, ...options }, untilAborted);
+    }
+    await cluster.advance(1_500);
+    return cluster;
+  }
+
+  test('each graceful restart adds one attempt, and does not lengthen the backoff', async () => {
+    const cluster = await restartAt([11, 13, 15]);
+    expect(cluster.attempts.map(({ at }) => at)).toEqual([10_000, 12_000, 14_000, 16_000]);
+    expect(cluster.warned('SCHEDULE_INTERRUPTED').at(-1)).toContain('attempt 3 of 6');
+  });
+
+  test.each([
+    ['maxAttempts is set', [11, 13, 15], { maxAttempts: 3 }, 'attempt 3 of 3'],
+    ['the next run is due', [11, 13, 15, 20], {}, 'attempt 4 of 4'],
+  ])('graceful restarts use up the attempts if %s', async (_, times, options, attempt) => {
+    const cluster = await restartAt(times, options);
+    expect(cluster.errorMessages).toEqual([
+      expect.stringContaining(`gave up on the run for ${iso(10)}; ${attempt} failed`),
+    ]);
+  });
+
+  test('aborting the schedule counts as a handover', async () => {
+    const aborter = new AbortController();
+    const { cluster, record, done } = singleNode({ signal: aborter.signal }, untilAborted);
+    await cluster.runTo(11);
+    aborter.abort();
+    await cluster.finish(done);
+    expect(record.state.run).toMatchObject({ result: 'interrupted', handovers: 1 });
+  });
+
+  test.each([
+    ['retries a handed-over run before the next run is due', 0, [0], []],
+    ['gives up on a handed-over run once the next run is due', -10, [0], [/gave up.*has no recorded result/]],
+  ])('a new leader %s', async (_, due, ticks, errors) => {
+    const run = storedRun(due, { result: 'running', term: null, attempt: 3, handovers: 3 });
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(due), run }));
+    await cluster.runTo(2);
+    expect(cluster.ticks()).toEqual(ticks);
+    expect(cluster.errorMessages).toEqual(errors.map((error) => expect.stringMatching(error)));
   });
 });

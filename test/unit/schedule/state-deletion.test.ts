@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, iso } from '../../support/schedules/schedule-cluster.js';
+import { delay, fail, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
 import {
   EVERY_MINUTE,
   elected,
@@ -9,6 +9,7 @@ import {
   KINDS,
   type Service,
 } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -98,5 +99,81 @@ describe.each(KINDS)('on %s,', (kind) => {
       await service.runTo(31);
       expect(service.ticks).toEqual([10, 20, 30]);
     });
+  });
+});
+
+describe('a node that becomes the leader after it saw the state disappear', () => {
+  const running = { run: storedRun(0, { result: 'running' }) };
+
+  test.each([
+    ['reports nothing if no run was due', {}, 5, null],
+    ['reports the run that was in progress', running, 5, `run for ${iso(0)}`],
+    ['skips a run that it may not have seen', {}, 10, `run for ${iso(10)}`],
+    ['reports the run in progress and all later runs', running, 25, `runs from ${iso(0)} through ${iso(20)}`],
+    ['does not repeat a run that a node with a fast clock has started', { cursorMs: wallMs(10) }, 7, null],
+  ])('%s', async (_, state, seconds, runs) => {
+    const { cluster, record } = singleNode({ catchUp: 9 }, undefined, new ScheduleRecord().edit(state));
+    await cluster.advance(seconds * 1_000 - 500);
+    record.value = null;
+    await cluster.advance(600);
+    await cluster.start();
+    await cluster.advance(4_000);
+    expect(cluster.ticks()).toEqual([]);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual(
+      runs === null ? [] : [expect.stringContaining(`${runs}; its state was deleted`)],
+    );
+  });
+});
+
+describe('a single leader', () => {
+  test.each(['deleted', 'restored from a backup'])(
+    'neither repeats nor skips a run if its state is %s just before the run is due',
+    async (how) => {
+      const { cluster, record } = singleNode({ catchUp: 9 });
+      await cluster.runTo(5);
+      const backup = record.value;
+      await cluster.runTo(19.9);
+      record.value = how === 'deleted' ? null : backup;
+      await cluster.runTo(21);
+      expect([cluster.ticks(), cluster.warned('SCHEDULE_SKIPPED')]).toEqual([[10, 20], []]);
+    },
+  );
+
+  test('treats deleteState during a pause like resume, even for runs from before it started', async () => {
+    const record = new ScheduleRecord().edit({ cursorMs: wallMs(-30), pausedAtMs: wallMs(-25) });
+    const { cluster } = singleNode({}, undefined, record);
+    await cluster.runTo(2);
+    await cluster.finish(cluster.control.deleteState());
+    await cluster.runTo(3);
+    expect([cluster.ticks(), cluster.faults()]).toEqual([[0], []]);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`${iso(-20)} through ${iso(-10)}; the schedule was paused`),
+    ]);
+  });
+
+  test('stores a running attempt again after deleteState, and retries it when it fails', async () => {
+    const { cluster, record } = singleNode(
+      {},
+      ({ attempt }, peer) => attempt === 1 && delay(peer, 1_000).then(fail),
+    );
+    await cluster.runTo(10.5);
+    await cluster.finish(cluster.control.deleteState());
+    await cluster.runTo(10.9);
+    expect(record.state.run).toMatchObject({ scheduledAtMs: wallMs(10), result: 'running' });
+    await cluster.runTo(13);
+    expect([cluster.ticks(), cluster.errorCodes]).toEqual([[10, 10], ['JOB_FAILED']]);
+  });
+
+  test.each([
+    ['reports a run as lost if it fails', fail, [expect.stringMatching(/gave up.*state was deleted/)]],
+    ['reports nothing if a run succeeds', () => {}, []],
+  ])('%s after its schedule was aborted and its state deleted', async (_, end, errors) => {
+    const aborter = new AbortController();
+    const { cluster, done } = singleNode({ signal: aborter.signal }, (_, peer) => delay(peer, 900).then(end));
+    await cluster.runTo(10.5);
+    aborter.abort();
+    await cluster.finish(cluster.control.deleteState());
+    await cluster.finish(done);
+    expect(cluster.errorMessages).toEqual(errors);
   });
 });

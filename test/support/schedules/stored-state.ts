@@ -1,0 +1,46 @@
+import type { ScheduleOptions } from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { INITIAL, type Run, type State } from '../../../src/schedule/state.js';
+import { A } from '../constants.js';
+import { type Job, ScheduleCluster, wallMs } from './schedule-cluster.js';
+
+/** The state of a schedule that has run every ten seconds until virtual time 0. */
+const ESTABLISHED: State = {
+  ...INITIAL,
+  cursorMs: wallMs(0),
+  definitions: [{ id: '*/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: null }],
+};
+
+/** A record whose state of `report` a test can read, and can change as another process would. */
+export class ScheduleRecord extends MemoryRecord {
+  get state(): State {
+    return JSON.parse(this.value ?? '').schedules.report;
+  }
+
+  /** Applies `change` to the stored state. An empty record first gets the state of a schedule that is up to date. */
+  edit(change: Partial<State> = {}): this {
+    const report = {
+      ...(this.value === null ? ESTABLISHED : this.state),
+      writeId: crypto.randomUUID(),
+      ...change,
+    };
+    this.value = JSON.stringify({ version: 1, schedules: { report } });
+    return this;
+  }
+}
+
+/** Returns another process's first attempt at the run that is due at `seconds`. By default it has succeeded. */
+export function storedRun(seconds: number, change: Partial<Run> = {}): Run {
+  const ms = wallMs(seconds);
+  const times = { scheduledAtMs: ms, startedAtMs: ms, finishedAtMs: ms, retryAtMs: null };
+  return { attemptId: 'other', attempt: 1, result: 'succeeded', ...times, ...change };
+}
+
+/**
+ * Registers `report` on a single node that has not started yet, with its state in a record. The record is polled on
+ * every whole second, and a delay of up to five seconds counts as a failover.
+ */
+export function singleNode(options: Partial<ScheduleOptions> = {}, job?: Job, record = new ScheduleRecord()) {
+  const cluster = new ScheduleCluster([A], { registry: false, handoverMs: 1_000 });
+  return { cluster, record, done: cluster.add({ record, ...options }, job) };
+}

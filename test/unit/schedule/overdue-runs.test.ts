@@ -1,0 +1,104 @@
+import { controlSchedule } from 'raftbeat/schedule';
+import { describe, expect, test, vi } from 'vitest';
+import { A, B, C } from '../../support/constants.js';
+import { forbidUnhandledRejections, gate } from '../../support/promises.js';
+import { iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { fault } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+
+forbidUnhandledRejections();
+
+describe('a follower whose leader lacks the schedule', () => {
+  /** Registers the schedule on one follower after a second. A delay of up to five seconds counts as a failover. */
+  async function onFollower(members = [A, B]) {
+    const cluster = new ScheduleCluster(members, { registry: false, handoverMs: 1_000 });
+    const { leader, followers } = await cluster.elect();
+    const record = new ScheduleRecord();
+    await cluster.runTo(1);
+    void cluster.add({ record }, undefined, [followers[0]]);
+    return { cluster, record, leader, follower: followers[0], other: followers[1] };
+  }
+
+  test('warns once when a run is 1.25 failovers late, and lists a fault until the run starts', async () => {
+    const { cluster, record, follower } = await onFollower();
+    await cluster.runTo(16.2);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
+    await cluster.runTo(16.25);
+    expect(cluster.faults(follower)).toMatchObject(fault('retrying', `${iso(10)}; the leader lacks`));
+    await cluster.runTo(22);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(1);
+    expect(cluster.faults(follower)).toHaveLength(1);
+    record.edit({ cursorMs: wallMs(20), run: storedRun(20) });
+    await cluster.runTo(23.5);
+    expect(cluster.faults(follower)).toEqual([]);
+  });
+
+  test('does not warn about a run that has started since it last polled the record', async () => {
+    const { cluster, record } = await onFollower();
+    await cluster.runTo(16.1);
+    record.edit({ cursorMs: wallMs(10), run: storedRun(10) });
+    await cluster.runTo(17);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
+  });
+
+  test('says that the run may have started if it cannot read the record', async () => {
+    const { cluster, record } = await onFollower();
+    vi.spyOn(record, 'read').mockRejectedValue(new Error('ECONNREFUSED'));
+    await cluster.runTo(17);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([
+      expect.stringMatching(/may have started.*ECONNREFUSED/),
+    ]);
+  });
+
+  test.each([
+    ['warns about an attempt that a former leader left running', (term: number) => term - 1, 1],
+    ['does not warn about an attempt that the current leader is running', (term: number) => term, 0],
+    ['does not warn about a running attempt that has no stored term', () => undefined, 0],
+  ])('%s', async (_, termOf, warnings) => {
+    const { cluster, record, leader } = await onFollower();
+    record.edit({ run: storedRun(0, { result: 'running', term: termOf(leader.node.term) }) });
+    await cluster.runTo(7);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(warnings);
+  });
+
+  test.each(['attempt', 'leader'])('restarts its wait for a retry when there is a new %s', async (change) => {
+    const { cluster, record, leader, other } = await onFollower(change === 'leader' ? [A, B, C] : [A, B]);
+    const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(-2) });
+    record.edit({ run });
+    await cluster.runTo(2.5);
+    if (change === 'leader') await cluster.finish(leader.node.resign(other.ip));
+    else record.edit({ run: { ...run, attempt: 2 } });
+    await cluster.runTo(7);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
+    await cluster.runTo(8.5);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(1);
+  });
+
+  test.each([
+    [10, `run for ${iso(10)};`],
+    [21, `runs from ${iso(10)} through ${iso(20)};`],
+  ])(
+    'reports the skipped runs if the leader gets it after %d s, until a run succeeds',
+    async (seconds, runs) => {
+      const { cluster, record, leader, follower } = await onFollower();
+      await cluster.runTo(seconds);
+      void cluster.add({ record }, undefined, [leader]);
+      await cluster.advance(2_000);
+      expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(runs)]);
+      expect(cluster.faults(follower)).toMatchObject(fault('failed', runs));
+      await cluster.finish(controlSchedule(leader.node, 'report').runNow());
+      await cluster.advance(2_000);
+      expect(cluster.faults(follower)).toEqual([]);
+    },
+  );
+});
+
+test('the leader reports a run that the previous run delays, until that run ends', async () => {
+  const job = gate();
+  const { cluster } = singleNode({}, () => job.shut);
+  await cluster.runTo(27);
+  expect(cluster.faults()).toMatchObject(fault('retrying', `${iso(20)}; the previous run has not ended`));
+  job.open();
+  await cluster.runTo(28);
+  expect([cluster.ticks(), cluster.faults()]).toEqual([[10, 20], []]);
+});

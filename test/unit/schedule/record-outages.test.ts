@@ -1,0 +1,127 @@
+import { describe, expect, test, vi } from 'vitest';
+import { A, B } from '../../support/constants.js';
+import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
+import {
+  delay,
+  fail,
+  hang,
+  ScheduleCluster,
+  untilAborted,
+  wallMs,
+} from '../../support/schedules/schedule-cluster.js';
+import { fault } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+
+forbidUnhandledRejections();
+
+describe('while its record fails, the leader', () => {
+  test('retries with a backoff of 50 ms to 5 s, and lists a fault until a write succeeds', async () => {
+    const { cluster, record } = singleNode(
+      {},
+      undefined,
+      new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
+    );
+    const times: number[] = [];
+    const swap = vi.spyOn(record, 'swap').mockImplementation(() => {
+      times.push(cluster.now);
+      return Promise.reject(new Error('ECONNREFUSED'));
+    });
+    await cluster.runTo(12);
+    expect(times).toEqual([0, 50, 150, 350, 750, 1_550, 3_150, 6_350, 11_350]);
+    expect(cluster.faults()).toMatchObject(fault('retrying', 'ECONNREFUSED'));
+    swap.mockRestore();
+    await cluster.runTo(17);
+    expect(cluster.faults()).toMatchObject([{ state: 'failed' }]);
+  });
+
+  test('clears its fault as soon as it can read again, even if no run is due', async () => {
+    const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
+    const read = vi.spyOn(record, 'read').mockImplementation(fail);
+    await cluster.runTo(0.5);
+    expect(cluster.faults()).toMatchObject([{ state: 'retrying' }]);
+    read.mockRestore();
+    await cluster.runTo(2);
+    expect(cluster.faults()).toEqual([]);
+  });
+
+  test.each([
+    ['stays quiet about two conflicts in a row', 2, []],
+    ['reports the third conflict in a row', 3, ['SCHEDULE_STATE_FAILED']],
+  ])('%s', async (_, conflicts, errors) => {
+    const { cluster, record } = singleNode(
+      {},
+      undefined,
+      new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
+    );
+    const swap = vi.spyOn(record, 'swap');
+    for (let count = 0; count < conflicts; count++) swap.mockResolvedValueOnce(false);
+    await cluster.runTo(1);
+    expect([cluster.ticks(), cluster.errorCodes]).toEqual([[0], errors]);
+  });
+});
+
+describe('a node that shuts down', () => {
+  /** Returns a node whose job started at time 0, and returns when its signal is aborted. */
+  async function inRun() {
+    const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
+    const fixture = singleNode({}, (context) => untilAborted(context).catch(() => {}), record);
+    await fixture.cluster.runTo(0.5);
+    return fixture;
+  }
+
+  test('retries a failed write, so that its last run is not repeated', async () => {
+    const { cluster, record, done } = await inRun();
+    vi.spyOn(record, 'swap').mockImplementationOnce(fail).mockImplementationOnce(fail);
+    await cluster.finish(Promise.all([cluster.node(A).stop(), done]));
+    expect([record.state.run?.result, cluster.errorCodes]).toEqual(['succeeded', []]);
+  });
+
+  test('reports within handoverMs that it could not record its last run', async () => {
+    const { cluster, record, done } = await inRun();
+    vi.spyOn(record, 'swap').mockImplementation(fail);
+    await cluster.finish(Promise.all([cluster.node(A).stop(), done]));
+    expect(cluster.now).toBeLessThan(1_500);
+    expect(cluster.errorMessages).toEqual([expect.stringMatching(/could not record.*mail server is down/)]);
+  });
+
+  test('waits at most five more seconds for a record that does not respond, and leaves no timer', async () => {
+    const { cluster, record, done } = await inRun();
+    vi.spyOn(record, 'swap').mockImplementation(hang);
+    await cluster.finish(cluster.node(A).stop());
+    await cluster.advance(5_000);
+    expect([await outcome(done), cluster.peer(A).host.timers]).toEqual(['resolved', 0]);
+    expect(cluster.peer(A).errors).toMatchObject([{ cause: { code: 'NOT_RUNNING' } }]);
+  });
+
+  test.each(['is slow', 'is lost'])('first releases a claim whose reply %s', async (reply) => {
+    const { cluster, record } = singleNode(
+      {},
+      undefined,
+      new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
+    );
+    vi.spyOn(record, 'swap').mockImplementationOnce(async (...args) => {
+      await record.swap(...args);
+      await delay(cluster.peer(A), 500);
+      return reply === 'is slow' || fail();
+    });
+    await cluster.runTo(0.2);
+    await cluster.finish(cluster.node(A).stop());
+    expect(record.state.run).toMatchObject({ result: 'pending', attempt: 0 });
+    expect([cluster.ticks(), cluster.errorCodes]).toEqual([[], []]);
+  });
+});
+
+test('a node that could not record a run does so when it becomes the leader again', async () => {
+  const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
+  const { leader, followers } = await cluster.elect();
+  const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
+  void cluster.add({ record }, (context) => untilAborted(context).catch(() => {}), [leader]);
+  await cluster.runTo(1);
+  const swap = vi.spyOn(record, 'swap').mockImplementation(fail);
+  await cluster.finish(leader.node.resign());
+  await cluster.runTo(2);
+  swap.mockRestore();
+  await cluster.finish(followers[0].node.resign());
+  await cluster.runTo(4);
+  expect([cluster.ticks(), record.state.run?.result]).toEqual([[0], 'succeeded']);
+});
