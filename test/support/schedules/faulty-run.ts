@@ -158,7 +158,8 @@ export class FaultyRun {
         await peer.node.start();
         return this.#register(peer);
       case 'resign':
-        return cluster.finish(peer.node.resign().catch(() => {}));
+        await cluster.finish(peer.node.resign().catch(() => {}));
+        return;
       case 'step':
         return peer.host.stepWall(ms - 2_000);
     }

@@ -185,6 +185,21 @@ test.each([
   },
 );
 
+test('does not report a timeout for an attempt whose lease expired during a process pause', async () => {
+  const cluster = new ScheduleCluster([A, B], { registry: false });
+  const { leader } = await cluster.elect();
+  const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
+  const stall = () => {
+    leader.host.stall();
+    return hang();
+  };
+  void cluster.add({ record, timeoutMs: 1 }, stall, [leader]);
+  await cluster.runTo(2);
+  leader.host.resume();
+  await cluster.runTo(2.1);
+  expect([cluster.attempts[0]?.signal.aborted, cluster.errorCodes]).toEqual([true, []]);
+});
+
 test('does not lengthen the backoff if a node with a fast clock has planned the retry', async () => {
   const run = storedRun(0, { result: 'failed', retryAtMs: START + HOUR });
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));

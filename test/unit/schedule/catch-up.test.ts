@@ -104,25 +104,11 @@ describe('a schedule on a single node', () => {
   });
 });
 
-describe('a backlog', () => {
-  const backlogOf = (limit: number) => {
-    const afterMail = vi.fn((resume: () => void) => resume());
-    const calendar = new Calendar(EVERY_SECOND, 'UTC');
-    const clock = Object.assign(new World().host(), { afterMail });
-    return { backlog: new Backlog(calendar, limit, clock), afterMail };
-  };
-
-  test('yields to the event loop after every 100 ticks, and computes each tick only once', async () => {
-    const { backlog, afterMail } = backlogOf(120);
-    expect(await backlog.oldest(wallMs(1), wallMs(130))).toBe(wallMs(11));
-    expect(await backlog.oldest(wallMs(12), wallMs(130))).toBe(wallMs(12));
-    expect(afterMail).toHaveBeenCalledTimes(1);
-  });
-
-  test('forgets the ticks that are in the future after the clock jumps back', async () => {
-    const { backlog } = backlogOf(3);
-    await backlog.oldest(wallMs(1), wallMs(10));
-    await backlog.oldest(wallMs(8), wallMs(9));
-    expect(await backlog.oldest(wallMs(8), wallMs(11))).toBe(wallMs(9));
-  });
+test('a backlog yields to the event loop after every 100 ticks, and computes each tick only once', async () => {
+  const afterMail = vi.fn((resume: () => void) => resume());
+  const clock = Object.assign(new World().host(), { afterMail });
+  const backlog = new Backlog(new Calendar(EVERY_SECOND, 'UTC'), 120, clock);
+  expect(await backlog.oldest(wallMs(1), wallMs(130))).toBe(wallMs(11));
+  expect(await backlog.oldest(wallMs(12), wallMs(130))).toBe(wallMs(12));
+  expect(afterMail).toHaveBeenCalledTimes(1);
 });

@@ -117,8 +117,8 @@ test('processes that write different schedules in one record do not conflict', a
   const open = (name: string) => new RecordStore(record, cluster.peer(A).host, L, () => {}).open(name);
   const [first, second] = [open('first'), open('second')];
   await cluster.finish(Promise.all([first.read(), second.read()]));
-  await cluster.finish(first.write(INITIAL));
-  await cluster.finish(second.write(INITIAL));
+  for (const state of [writtenBy('earlier'), INITIAL])
+    for (const store of [first, second]) await cluster.finish(store.write(state));
   expect(JSON.parse(record.value ?? '').schedules).toEqual({ first: INITIAL, second: INITIAL });
 });
 

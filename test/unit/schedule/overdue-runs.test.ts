@@ -21,6 +21,11 @@ describe('a follower whose leader lacks the schedule', () => {
 
   test('warns once when a run is 1.25 failovers late, and lists a fault until the run starts', async () => {
     const { cluster, record, follower } = await onFollower();
+    // Unrelated writes wake the follower, and must not move the warning.
+    for (const seconds of [8.5, 12.5]) {
+      await cluster.runTo(seconds);
+      record.edit();
+    }
     await cluster.runTo(16.2);
     expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
     await cluster.runTo(16.25);

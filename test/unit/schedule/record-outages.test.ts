@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
 import { A, B } from '../../support/constants.js';
-import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
+import { forbidUnhandledRejections, gate, outcome } from '../../support/promises.js';
 import {
   delay,
   fail,
@@ -34,9 +34,22 @@ describe('while its record fails, the leader', () => {
     expect(cluster.faults()).toMatchObject([{ state: 'failed' }]);
   });
 
+  test('keeps its fault listed while a retry is waiting for a reply', async () => {
+    const { cluster, record } = singleNode(
+      {},
+      undefined,
+      new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
+    );
+    vi.spyOn(record, 'swap').mockImplementationOnce(fail).mockImplementationOnce(hang);
+    await cluster.runTo(1);
+    expect(cluster.faults()).toMatchObject([{ state: 'retrying' }]);
+  });
+
   test('clears its fault as soon as it can read again, even if no run is due', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
+    await cluster.advance(100);
     const read = vi.spyOn(record, 'read').mockImplementation(fail);
+    await cluster.start();
     await cluster.runTo(0.5);
     expect(cluster.faults()).toMatchObject([{ state: 'retrying' }]);
     read.mockRestore();
@@ -74,6 +87,23 @@ describe('a node that shuts down', () => {
     vi.spyOn(record, 'swap').mockImplementationOnce(fail).mockImplementationOnce(fail);
     await cluster.finish(Promise.all([cluster.node(A).stop(), done]));
     expect([record.state.run?.result, cluster.errorCodes]).toEqual(['succeeded', []]);
+  });
+
+  test('records a job that ends long afterwards despite a failed write, and leaves no timer', async () => {
+    const job = gate();
+    const { cluster, record, done } = singleNode(
+      {},
+      () => job.shut,
+      new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
+    );
+    await cluster.runTo(0.5);
+    await cluster.finish(cluster.node(A).stop());
+    await cluster.runTo(9);
+    vi.spyOn(record, 'swap').mockImplementationOnce(fail);
+    job.open();
+    await cluster.finish(done);
+    expect([record.state.run?.result, cluster.errorCodes]).toEqual(['succeeded', []]);
+    expect(cluster.peer(A).host.timers).toBe(0);
   });
 
   test('reports within handoverMs that it could not record its last run', async () => {
@@ -120,8 +150,9 @@ test('a node that could not record a run does so when it becomes the leader agai
   const swap = vi.spyOn(record, 'swap').mockImplementation(fail);
   await cluster.finish(leader.node.resign());
   await cluster.runTo(2);
-  swap.mockRestore();
   await cluster.finish(followers[0].node.resign());
+  await cluster.runTo(2.5);
+  swap.mockRestore();
   await cluster.runTo(4);
   expect([cluster.ticks(), record.state.run?.result]).toEqual([[0], 'succeeded']);
 });

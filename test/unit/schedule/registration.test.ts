@@ -1,10 +1,12 @@
+import { getEventListeners } from 'node:events';
 import { RaftHost } from 'raftbeat/host';
 import { describe, expect, test, vi } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate, outcome } from '../../support/promises.js';
-import { hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { EVERY_SECOND, hang, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { elected, KINDS } from '../../support/schedules/service.js';
-import { singleNode } from '../../support/schedules/stored-state.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
@@ -62,10 +64,28 @@ describe('aborting a schedule', () => {
     expect(cluster.ticks()).toEqual([10]);
   });
 
-  test('before it is registered resolves the call without a run', async () => {
-    const { cluster, done } = singleNode({ signal: AbortSignal.abort() });
+  test('before it is registered resolves the call without a run, and leaves its name free', async () => {
+    const { cluster, record, done } = singleNode({ cron: EVERY_SECOND, signal: AbortSignal.abort() });
+    void cluster.add({ record });
     await cluster.runTo(11);
-    expect([cluster.ticks(), await outcome(done)]).toEqual([[], 'resolved']);
+    expect([cluster.ticks(), await outcome(done)]).toEqual([[10], 'resolved']);
+  });
+
+  test('while it reads its state resolves the call without waiting for the next run', async () => {
+    const aborter = new AbortController();
+    const { cluster, record, done } = singleNode(
+      { signal: aborter.signal },
+      undefined,
+      new ScheduleRecord().edit(),
+    );
+    await cluster.advance(100);
+    vi.spyOn(record, 'read').mockImplementationOnce((options) => {
+      aborter.abort();
+      return record.read(options);
+    });
+    await cluster.start();
+    await cluster.runTo(1);
+    expect(await outcome(done)).toBe('resolved');
   });
 
   test('removes its listener from the registry', async () => {
@@ -94,4 +114,13 @@ describe('aborting a schedule', () => {
     await cluster.finish(cluster.node(A).stop());
     expect(cluster.peer(A).host.timers).toBe(0);
   });
+});
+
+test('a schedule stops listening to its signal when the node stops', async () => {
+  const any = vi.spyOn(AbortSignal, 'any');
+  cleanups.push(() => any.mockRestore());
+  const { cluster, done } = singleNode({ signal: new AbortController().signal });
+  await cluster.runTo(1);
+  await cluster.finish(Promise.all([cluster.node(A).stop(), done]));
+  expect(any.mock.results.map(({ value }) => getEventListeners(value, 'abort'))).toEqual([[]]);
 });

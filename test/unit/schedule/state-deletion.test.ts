@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { delay, fail, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { delay, fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
 import {
   EVERY_MINUTE,
   elected,
@@ -122,7 +123,33 @@ describe('a node that becomes the leader after it saw the state disappear', () =
     expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual(
       runs === null ? [] : [expect.stringContaining(`${runs}; its state was deleted`)],
     );
+    expect(cluster.faults()).toHaveLength(runs === null ? 0 : 1);
   });
+});
+
+test('a new leader that finds the state deleted skips the runs that its predecessor may have started', async () => {
+  const { cluster, record } = singleNode({ catchUp: 9 }, undefined, new ScheduleRecord().edit());
+  await cluster.advance(10_500);
+  record.value = null;
+  await cluster.start();
+  await cluster.runTo(12);
+  expect(cluster.ticks()).toEqual([]);
+  expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(10))]);
+});
+
+test('deleting the state does not revive an attempt from an earlier leadership of the same node', async () => {
+  const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
+  const { leader, followers } = await cluster.elect();
+  const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
+  void cluster.add({ record }, ({ attempt }) => attempt === 1 && delay(leader, 6_000).then(fail));
+  await cluster.runTo(1);
+  await cluster.finish(leader.node.resign());
+  await cluster.runTo(4);
+  await cluster.finish(followers[0].node.resign());
+  await cluster.runTo(5);
+  await cluster.finish(cluster.control.deleteState());
+  await cluster.runTo(9);
+  expect(cluster.attempts.map(({ attempt }) => attempt)).toEqual([1, 2]);
 });
 
 describe('a single leader', () => {

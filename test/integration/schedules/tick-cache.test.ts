@@ -1,0 +1,19 @@
+import { Cron } from 'croner';
+import { expect, test, vi } from 'vitest';
+import { Calendar } from '../../../src/schedule/calendar.js';
+import { EVERY_SECOND, wallMs } from '../../support/schedules/schedule-cluster.js';
+
+test('calendars share the ticks that they compute, but keep at most 10,000 of them', () => {
+  const create = () => new Calendar(EVERY_SECOND, 'UTC');
+  const [first, second, third] = [create(), create(), create()];
+  first.next(wallMs(0));
+  const nextRun = vi.spyOn(Cron.prototype, 'nextRun');
+  second.next(wallMs(0.5));
+  expect(nextRun).not.toHaveBeenCalled();
+  nextRun.mockRestore();
+
+  for (let seconds = 1; seconds <= 10_000; seconds++) first.next(wallMs(seconds));
+  const recompute = vi.spyOn(Cron.prototype, 'nextRun');
+  third.next(wallMs(0));
+  expect(recompute).toHaveBeenCalledTimes(1);
+});
