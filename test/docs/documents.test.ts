@@ -61,7 +61,7 @@ describe.each(DOCUMENTS)('$path', (document) => {
     expect(broken).toEqual([]);
   });
 
-  test('has only commands that name existing scripts and the current version', () => {
+  test('shows no command that names a missing script or another package version', () => {
     const captures = (pattern: RegExp): string[] =>
       [...document.text.matchAll(pattern)].map(([, found = '']) => found);
     expect(

@@ -1,7 +1,10 @@
-// Preloaded into a program to hide machine stalls from its clocks, so that load cannot expire a lease or a
-// request.
+// This module is preloaded into a program. It hides machine stalls from the program's clocks, so that a busy
+// machine cannot make a lease expire or a request time out.
 
-/** Any time beyond `STALL_MS` between two samples counts as a stall. */
+/**
+ * How often the real clock is sampled. If two samples are more than `STALL_MS` apart, the excess counts as a
+ * stall.
+ */
 const SAMPLE_MS = 10;
 const STALL_MS = 50;
 

@@ -19,8 +19,8 @@ const examples = readdirSync(join(ROOT, 'examples'), { recursive: true, encoding
   .map((path) => ({ name: `examples/${path}`, code: readFileSync(join(ROOT, 'examples', path), 'utf8') }));
 
 /**
- * The source of each documented transport: its program up to the end of the class, plus any later functions.
- * The statements that use the class are dropped.
+ * The source code of each documented transport. It consists of the documented program up to the end of the
+ * transport class, plus any functions that follow the class. The statements that use the class are dropped.
  */
 const transports = [...DOCUMENTS.flatMap(({ snippets }) => snippets), ...examples].flatMap(({ name, code }) =>
   [...code.matchAll(TRANSPORT_CLASS)].map(({ 1: className = '', index }) => {

@@ -22,7 +22,7 @@ test('the job moves to another of three processes when the leader is killed', as
     (address) => new Run([INSTANCE], { ...env, RAFTBEAT_ADDRESS: address }, directory),
   );
   cleanups.push(...runs.map((run) => () => run[Symbol.asyncDispose]()));
-  /** Waits for a process that starts the job with a token above `token`. */
+  /** Waits until a process starts the job with a fencing token greater than `token`. */
   const jobAfter = (token: number) =>
     until(
       () => runs.find((run) => tokensOf(run).some((other) => other > token)) ?? null,

@@ -1,8 +1,8 @@
 import { execFile } from 'node:child_process';
 
 /**
- * Whether a program is available. If not, installs its Debian package when `CI` is set, or prints a skip
- * notice.
+ * Returns whether a program is available. If the program is missing and `CI` is set, installs its Debian
+ * package. Prints a skip notice if the program is still missing.
  *
  * @throws Error if the installed package does not provide the program
  */

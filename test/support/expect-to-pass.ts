@@ -1,8 +1,8 @@
 import { expect } from 'vitest';
 
 /**
- * Runs a check that throws its own errors, such as a case of a contract suite, and counts it as the test's
- * assertion. A concurrent test must pass the `expect` of its context.
+ * Runs a check that reports failure by throwing, such as a case of a contract suite. The check counts as the
+ * test's assertion. A concurrent test must pass the `expect` of its context.
  */
 export async function expectToPass(
   check: () => Promise<unknown>,

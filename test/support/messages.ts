@@ -98,8 +98,8 @@ export const arbitraryRequest: fc.Arbitrary<RaftRequest> = fc.oneof(
 export type Decode = (raw: unknown) => unknown;
 
 /**
- * Returns null if `decode` accepts `raw`. Otherwise returns the error's code, followed by the field that its
- * message names.
+ * Returns null if `decode` accepts `raw`. Otherwise returns the code of the thrown error, followed by the
+ * field that the error message names.
  */
 export function objection(decode: Decode, raw: unknown): string | null {
   try {

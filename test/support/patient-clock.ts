@@ -30,7 +30,7 @@ export class PatientClock implements Clock {
     setImmediate(run);
   }
 
-  /** Lets time pass until `holds` returns true. */
+  /** Advances the clock until the condition `holds` returns true. */
   async until(holds: () => Promise<boolean> | boolean): Promise<void> {
     while (!(await holds())) {
       await delay(STEP_MS);

@@ -1,8 +1,8 @@
 import { createServer, type Server } from 'node:net';
 
 /**
- * Test ports lie below the ephemeral range and the range of `raftbeat demo`. Each process reserves
- * a block by listening on its first port, so concurrent test runs cannot collide.
+ * Test ports lie below the ephemeral range and the range of `raftbeat demo`. Each process reserves a block of
+ * ports by listening on the first port of the block, so concurrent test runs cannot collide.
  */
 const FIRST = 10_000;
 const BLOCK = 200;
@@ -31,7 +31,7 @@ export async function freeAddresses(count: number): Promise<string[]> {
   return addresses;
 }
 
-/** Reserves a block until this process exits, and returns its first port. */
+/** Reserves a block of ports until this process exits, and returns the first port of the block. */
 async function takeBlock(): Promise<number> {
   for (let attempt = 0; attempt < BLOCKS; attempt++) {
     const first = FIRST + ((process.pid + attempt) % BLOCKS) * BLOCK;

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 
 const source = new URL('../../src/', import.meta.url);
 
-/** The files that each source file imports, including for types only. */
+/** The files that each source file imports, including type-only imports. */
 const imports = new Map(
   readdirSync(source, { recursive: true, encoding: 'utf8' })
     .filter((file) => file.endsWith('.ts'))
@@ -17,7 +17,7 @@ const imports = new Map(
     }),
 );
 
-/** From the bottom up, as in src/README.md. */
+/** The layers from lowest to highest, as listed in src/README.md. */
 const LAYERS = [
   ['core', 'workarounds'],
   ['wire'],

@@ -19,7 +19,7 @@ export class FakeOwner implements JobOwner, Election {
   successors = [B, C];
   readonly peersWithFault = new Set<string>();
   readonly peersWithFailedJob = new Set<string>();
-  /** The target of each transfer so far. */
+  /** The target of each leadership transfer so far. */
   readonly transfers: (string | undefined)[] = [];
   readonly warnings: string[] = [];
   readonly errors: RaftError[] = [];

@@ -33,7 +33,7 @@ export async function startCluster({ world, members }: JobCluster) {
   const others = members.filter((member) => member !== leader) as [JobMember, ...JobMember[]];
   const untilFailover = (ms?: number) => until(() => others.some(({ raft }) => raft.isLeader()), ms);
   const sleep = sleeper(world);
-  /** Registers a job on the leader that needs `ms` to end after its signal. */
+  /** Registers a job on the leader. The job ends `ms` after its signal is aborted. */
   const slowJob = (ms: number, begin: (context: LeaderContext) => unknown = ignore) => {
     const job = { hasEnded: false };
     void leader.raft.whileLeader(async (context) => {
@@ -67,7 +67,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
     });
 
-    test('waits for the job when called from a listener that the job triggered', async () => {
+    test('waits for a job even if it is called from an event listener that this job triggered', async () => {
       const { leader, slowJob, untilFailover } = await startCluster(create(3));
       leader.raft.on('error', () => void handOver(leader));
       const job = slowJob(L, () => leader.raft.emit('error', new RaftError('JOB_FAILED', 'a step failed')));
@@ -75,7 +75,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(job.hasEnded).toBe(true);
     });
 
-    test('called from a job waits only for the other jobs, even if stop() was also called from outside', async () => {
+    test('does not wait for a job that calls it, but waits for other jobs, even if stop() was also called from outside any job', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
@@ -95,14 +95,14 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([job.hasEnded, warnings]).toEqual([false, ['JOB_NOT_AWAITED']]);
     });
 
-    test('waits for the calling job too if it is wrapped in outsideJob', async () => {
+    test('also waits for the calling job if the call is wrapped in outsideJob()', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
       await untilFailover();
       expect([job.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test('does not warn if it is the last step of a job', async () => {
+    test('does not warn if a job calls it as its last step', async () => {
       const { world, leader, untilFailover, warnings } = await startCluster(create(3));
       void leader.raft.whileLeader(() => handOver(leader));
       await untilFailover(0.6 * L);
@@ -110,7 +110,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(warnings).toEqual([]);
     });
 
-    test('called from a nested job does not wait for the enclosing job', async () => {
+    test('does not wait for the enclosing job when a nested job calls it', async () => {
       const { leader, untilFailover } = await startCluster(create(3));
       void leader.raft.whileLeader(({ signal }) =>
         leader.raft.whileLeader(() => handOver(leader), { signal }),
@@ -118,7 +118,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await untilFailover(0.6 * L);
     });
 
-    test('shares its deadline with a later stop(), and warns once', async () => {
+    test('waits for a slow job with a single deadline and a single warning, even if stop() is called meanwhile', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       slowJob(100 * L);
       await settle();
@@ -131,7 +131,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([await outcome(stopped), warnings]).toEqual(['resolved', ['SLOW_JOB']]);
     });
 
-    test('never lets a job start once it has begun', async () => {
+    test('prevents a registered job from starting once the handover has begun', async () => {
       const { leader, untilFailover } = await startCluster(create(3));
       let hasStarted = false;
       void leader.raft.whileLeader(() => (hasStarted = true));
@@ -161,7 +161,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a leader`, () => {
-    test('reports a job that is still hung from an earlier term, and restarts it once it has ended', async () => {
+    test('reports a job whose run from an earlier term still hangs, and restarts the job once that run has ended', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const hang = gate();
       let runs = 0;
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('clears the fault of a bound method only when the same method is registered again', async () => {
+    test('clears the fault of a failed job that is a bound method only when the same method is registered again', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -238,15 +238,20 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a failing job`, () => {
-    test.each([0, 1])('reaches the only node on which it works (follower %i)', async (index) => {
-      const { members, others, until } = await startCluster(create(3));
-      let works = false;
-      for (const member of members)
-        void member.raft.whileLeader(member === others[index] ? () => (works = true) : fail, { retry: true });
-      await until(() => works, 10 * L);
-    });
+    test.each([0, 1])(
+      'fails over until it reaches the only node on which it succeeds (follower %i)',
+      async (index) => {
+        const { members, others, until } = await startCluster(create(3));
+        let works = false;
+        for (const member of members)
+          void member.raft.whileLeader(member === others[index] ? () => (works = true) : fail, {
+            retry: true,
+          });
+        await until(() => works, 10 * L);
+      },
+    );
 
-    test('has its signal aborted before the retry, and shows in health', async () => {
+    test('is reported in the health status, and its signal is aborted before the retry', async () => {
       const { leader, until } = await startCluster(create(1));
       const signals: AbortSignal[] = [];
       void leader.raft.whileLeader(({ signal }) => signals.push(signal) === 1 && fail(), { retry: true });
@@ -256,28 +261,31 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
     });
 
-    test('that is nested in another job lets that job handle the error and finish before the handover', async () => {
+    test('that is nested in an outer job causes a handover only after the outer job has handled the error and finished', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
       await untilFailover();
       expect([outer.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test.each([1, 3])('leaves a healthy job running 90%% of the time in a cluster of %i', async (size) => {
-      const { world, members } = await startCluster(create(size));
-      let signal = AbortSignal.abort();
-      for (const { raft } of members) {
-        void raft.whileLeader((context) => (signal = context.signal));
-        void raft.whileLeader(fail, { retry: true });
-      }
-      await world.advance(20 * L);
-      let running = 0;
-      for (let sample = 0; sample < 100; sample++) {
-        await world.advance(0.3 * L);
-        if (!signal.aborted) running++;
-      }
-      expect(running).toBeGreaterThanOrEqual(90);
-    });
+    test.each([1, 3])(
+      'still lets another, healthy job run 90%% of the time (cluster size: %i)',
+      async (size) => {
+        const { world, members } = await startCluster(create(size));
+        let signal = AbortSignal.abort();
+        for (const { raft } of members) {
+          void raft.whileLeader((context) => (signal = context.signal));
+          void raft.whileLeader(fail, { retry: true });
+        }
+        await world.advance(20 * L);
+        let running = 0;
+        for (let sample = 0; sample < 100; sample++) {
+          await world.advance(0.3 * L);
+          if (!signal.aborted) running++;
+        }
+        expect(running).toBeGreaterThanOrEqual(90);
+      },
+    );
   });
 
   describe(`${name}: a job that fails everywhere`, () => {
@@ -310,7 +318,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     }
 
     test.each([0, 25])(
-      'stops moving leadership once every node has failed after %i timeouts',
+      'causes no more failovers once it has failed on every node (each run fails after %i election timeouts)',
       async (timeouts) => {
         const { world, leader, seen } = await failEverywhere(timeouts * L);
         await world.advance(220 * L);

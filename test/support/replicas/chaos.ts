@@ -10,8 +10,9 @@ import { type Fate, ReplicaCluster, type SimProcess, TIMEOUT } from '../virtual/
 export async function runChaos(seed: number): Promise<number> {
   const world = new ReplicaCluster(seed);
   const { random } = world;
-  // The record is deleted only in runs whose replicas are all alike. A deletion is safe only if their
-  // timeouts are equal, and tokens keep increasing only if their wall clocks are similar.
+  // The shared record is deleted only in runs in which all replicas have the same settings. A deletion is
+  // safe only if the replicas have equal timeouts. After a deletion, fencing tokens keep increasing only if
+  // the replicas' wall clocks are similar.
   const isUniform = seed % 4 === 0;
   const start = (): SimProcess =>
     world.start(
@@ -62,7 +63,7 @@ export async function runChaos(seed: number): Promise<number> {
     inject(leader ?? (live[random.below(live.length)] as SimProcess));
   }
   for (const process of live) process.link = () => ({});
-  // Pauses and late requests last up to two more timeouts.
+  // Pauses and delayed requests that were already injected can last for up to two more election timeouts.
   await world.run(4 * TIMEOUT);
   assert.ok(world.leader !== undefined, 'no leader after the faults ended');
   for (const { replica } of live) assert.equal(replica.leader?.ip, world.leader.replica.label);

@@ -1,6 +1,6 @@
-// One scenario for each rule in section 6 of the protocol, which fails if that rule is broken. The scenarios
-// do not use Vitest, so that they can also run against builds in which a rule is removed. `ReplicaCluster`
-// asserts safety throughout.
+// This file has one scenario for each rule in section 6 of the protocol. A scenario fails if its rule is
+// broken. The scenarios do not use Vitest, so that they can also run against builds in which a rule is
+// removed. `ReplicaCluster` asserts safety throughout.
 import assert from 'node:assert/strict';
 import { ReplicaCluster, TIMEOUT } from '../virtual/replica-cluster.js';
 

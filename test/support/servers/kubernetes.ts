@@ -87,7 +87,7 @@ export class Kubernetes {
     await this.kubectl(`create rolebinding ${name} --role=${name} --serviceaccount=default:${name}`);
   }
 
-  /** Gives the account a new token, and returns a function that revokes it. */
+  /** Gives the account a new token, and returns a function that revokes the new token. */
   async rotateToken({ name, directory }: Account): Promise<() => Promise<string>> {
     const secret = `token-${crypto.randomUUID()}`;
     await this.kubectl(`create secret generic ${secret}`);

@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import type { ContractCase } from '../../../src/testing/contract.js';
 
 /**
- * Registers the tests which show that a store contract can fail: it must accept a correct store, reject each
- * faulty store, and have no case that every faulty store passes.
+ * Registers tests that check a store contract itself. The contract must accept a correct store and reject
+ * each faulty store. Each of its cases must fail for at least one faulty store.
  *
  * @param faults maps each fault to the names of the cases that must detect it; other cases may fail too
  * @param casesFor returns the contract for a store with the given fault, or for a correct store
@@ -24,7 +24,7 @@ export function testAgainstFaultyStores<Fault extends string>(
     });
   }
 
-  test('has no case that is skipped or that every faulty store passes', async () => {
+  test('skips no case, and each case fails for at least one faulty store', async () => {
     expect(await skippedCases(casesFor(null))).toEqual(new Map());
     const failing: string[] = [];
     for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));

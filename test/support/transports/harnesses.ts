@@ -14,7 +14,10 @@ export function overTcp(make: () => Transport): TransportHarness {
   };
 }
 
-/** A harness whose transports share one channel or hub, which `make` creates for each case. */
+/**
+ * A harness whose transports share one channel or hub. `make` creates a new channel or hub for each contract
+ * case.
+ */
 export function overMedium(
   make: () => { newTransport: () => Transport; dispose: () => unknown },
 ): TransportHarness {

@@ -30,7 +30,7 @@ export const SNAPSHOT: PeerSnapshot = {
 
 export const answerPeer: Receive = async () => SNAPSHOT;
 
-/** Starts a transport for this test. Its node id is `name`, or by default its address. */
+/** Starts a transport for this test. The node id is `name`, which defaults to the transport's address. */
 export async function serve(
   options: HttpTransportOptions = {},
   receive: Receive = answerPeer,

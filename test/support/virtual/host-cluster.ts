@@ -69,7 +69,7 @@ export function namesOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, at) => `g${at}`);
 }
 
-/** The messages in the current test that revealed unsaved state. */
+/** The messages in the current test that contained state which their sender had not yet saved. */
 const tooEarly: string[] = [];
 
 /**
@@ -194,8 +194,8 @@ export class HostCluster {
     const store = new TestGroupStore();
     const transport = new TestTransport(this.network, process);
     let draws = ip.charCodeAt(0);
-    // The sequence depends on the host's id, so each process gets its own id. The values are small, so they
-    // barely affect timing.
+    // A process draws its process id from this sequence. The sequence depends on the host's `ip`, so the
+    // process ids differ. The values are small, so they barely affect timing.
     const random = (): number => ((draws++ * 7_919) % 97) / 1_000;
     const clock: Clock = process;
     const raft = new RaftHost({ ...TIMING, ip, store, transport, clock, random, ...options });
@@ -217,7 +217,10 @@ export class HostCluster {
   }
 }
 
-/** The state that a message reveals about its sender. The sender must have saved it before sending. */
+/**
+ * The state that a message reveals about its sender. The sender must have saved this state before it sends
+ * the message.
+ */
 interface RevealedState {
   readonly group: string;
   readonly term: number;

@@ -115,7 +115,7 @@ export class Network {
     request: RaftRequest,
     signal: AbortSignal,
   ): Promise<unknown> {
-    // Do not record the probes that a node sends to its own id to detect a duplicate.
+    // A node sends probes to its own id to detect a duplicate node id. Do not record these probes.
     if (from !== to) this.sent.push({ at: this.world.now, from, to, request, signal });
     this.onLeaving(from, request, undefined);
     const treatment = this.#treats.map((treat) => treat(from, to, request)).find((t) => t !== null) ?? CARRY;

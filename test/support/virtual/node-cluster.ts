@@ -25,8 +25,8 @@ export interface Peer {
 }
 
 /**
- * Returns a deterministic substitute for `Math.random`. Its values differ, so each process gets its own id,
- * but they are too small to affect timing.
+ * Returns a deterministic substitute for `Math.random`. Successive values differ, so each process draws a
+ * different process id. The values are too small to affect timing.
  */
 export function smallNumbers(): () => number {
   let draws = 0;

@@ -9,11 +9,14 @@ import { Scheduler, settle } from '../../../src/testing/sim/scheduler.js';
 export const TIMEOUT = 1_000;
 const EPOCH = Date.UTC(2030, 0);
 
-/** What happens to one call. An infinite delay loses the request or the reply. */
+/**
+ * What happens to one call from a replica to the shared record. An infinite delay loses the request or the
+ * reply.
+ */
 export interface Fate {
   readonly requestMs?: number;
   readonly replyMs?: number;
-  /** Whether the call rejects, before or after it takes effect. */
+  /** If set, the call rejects. The value says whether it rejects before or after it has taken effect. */
   readonly fails?: 'before' | 'after';
 }
 
@@ -88,7 +91,7 @@ export class SimProcess {
 
 /**
  * Runs replicas on virtual time. After every event it asserts that there is at most one leader, and that
- * tokens only increase.
+ * fencing tokens only increase.
  */
 export class ReplicaCluster {
   readonly scheduler = new Scheduler();

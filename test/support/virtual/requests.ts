@@ -26,7 +26,10 @@ export function beat(ip: string, term: number): RaftRequest {
   };
 }
 
-/** A coalesced heartbeat. By default, it is the first one from b:1, which leads the group `g0` in term 1. */
+/**
+ * A coalesced heartbeat. By default, it is the first heartbeat from host B, and says that host B leads the
+ * group `g0` in term 1.
+ */
 export function beats(fields: Partial<Beats> = {}): RaftRequest {
   return {
     type: 'beats',

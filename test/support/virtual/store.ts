@@ -11,7 +11,7 @@ export class HangingSaves {
   hangs = false;
   #hanging: { readonly done: () => void; readonly failed: (cause: unknown) => void }[] = [];
 
-  /** Calls `commit` and resolves. While `hangs` is set, both wait until `release()` is called. */
+  /** Calls `commit`, and then resolves. If `hangs` is set, first waits until `release()` is called. */
   protected whenReleased(commit: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = (): void => {
@@ -44,8 +44,9 @@ export class TestStore extends HangingSaves implements RaftStore {
   openFault: Fault | null = null;
   saveFault: Fault | null = null;
   closeFault: Fault | null = null;
-  /** If set, `open()` waits for `openGate`, and `close()` waits for `closeGate`. */
+  /** If set, `open()` waits for this promise. */
   openGate: Promise<void> | null = null;
+  /** If set, `close()` waits for this promise. */
   closeGate: Promise<void> | null = null;
   opens = 0;
   closes = 0;

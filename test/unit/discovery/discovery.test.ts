@@ -6,8 +6,8 @@ import { afterEach, expect, test } from 'vitest';
 import { cleanups, rejection } from '../../support/transports/http.js';
 
 /**
- * A `Discovery` whose lookups return `peers`, or throw if that is an error. It records the events that are
- * emitted.
+ * A `Discovery` whose lookups return `peers`. If `peers` is an error, the lookups throw it instead. It
+ * records the events that are emitted.
  */
 class FakeSource {
   peers: readonly (string | FoundPeer)[] | Error;
@@ -42,7 +42,7 @@ test('uses a plain string as both node id and address', async () => {
   expect(source.discovery.address('c')).toBe('');
 });
 
-test('emits found only when the result changes', async () => {
+test('emits the `found` event only when the lookup result changes', async () => {
   const source = new FakeSource(['a:1']);
   await source.lookUp();
   source.peers = [{ ip: 'a:1', address: 'a:2' }];

@@ -35,7 +35,7 @@ test('prints nothing if there is an error listener, or after close', async () =>
   expect(printed).toEqual([]);
 });
 
-test('prints the failure of a found listener', async () => {
+test('prints the error of a listener for the `found` event', async () => {
   discover(async () => ['a']).on('found', () => Promise.reject(new Error('broken')));
   await vi.advanceTimersByTimeAsync(0);
   expect(printed).toEqual([expect.stringMatching(/LISTENER_FAILED.*broken/)]);
@@ -73,7 +73,7 @@ test.each([2 ** 31 - 1, 2 ** 31, 2 ** 33])('honors a refreshMs of %i', async (re
   expect(find).toHaveBeenCalledTimes(2);
 });
 
-test('follow warns once about a membership change that keeps failing', async () => {
+test('follow() warns once about a membership change that keeps failing', async () => {
   const node = new RaftNode({ ip: 'a', registry: true, leaderTimeoutMs: 10_000 });
   vi.spyOn(node, 'addPeer').mockRejectedValue(new Error('ECONNREFUSED'));
   const warnings: string[] = [];

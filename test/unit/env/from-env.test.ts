@@ -68,7 +68,7 @@ describe.each([
     await expect(create(options()).start()).rejects.toMatchObject({ code });
   });
 
-  test('waits for that process under pm2, and then runs a job that was registered meanwhile', async () => {
+  test('waits under pm2 for the other process to stop, and then runs a job that was registered meanwhile', async () => {
     const { node, outcome } = await waitingWorker();
     const ran = new Promise((resolve) => node.whileLeader(resolve));
     await old.stop();

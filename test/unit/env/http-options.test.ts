@@ -23,7 +23,7 @@ const NAMED = { MEMBERS: 'a,b', ADDRESS: 'a' };
 const address = (id: string) => `${id}:1`;
 
 test.each([
-  ['mapped addresses', NAMED, { address }],
+  ['an http.address function', NAMED, { address }],
   ['a shared server', REMOTE, { server: createServer() }],
   ['TLS without client certificates', REMOTE, { tls: { ...MUTUAL_TLS, requestCert: false } }],
   ['TLS that accepts any certificate', REMOTE, { tls: { ...MUTUAL_TLS, rejectUnauthorized: false } }],
@@ -42,18 +42,21 @@ test.each([
   expect(() => create(env, { http })).toThrow(`RAFTBEAT_SECRET is required because ${reason}.`);
 });
 
-test('requires no secret with mapped addresses if the node listens on loopback', () => {
+test('requires no secret with an http.address function if the node listens on loopback', () => {
   expect(create({ ...NAMED, BIND: '127.0.0.1' }, { http: { address } }).ip).toBe('a');
 });
 
 test.each([
   ['2', ["ignoring RAFTBEAT_BIND because the node shares the application's server"]],
   ['', []],
-])('with http.server, warns about RAFTBEAT_BIND only if it is set (%j)', (RAFTBEAT_BIND, messages) => {
-  const env = { RAFTBEAT_MEMBERS: '127.0.0.1:1', RAFTBEAT_BIND };
-  const { warnings } = readSettings(env, { http: { server: createServer() } });
-  expect(warnings.map(({ message }) => message)).toEqual(messages);
-});
+])(
+  'with http.server, warns about RAFTBEAT_BIND only if the variable is set (its value: %j)',
+  (RAFTBEAT_BIND, messages) => {
+    const env = { RAFTBEAT_MEMBERS: '127.0.0.1:1', RAFTBEAT_BIND };
+    const { warnings } = readSettings(env, { http: { server: createServer() } });
+    expect(warnings.map(({ message }) => message)).toEqual(messages);
+  },
+);
 
 test('requires no secret with mutual TLS', () => {
   expect(create(REMOTE, { http: { tls: MUTUAL_TLS } }).ip).toBe('a:1');

@@ -38,7 +38,7 @@ test('named nodes find each other through http.address, and use the secrets from
   await expect.poll(problem).toBe('UNAUTHORIZED');
 });
 
-test('RAFTBEAT_BIND and http.bind each override a part of a mapped address', async () => {
+test('RAFTBEAT_BIND can override the port, and http.bind the host, of the address that http.address returns', async () => {
   const [address = ''] = await freeAddresses(1);
   const env = { MEMBERS: 'a', ADDRESS: 'a', BIND: `127.0.0.2:${address.split(':')[1]}` };
   const http = { address: () => '127.0.0.3:1', bind: { host: '127.0.0.1' } };
@@ -46,7 +46,7 @@ test('RAFTBEAT_BIND and http.bind each override a part of a mapped address', asy
   expect(await stateAt(address)).toMatchObject({ ip: 'a' });
 });
 
-test('http.server shares a port, and RAFTBEAT_BIND is then reported as ignored', async () => {
+test('with http.server, the node shares the port of the application, and warns that RAFTBEAT_BIND is ignored', async () => {
   const [address = ''] = await freeAddresses(1);
   const server = createServer((_, response) => response.end('app'));
   await once(server.listen(Number(address.split(':')[1]), '127.0.0.1'), 'listening');

@@ -15,8 +15,8 @@ const braced = (name: string) => `\${${name}}`;
 const warningsOf = (env: object, given = {}) => readSettings({ ...NODE, ...env }, given).warnings;
 
 /**
- * Returns the names that `node --env-file` can give to the first variable of a file that starts with a byte
- * order mark.
+ * If an env file starts with a byte order mark, `node --env-file` includes the mark in the name of the first
+ * variable. Returns the forms that `name` can take as a result.
  */
 const markedNames = (name: string) =>
   ['', 'export ', 'export  ', '  ', '# billing\n', '\n# billing\n\n'].map(
@@ -24,13 +24,13 @@ const markedNames = (name: string) =>
   );
 
 describe('a byte order mark', () => {
-  test.each(markedNames('RAFTBEAT_MEMBERS'))('is ignored in %j', (name) => {
+  test.each(markedNames('RAFTBEAT_MEMBERS'))('is ignored in the variable name %j', (name) => {
     const env = { [name]: '127.0.0.1:1,127.0.0.1:2', RAFTBEAT_ADDRESS: '127.0.0.1:2' };
     expect(readSettings(env, {}).options.members).toEqual(['127.0.0.1:1', '127.0.0.1:2']);
     expect(ignoredVariables(env)).toEqual([]);
   });
 
-  test('does not let the file override the environment', () => {
+  test('in an env file does not let that file override a variable that is already set', () => {
     const env = {
       '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
       '\uFEFFRAFTBEAT_BIND': '2',
@@ -41,20 +41,23 @@ describe('a byte order mark', () => {
     expect(ignoredVariables(env)).toEqual([]);
   });
 
-  test.each(markedNames('RAFTBEAT_DATA_DIR'))('leaves the store where it is with %j, and warns', (name) => {
-    const env = { [name]: '/data' };
-    expect(readSettings(env, {}).options.store).toMatchObject({ path: resolve('.raftbeat/raft-local') });
-    expect(ignoredVariables(env)).toEqual([
-      {
-        code: 'UNKNOWN_OPTION',
-        message: expect.stringMatching(
-          /^ignoring RAFTBEAT_DATA_DIR because .*byte order mark.*move the store/,
-        ),
-      },
-    ]);
-  });
+  test.each(markedNames('RAFTBEAT_DATA_DIR'))(
+    'in the variable name %j causes a warning, and the store stays in the default directory',
+    (name) => {
+      const env = { [name]: '/data' };
+      expect(readSettings(env, {}).options.store).toMatchObject({ path: resolve('.raftbeat/raft-local') });
+      expect(ignoredVariables(env)).toEqual([
+        {
+          code: 'UNKNOWN_OPTION',
+          message: expect.stringMatching(
+            /^ignoring RAFTBEAT_DATA_DIR because .*byte order mark.*move the store/,
+          ),
+        },
+      ]);
+    },
+  );
 
-  test.each(['RAFTBEAT_SECRET', 'NODE_ENV'])('is reported for %s', (name) => {
+  test.each(['RAFTBEAT_SECRET', 'NODE_ENV'])('before the variable name %s causes a warning', (name) => {
     expect(ignoredVariables({ [`\uFEFF${name}`]: SECRET })).toEqual([
       { code: 'UNKNOWN_OPTION', message: expect.stringMatching(`^ignoring ${name} because .*without it$`) },
     ]);

@@ -40,7 +40,7 @@ test('accepts trailing commas in and after a JSON array of member objects', () =
 });
 
 test.each(['[{"ip": "a:1"', '{"ip": "a:1"}', '[{"ip": "a:1", "priority": -1}]', '[{}]'])(
-  'names the variable that holds %s',
+  'names the variable in the error for the invalid member list %s',
   (text) => {
     expect(() => parseMembers('LIST', text)).toThrow(/^LIST/);
   },

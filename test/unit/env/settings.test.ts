@@ -55,13 +55,16 @@ test.each([
   [{ NODE_ENV: 'preproduction' }, {}],
   [{ NODE_ENV: 'production-like' }, {}],
   [{}, { registry: true }],
-])('runs alone with a warning when there are no members, given %j and the options %j', (env, given) => {
-  const { options, warnings } = readSettings(env, given);
-  expect([options.members, warnings.map(({ code }) => code)]).toEqual([['local'], ['NO_MEMBERS']]);
-});
+])(
+  'runs as a single node with a warning when there are no members (environment: %j, options: %j)',
+  (env, given) => {
+    const { options, warnings } = readSettings(env, given);
+    expect([options.members, warnings.map(({ code }) => code)]).toEqual([['local'], ['NO_MEMBERS']]);
+  },
+);
 
 test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
-  'opens no port for the single node %j',
+  'opens no port for a single node (options: %j)',
   (given) => {
     expect(read({}, given)).toMatchObject({ ip: 'laptop', members: ['laptop'] });
     expect(readSettings({}, given).options.transport).toBeUndefined();
@@ -105,7 +108,7 @@ test.each([
   ['a:1,b:1', { HOSTNAME: 'b', NODE_APP_INSTANCE: '0' }, 'b:1'],
   ['a:1,b:1', { HOSTNAME: 'a', RAFTBEAT_ADDRESS: 'b' }, 'b:1'],
   ['http://a:1/,http://b:1', { RAFTBEAT_ADDRESS: '"http://B:1/",' }, 'b:1'],
-])('finds its own address in the members %s given %j', (RAFTBEAT_MEMBERS, env, ip) => {
+])('finds its own address in the member list %s (environment: %j)', (RAFTBEAT_MEMBERS, env, ip) => {
   expect(read({ RAFTBEAT_MEMBERS, RAFTBEAT_SECRET, ...env }).ip).toBe(ip);
 });
 
@@ -128,7 +131,7 @@ test.each([
   ['RAFTBEAT_BIND', { ...CLUSTER, RAFTBEAT_BIND: 'b:70000' }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '10.000' }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '5' }],
-])('names %s in the error for %j', (name, env) => {
+])('names %s in the error for the environment %j', (name, env) => {
   expect(() => read(env)).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
   );
@@ -142,11 +145,11 @@ test.each([
   expect(() => read(env)).toThrow(reason);
 });
 
-test('requires RAFTBEAT_ADDRESS to join a running registry', () => {
+test('requires RAFTBEAT_ADDRESS to join a running cluster that has the registry enabled', () => {
   expect(() => read({ RAFTBEAT_MEMBERS: '[]' }, { registry: true })).toThrow(/^RAFTBEAT_ADDRESS is required/);
 });
 
-test('joins a running registry as an observer when the member list is []', () => {
+test('with the registry enabled, joins a running cluster as an observer if the member list is []', () => {
   const env = { ...CLUSTER, NODE_ENV: 'production', RAFTBEAT_MEMBERS: '[]' };
   expect(read(env, { registry: true }).members).toEqual([{ ip: 'b:1', observer: true }]);
 });
@@ -164,9 +167,12 @@ test.each([
   ['billing-0', ':2', '::', 2],
   ['127.0.0.1', '2', '127.0.0.1', 2],
   ['127.0.0.1', '7002', '127.0.0.1', 7_002],
-])('binds %s:1 with RAFTBEAT_BIND=%s to %s port %d', (own, bind, host, port) => {
-  expect(resolveBind({ host: own, port: 1 }, bind)).toEqual({ host, port });
-});
+])(
+  'with the address %s:1 and RAFTBEAT_BIND=%s, a node listens on host %s, port %d',
+  (own, bind, host, port) => {
+    expect(resolveBind({ host: own, port: 1 }, bind)).toEqual({ host, port });
+  },
+);
 
 test.each([
   ['RAFTBEAT_ADRESS', 'mean RAFTBEAT_ADDRESS'],

@@ -48,7 +48,7 @@ const counts = (hosts: readonly HostLoad[]) => hosts.map(({ count }) => count);
 const leading = (...each: readonly number[]): readonly HostLoad[] => each.map((count) => ({ count }));
 
 describe('planned leadership transfers', () => {
-  test('give every host its share when all hosts execute them concurrently', () => {
+  test('spread the groups evenly when all hosts execute their transfers concurrently', () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
     fc.assert(
       fc.property(hosts, (each) => {
@@ -112,14 +112,14 @@ describe('planned leadership transfers', () => {
     ]);
   });
 
-  test('target only stable hosts', () => {
+  test('target only hosts that have been responsive for long enough', () => {
     expect(counts(afterTransfers([{ count: 9 }, { count: 0, isStable: false }, { count: 1 }]))).toEqual([
       5, 0, 5,
     ]);
     expect(transfersOf([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
-  test('skip groups that are saving, or that the receiver has not confirmed', () => {
+  test('skip a group that is saving its state, or whose leader the target host has not yet confirmed', () => {
     const steady = [new RemoteFollower(B)];
     const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupDriver);
     steady[0]!.unconfirmed.add(led[1]!);

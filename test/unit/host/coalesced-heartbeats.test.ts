@@ -10,7 +10,7 @@ import { beats, peer } from '../../support/virtual/requests.js';
 checkHosts();
 
 describe('a coalesced heartbeat', () => {
-  test("is answered with the list version and each group's rejection", async () => {
+  test("is answered with the receiver's version of the group list, and with the groups that the receiver rejected", async () => {
     const hosts = new HostCluster();
     await hosts.start();
     const led = [
@@ -55,7 +55,7 @@ describe('a coalesced heartbeat', () => {
       expect(hosts.group(A, 'g0').leader).toMatchObject({ ip: B, term: 1 });
     });
 
-    test('skips groups that a later heartbeat removes from the list', async () => {
+    test('is not applied to a group that a later heartbeat has meanwhile removed from the group list', async () => {
       const hosts = new HostCluster();
       const answer = await sent(hosts);
       void hosts.network.receive(A, beats({ since: 1, version: 2, led: [], unled: ['g0'] }));

@@ -6,8 +6,9 @@ import { beat, candidate, leaderOf } from '../../support/core/helpers.js';
 import { SEED } from '../../support/messages.js';
 
 /**
- * Checks the property that CoalescedHeartbeats relies on. A core that receives only the latest heartbeat or
- * replies, just before its next input or deadline, behaves like one that received them all on arrival.
+ * Checks the property that CoalescedHeartbeats relies on. A host may defer the heartbeats and replies for a
+ * core, and deliver only the latest ones just before the core's next input or deadline. The core must then
+ * behave as if it had received every message on arrival.
  */
 
 type From = typeof B | typeof C;
@@ -47,7 +48,7 @@ const other = fc.oneof(
   fc.record({ ...common, does: fc.constant('failed' as const), terms }),
   fc.record({ ...common, does: fc.constant('gain' as const), ms: fc.nat(L) }),
 );
-/** Generates up to 60 steps, of which about five in six come from `news`. */
+/** Generates up to 60 steps. About five in six of them are drawn from the generator `news`. */
 function stepsOf(news: fc.Arbitrary<Step>): fc.Arbitrary<readonly Step[]> {
   return fc.array(fc.oneof({ weight: 5, arbitrary: news }, { weight: 1, arbitrary: other }), {
     maxLength: 60,
@@ -197,8 +198,8 @@ class Pair {
   }
 
   /**
-   * Delivers a heartbeat or reply to the eager core, which must produce no output, and defers it for the lazy
-   * core.
+   * Delivers a heartbeat or reply to the eager core, and defers it for the lazy core. The eager core must
+   * produce no output.
    */
   #defer(from: From, input: Input): void {
     if (this.#deferred.has(from)) this.skipped++;

@@ -131,7 +131,7 @@ describe('groups that start simultaneously', () => {
       'three hosts and two observers',
       [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
     ],
-  ])('campaign in batches, so that their elections do not time out: %s', async (_, members) => {
+  ])('campaign in batches, so that their elections do not time out (cluster: %s)', async (_, members) => {
     const hosts = new HostCluster(members, { groups: GROUPS });
     const peaks = watch(hosts);
     await hosts.start();

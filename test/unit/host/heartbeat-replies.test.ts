@@ -11,7 +11,10 @@ describe('a reply to a coalesced heartbeat', () => {
     ...fields,
   });
 
-  /** Returns a follower that has acknowledged version 5, in a heartbeat that was sent at time 10. */
+  /**
+   * Returns a follower that has acknowledged a heartbeat. The heartbeat was sent at time 10, with version 5
+   * of the group list.
+   */
   function acknowledged(): RemoteFollower {
     const host = new RemoteFollower(A);
     expect(host.onReply(answer({}), 5, 20)).toBe(true);
@@ -19,14 +22,14 @@ describe('a reply to a coalesced heartbeat', () => {
     return host;
   }
 
-  test('counts only if its version matches and it is not older than the last acknowledgement', () => {
+  test('counts as an acknowledgement only if it has the expected group list version and is not older than the last acknowledgement', () => {
     expect(acknowledged().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
     expect(acknowledged().onReply(answer({ sentAt: 9 }), 5, 21)).toBe(false);
   });
 
-  test('updates the known list version, unless it arrives out of order', () => {
+  test('updates the group list version that is recorded for the follower, unless the reply arrives out of order', () => {
     const host = acknowledged();
     host.onReply(answer({ sentAt: 11, version: 3 }), 5, 21);
     expect(host.version).toBe(3);
@@ -34,14 +37,14 @@ describe('a reply to a coalesced heartbeat', () => {
     expect(host.version).toBe(3);
   });
 
-  test('updates the version if it comes from a new process, but never counts for an older heartbeat', () => {
+  test('from a restarted follower updates the recorded group list version, but does not count as an acknowledgement if it answers an older heartbeat', () => {
     const host = acknowledged();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);
     expect(acknowledged().onReply(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
   });
 
-  test('tracks how long the host has been responsive', () => {
+  test('is used to track how long the replying host has been responsive', () => {
     const host = acknowledged();
     expect(host.upSince).toBe(20);
     host.onReply(answer({ sentAt: 30 }), 5, 31);

@@ -16,8 +16,8 @@ async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] =
   await hosts.advance(10 * L);
   for (const { events } of hosts.sites) events.length = 0;
   /**
-   * Returns the groups for which `ip` has lost A as leader. It reads only events, because querying an idle
-   * group would wake it.
+   * Returns the groups in which the host `ip` has emitted `leaderLost` for host A. It reads only events,
+   * because querying an idle group would wake it.
    */
   const lostAt = (ip: string) =>
     led.filter((name) => hosts.site(ip).events.some((event) => event.startsWith(`${name} leaderLost ${A}`)));
@@ -54,7 +54,7 @@ test.each([
   expect(lostAt(A)).toEqual(led);
 });
 
-test('an idle group loses its lease when the other hosts leave it but still acknowledge other groups', async () => {
+test('the leader of an idle group loses its lease when the other hosts leave that group, even though they still acknowledge other groups', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   await Promise.all([B, C].map((ip) => hosts.group(ip, led[0]).leave()));
   const acknowledged = hosts.sent(A, 'beats').at(-1)!;

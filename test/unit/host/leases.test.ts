@@ -5,7 +5,7 @@ import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
-/** Returns balanced hosts, the host B, and the groups that B leads. */
+/** Returns a cluster with balanced leadership, its host B, and the groups that host B leads. */
 async function balancedHosts(
   groups = 6,
 ): Promise<{ readonly hosts: HostCluster; readonly site: Site; readonly led: readonly string[] }> {
@@ -113,7 +113,7 @@ describe('replies that arrive after lease expiry', () => {
       from === B && to === C && type === 'beats' ? { does: 'carry', replyMs: 20 } : null,
     );
     await hosts.advance(50);
-    // Make the jump while C's reply to the latest heartbeat is in flight.
+    // Make the wall clock jump while host C's reply to the latest heartbeat is in flight.
     await hosts.until(() => hosts.sent(B, 'beats').at(-1)!.at === hosts.now);
     await hosts.advance(2);
     expect(hosts.network.answered.at(-1)).toMatchObject({ from: C, to: B, at: hosts.now - LATENCY });

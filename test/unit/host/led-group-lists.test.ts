@@ -66,7 +66,7 @@ describe('the list of groups that a host leads', () => {
 });
 
 describe("a follower's copy of the list of groups that another host leads", () => {
-  /** Returns a copy at version 3, in which the groups a and b are confirmed. */
+  /** Returns a follower's copy of the list at version 3, in which the groups `a` and `b` are confirmed. */
   function confirmedCopy(): RemoteLeader {
     const host = new RemoteLeader(A);
     expect(host.applyChanges(beats({ version: 3, led: led('a', 'b') }), (group) => group)).toBe(true);
@@ -74,7 +74,10 @@ describe("a follower's copy of the list of groups that another host leads", () =
     return host;
   }
 
-  /** Applies a heartbeat, and returns the resulting list with its detached and unconfirmed groups. */
+  /**
+   * Applies a heartbeat. Returns the resulting list, the groups that were passed to the `detach` callback,
+   * and the groups that are still unconfirmed.
+   */
   function apply(host: RemoteLeader, fields: Partial<Beats>) {
     const left: string[] = [];
     const counts = host.applyChanges(beats(fields), (group) => {
@@ -85,7 +88,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     return { counts, left, terms, unconfirmed: [...host.unconfirmed], version: host.version };
   }
 
-  test('keeps each group unconfirmed until its core accepts a heartbeat', () => {
+  test('marks a group as unconfirmed until the core of that group accepts a heartbeat', () => {
     const host = new RemoteLeader(A);
     expect(apply(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
@@ -106,7 +109,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('detaches only the groups that change', () => {
+  test('calls the `detach` callback only for the groups that a heartbeat changes', () => {
     const change = { since: 3, version: 6, led: [{ group: 'b', term: 2 }, ...led('c')], unled: ['a'] };
     expect(apply(confirmedCopy(), change)).toEqual({
       counts: true,

@@ -28,7 +28,7 @@ describe('RaftHost.stop()', () => {
     expect(rest.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test("ends the whileLeader and waitForLeader calls of every group, and aborts the jobs' signals", async () => {
+  test("settles the whileLeader and waitForLeader calls of every group, and aborts the jobs' signals", async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader } = hosts.rolesOf('g0');
@@ -47,7 +47,7 @@ describe('RaftHost.stop()', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('rejects pending elect() calls, and aborts the signal of a resolved one', async () => {
+  test('rejects pending elect() calls, and aborts the signal that an earlier elect() call returned', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
@@ -118,7 +118,7 @@ describe('RaftHost.stop()', () => {
 });
 
 describe('a restarted host', () => {
-  test('regains its share of the groups after being responsive for two election timeouts', async () => {
+  test('leads an equal share of the groups again after being responsive for two election timeouts', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const site = hosts.site(A);
@@ -132,7 +132,7 @@ describe('a restarted host', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test('regains its share of the groups even if its peers have groups without a quorum', async () => {
+  test('leads an equal share of the groups again even if its peers have groups without a quorum', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     for (const { ip, raft, store } of hosts.sites) {
       for (let at = 0; at < 300; at++) {

@@ -23,7 +23,7 @@ describe.each(Object.entries(CALLBACKS))(
       await settle();
       void raft.group('g0').leave();
       await hosts.advance(3 * L);
-      // Return leadership to the host if it has rejoined, so that a new job can run.
+      // If the host has rejoined the group, give leadership back to that host, so that a new job can run.
       const other = hosts.group(raft.ip === A ? B : A);
       if (other.isLeader()) other.resign().catch(() => {});
       await hosts.advance(3 * L);

@@ -74,7 +74,7 @@ describe('a group that is left and then reopened', () => {
     await hosts.until(() => again.leader !== null);
   });
 
-  test('gets a new object once leave() completes, even after repeated calls', async () => {
+  test('is a new RaftGroup object once leave() has completed, even if leave() was called twice', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { leader } = hosts.rolesOf('g0');
@@ -85,7 +85,7 @@ describe('a group that is left and then reopened', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('stays inactive after being left during start(), unless it is reopened', async () => {
+  test('during start() becomes active, whereas a group that is only left stays inactive', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
     const { shut, open } = gate();

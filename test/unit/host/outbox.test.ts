@@ -117,7 +117,7 @@ test('a dead host gets only periodic heartbeats, however many groups are elected
   expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
 });
 
-test('groups wait for capacity on a slow host rather than send vote requests only to a dead host', async () => {
+test('groups delay their elections until a slow host can take more requests, instead of requesting votes only from a dead host', async () => {
   const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
   await hosts.start();

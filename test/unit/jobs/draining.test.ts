@@ -14,7 +14,7 @@ const handoverOf = (running: RunningJobs) =>
     { ip: 'a', clock: frozen, handoverMs: 60_000, timing: resolveTiming() },
   );
 
-test('a handover skips the job that requested it only while that request is pending', async () => {
+test('a handover does not wait for the job that requested it, but only as long as the request is pending', async () => {
   const running = new RunningJobs(frozen);
   await running.run(async () => {
     const call = running.exemptCaller(Promise.resolve());
@@ -32,7 +32,7 @@ test('a node still waits for its own job when that job stops another node', asyn
   });
 });
 
-test('a handover finishes only after its last transfer', async () => {
+test('a handover does not finish until every leadership transfer that it started has ended', async () => {
   const handover = handoverOf(new RunningJobs(frozen));
   const finished = vi.fn();
   handover.beginTransfer();

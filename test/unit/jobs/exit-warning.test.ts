@@ -22,7 +22,10 @@ async function stopDuringJob(raft: Elector & { stop(): Promise<void> }): Promise
   };
 }
 
-/** Returns a function that calls the `exit` listeners added from now on, and returns who they warn about. */
+/**
+ * Watches for `exit` listeners that are added from now on. The returned function calls these listeners, and
+ * returns the names in their warnings.
+ */
 function watchExit(): () => readonly string[] {
   const earlier = process.listeners('exit');
   return () => {
@@ -36,7 +39,7 @@ function watchExit(): () => readonly string[] {
   };
 }
 
-test('exiting warns while a single handover waits for a job, and not afterwards', async () => {
+test('a process that exits prints a warning while a handover is waiting for a job, but not after the handover', async () => {
   const exit = watchExit();
   const listeners = process.listenerCount('exit');
   const finish = await stopDuringJob(new RaftNode({ ip: 'a', ...TIMING }));
@@ -45,7 +48,7 @@ test('exiting warns while a single handover waits for a job, and not afterwards'
   expect([exit(), process.listenerCount('exit')]).toEqual([[], listeners]);
 });
 
-test('exiting warns once about each handover that is still waiting', async () => {
+test('a process that exits prints one warning for each handover that is still waiting', async () => {
   const exit = watchExit();
   const finishA = await stopDuringJob(new RaftNode({ ip: 'a', ...TIMING }));
   const finishB = await stopDuringJob(new RaftNode({ ip: 'b', ...TIMING }));

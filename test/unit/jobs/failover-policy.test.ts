@@ -17,20 +17,25 @@ test.each([
   { failedAfter: 30, needs: 60 },
   { failedAfter: 1_000, needs: 600 },
 ])(
-  'after a failure at $failedAfter s, a run counts as successful beyond $needs s',
+  'after a run that failed after $failedAfter s, the next run must last more than $needs s to count as successful',
   ({ failedAfter, needs }) => {
     const results = [needs * L, needs * L + 1].map((ms) => isGoodRun(ms, failedAfter * L, timing));
     expect(results).toEqual([false, true]);
   },
 );
 
-describe('a round of turns at a failing job', () => {
+describe('a failover round, in which each node tries a failing job once,', () => {
   const takenIn = (turns: Turns) => [A, B, C].filter((ip) => turns.has(ip));
 
   test.each([
     ['continues after a peer has led briefly', B, 20 * L, [A, B, C]],
-    ['starts again after a peer has led for long', B, 21 * L, [C]],
-    ['continues after this node has led for long, because it knows how its job did', A, 21 * L, [A, C]],
+    ['starts over after a peer has led for a long time', B, 21 * L, [C]],
+    [
+      'continues after this node has led for a long time, because this node knows whether its own job succeeded',
+      A,
+      21 * L,
+      [A, C],
+    ],
   ])('%s', (_, previous, ledMs, taken) => {
     const turns = new Turns(A, timing);
     turns.onFailure(0, true);
@@ -40,8 +45,8 @@ describe('a round of turns at a failing job', () => {
   });
 
   test.each([
-    ['starts again at the first failure', true, [A]],
-    ['continues at a repeated failure', false, [A, B]],
+    ['starts over when the job fails for the first time since its last success', true, [A]],
+    ['continues when the job fails again', false, [A, B]],
   ])('%s', (_, isFirst, taken) => {
     const turns = new Turns(A, timing);
     turns.onLeader(B, 0);
@@ -51,7 +56,7 @@ describe('a round of turns at a failing job', () => {
 });
 
 describe('the successor of a leader whose job has failed', () => {
-  test('is the peer that led longest ago', () => {
+  test('is the peer that was the leader least recently', () => {
     const { owner, failover } = newFailover();
     owner.successors = [B, C, D];
     for (const ip of [B, C, D, B, A]) failover.onLeader(ip);
@@ -67,7 +72,7 @@ describe('the successor of a leader whose job has failed', () => {
     expect(owner.transfers).toEqual([C]);
   });
 
-  test('is a peer that has restarted since its turn, in preference to one on which the job still fails', () => {
+  test('is a peer that has restarted since it last led, rather than a peer on which the job still fails', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, C, A]) failover.onLeader(ip);
     owner.peersWithFailedJob.add(B);
@@ -76,8 +81,8 @@ describe('the successor of a leader whose job has failed', () => {
   });
 });
 
-describe('a failover for a job with retry', () => {
-  test('does not happen once the job has failed on every peer in this round', () => {
+describe('a failover for a job with the `retry` option', () => {
+  test('does not happen once every peer has tried the job and failed', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, C]) {
       expect(failover.tryBegin(owner)).toBe(true);
@@ -102,8 +107,8 @@ describe('a failover for a job with retry', () => {
   });
 });
 
-describe('a re-elected leader whose job failed without retry', () => {
-  test('hands over after one timeout, and then after 20, 40 and 80 more', async () => {
+describe('a re-elected leader whose job failed without the `retry` option', () => {
+  test('hands over after one election timeout, and then at intervals of 20, 40 and 80 election timeouts', async () => {
     const { owner, world, failover } = newFailover();
     failover.onLeader(A);
     const times: number[] = [];
@@ -112,7 +117,7 @@ describe('a re-elected leader whose job failed without retry', () => {
     expect(times).toEqual([1, 21, 61, 141]);
   });
 
-  test('hands over without that delay after a new failure', async () => {
+  test('skips the backoff between handovers if the job has failed again', async () => {
     const { owner, world, failover } = newFailover();
     failover.onLeader(A);
     await world.advance(L);

@@ -246,8 +246,8 @@ test('an error without a listener is printed once per cause, with its code and a
   expect(printed[0]).toMatch(/^raftbeat a:1: STORE_FAILED: the store could not save term 7\. What to do: /);
 });
 
-describe.each(PEER_CLUSTERS)('%s: a job that failed without retry', (_, create) => {
-  test('is reported until the same code is registered again', async () => {
+describe.each(PEER_CLUSTERS)('%s: a job that failed without the `retry` option', (_, create) => {
+  test('is reported as a fault until a function with the same source code is registered', async () => {
     const { world, leader, others, untilFailover, warnings } = await startCluster(create(2));
     const faults = () => leader.service.metrics().health.jobFaults.map(({ state }) => state);
     const errors: string[] = [];
@@ -262,7 +262,7 @@ describe.each(PEER_CLUSTERS)('%s: a job that failed without retry', (_, create) 
     void others[0].raft.resign();
     await world.advance(4 * L);
     expect([faults(), warnings]).toEqual([['failed'], ['JOB_NOT_RUNNING']]);
-    // The second job may be a fallback, so it is left to run.
+    // The node stays the leader, because its second job may be a fallback for the failed job.
     expect([leader.raft.isLeader(), errors]).toEqual([true, []]);
 
     register(false);
@@ -274,18 +274,21 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
   test.each([
     ['is late', L / 2],
     ['times out', 2 * L],
-  ])('stays the leader if it is re-elected while the reply to its own transfer %s', async (_, delayMs) => {
-    const cluster = create(2);
-    const { world, leader, others } = await startCluster(cluster);
-    delayTransferReplies(cluster.network, () => delayMs);
-    const signals: AbortSignal[] = [];
-    void leader.raft.whileLeader(({ signal }) => signals.push(signal));
-    void others[0].raft.whileLeader(fail, { retry: true });
-    await settle();
-    leader.raft.resign().catch(() => {});
-    await world.advance(2 * L);
-    expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
-  });
+  ])(
+    'stays the leader if it resigns and is re-elected while the reply to its transfer request %s',
+    async (_, delayMs) => {
+      const cluster = create(2);
+      const { world, leader, others } = await startCluster(cluster);
+      delayTransferReplies(cluster.network, () => delayMs);
+      const signals: AbortSignal[] = [];
+      void leader.raft.whileLeader(({ signal }) => signals.push(signal));
+      void others[0].raft.whileLeader(fail, { retry: true });
+      await settle();
+      leader.raft.resign().catch(() => {});
+      await world.advance(2 * L);
+      expect(signals.map(({ aborted }) => aborted)).toEqual([true, false]);
+    },
+  );
 
   test('does not hand a failing job to a peer that is down', async () => {
     const { world, leader, others, until } = await startCluster(create(3));
@@ -296,7 +299,7 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
   });
 });
 
-test('a failing job moves to another node under the Nacos rules, which have no transfer', async () => {
+test('a failing job moves to another node even under the Nacos rules, which have no leadership transfer', async () => {
   let draws = 0;
   const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.618) % 1 });
   const { leader } = await cluster.elect();

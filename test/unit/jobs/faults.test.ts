@@ -17,7 +17,7 @@ function loneLeader(handoverMs?: number): FakeOwner {
   return owner;
 }
 
-describe('the fault of a job that failed without retry', () => {
+describe('the fault of a job that failed without the `retry` option', () => {
   test("is cleared by aborting the job's signal", async () => {
     const owner = loneLeader();
     const controller = new AbortController();
@@ -27,14 +27,14 @@ describe('the fault of a job that failed without retry', () => {
     expect(owner.faults).toEqual([]);
   });
 
-  test('is cleared by a stop', async () => {
+  test('is cleared when the node stops', async () => {
     const owner = loneLeader();
     await owner.runner.whileLeader(fail).catch(() => {});
     owner.runner.onStopped();
     expect(owner.faults).toEqual([]);
   });
 
-  test('is the only one cleared when that job is registered again, even if another has the same source', async () => {
+  test('is cleared when the job is registered again, while another failed job with the same source code keeps its fault', async () => {
     const owner = loneLeader();
     const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
     await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
@@ -44,7 +44,7 @@ describe('the fault of a job that failed without retry', () => {
     expect(owner.runner.faults()).toMatchObject([{ message: expect.stringContaining('first') }]);
   });
 
-  test('is cleared by a function with the same source and another name', async () => {
+  test('is cleared by registering a function with the same source code but a different name', async () => {
     const owner = loneLeader();
     const before = () => fail();
     const after = () => fail();
@@ -55,8 +55,8 @@ describe('the fault of a job that failed without retry', () => {
   });
 });
 
-describe('the fault of a job with retry', () => {
-  test('lasts for ten backoffs on a follower, which meanwhile avoids leadership', async () => {
+describe('the fault of a `retry` job', () => {
+  test('lasts for ten times the retry backoff on a follower, and the follower avoids leadership during that time', async () => {
     const owner = loneLeader();
     void owner.runner.whileLeader(fail, { retry: true });
     await settle();
@@ -81,7 +81,7 @@ describe('the fault of a job with retry', () => {
   });
 });
 
-describe('a job with retry that fails again after a short run', () => {
+describe('a `retry` job that fails again after a short run', () => {
   async function failingAfter(ms: number) {
     const owner = loneLeader();
     const starts: number[] = [];
@@ -113,7 +113,7 @@ describe('a job with retry that fails again after a short run', () => {
   });
 });
 
-test('a healthy job with retry causes no failover', async () => {
+test('a healthy `retry` job causes no failover', async () => {
   const owner = new FakeOwner();
   void owner.runner.whileLeader(() => gate().shut, { retry: true });
   owner.elect();
@@ -132,16 +132,19 @@ test("a failed attempt's signal is aborted with the job's error as the cause", a
 test.each([
   [3 * L, 3 * L],
   [0, L],
-])('with a handoverMs of %i, a job that ignores its signal is hung after %i ms', async (handoverMs, ms) => {
-  const owner = loneLeader(handoverMs);
-  void owner.runner.whileLeader(() => gate().shut);
-  await settle();
-  owner.elect(B);
-  await owner.world.advance(ms - 1);
-  expect(owner.faults).toEqual([]);
-  await owner.world.advance(1);
-  expect(owner.faults).toEqual(['hung']);
-});
+])(
+  'with a handoverMs of %i, a job that ignores its signal is reported as hung after %i ms',
+  async (handoverMs, ms) => {
+    const owner = loneLeader(handoverMs);
+    void owner.runner.whileLeader(() => gate().shut);
+    await settle();
+    owner.elect(B);
+    await owner.world.advance(ms - 1);
+    expect(owner.faults).toEqual([]);
+    await owner.world.advance(1);
+    expect(owner.faults).toEqual(['hung']);
+  },
+);
 
 describe('a task other than a job, such as a schedule', () => {
   const LATE = { state: 'failed', message: 'late' } as const;
@@ -156,7 +159,7 @@ describe('a task other than a job, such as a schedule', () => {
     return { hooks, end: () => Promise.all([done.open(), ended]) };
   }
 
-  test('shows a late run in health until it ends, without making the node avoid leadership', async () => {
+  test('reports a late run as a fault until the task ends, but does not make the node avoid leadership', async () => {
     const owner = loneLeader();
     const task = addTask(owner, { runFault: () => LATE });
     expect([owner.runner.faults(), owner.runner.shouldAvoidLeadership]).toEqual([[LATE], false]);
@@ -164,13 +167,16 @@ describe('a task other than a job, such as a schedule', () => {
     expect(owner.runner.faults()).toEqual([]);
   });
 
-  test.each(['fault', 'runFault'])('adds at most 100 entries to health through %s', (method) => {
-    const owner = new FakeOwner();
-    for (let count = 0; count < 101; count++) addTask(owner, { [method]: () => LATE });
-    expect(owner.faults).toHaveLength(100);
-  });
+  test.each(['fault', 'runFault'])(
+    'reports faults through %s(), and the health status lists at most 100 of them',
+    (method) => {
+      const owner = new FakeOwner();
+      for (let count = 0; count < 101; count++) addTask(owner, { [method]: () => LATE });
+      expect(owner.faults).toHaveLength(100);
+    },
+  );
 
-  test('can report a fault to its owner, and see whether the owner is running', () => {
+  test('can report a fault to the node that owns it, and check whether that node is running', () => {
     const owner = new FakeOwner();
     const { hooks } = addTask(owner);
     hooks.onFault();

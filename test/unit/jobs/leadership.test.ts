@@ -67,7 +67,7 @@ describe('leadership', () => {
     expect((await waiting).ip).toBe(winner.ip);
   });
 
-  test('ends one lease duration after the last heartbeat that a quorum acknowledged was sent', async () => {
+  test('ends one lease duration after the send time of the last heartbeat that a quorum acknowledged', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(5 * H);
@@ -263,7 +263,7 @@ describe('resign', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test.each([0, 1])('transfers to the requested follower (%i)', async (at) => {
+  test.each([0, 1])('transfers leadership to the requested follower (follower %i)', async (at) => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const target = followers[at as 0 | 1].ip;
@@ -274,7 +274,7 @@ describe('resign', () => {
   });
 
   test.each([undefined, 0, 1])(
-    'works as an admin command and returns the successor (target: %s)',
+    'works as an admin command and returns the successor (index of the target follower: %s)',
     async (at) => {
       const cluster = new NodeCluster();
       const { leader, followers } = await cluster.elect();
@@ -315,7 +315,7 @@ describe('resign', () => {
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('rejects itself, an unknown node, an observer or priority 0 as the target, and stays the leader', async () => {
+  test('rejects if the target is the leader itself, an unknown node, an observer or a node with priority 0, and the leader stays', async () => {
     const cluster = new NodeCluster([
       { ip: A, priority: 9 },
       { ip: B, priority: 0 },

@@ -8,7 +8,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-test('resign() from a registry listener waits for the job that published', async () => {
+test('resign() called from a registry listener waits for the job whose publish() triggered the listener', async () => {
   const { leader, slowJob, untilFailover } = await startCluster(nodeCluster(3));
   leader.registry?.listen('progress', () => leader.raft.resign());
   const job = slowJob(L, () => leader.registry?.publish('progress', 1));
@@ -16,7 +16,7 @@ test('resign() from a registry listener waits for the job that published', async
   expect(job.hasEnded).toBe(true);
 });
 
-test('timers and messages inherit the async context of neither start() nor publish()', async () => {
+test('timers and messages do not inherit the async context of start() or publish()', async () => {
   const cluster = new NodeCluster([A, B, C], { registry: true });
   const storage = new AsyncLocalStorage<string>();
   const contexts = new Set<string | undefined>();

@@ -6,7 +6,10 @@ import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/
 
 forbidUnhandledRejections();
 
-/** Returns a leader with a job that ends when `step` is opened, and the job's fencing tokens. */
+/**
+ * Returns a leader with a running job, and the fencing tokens of the job's runs. The job ends when the test
+ * calls `step.open()`.
+ */
 async function leaderWithJob() {
   const owner = new FakeOwner();
   const step = gate();
@@ -20,7 +23,7 @@ async function leaderWithJob() {
 describe('a handover', () => {
   const rejected = () => Promise.reject(new Error('unreachable'));
 
-  test('whose transfer fails steps down, and the job runs again at the next election', async () => {
+  test('makes the leader step down if the transfer fails, and the job runs again at the next election', async () => {
     const { owner, runner, step, tokens } = await leaderWithJob();
     step.open();
     await expect(runner.handOver(owner, rejected)).rejects.toThrow('unreachable');
@@ -30,7 +33,7 @@ describe('a handover', () => {
     expect(tokens).toEqual([1, 2]);
   });
 
-  test('whose transfer fails leaves a concurrent transfer undisturbed', async () => {
+  test('continues if one of two concurrent leadership transfers fails', async () => {
     const { owner, runner, step } = await leaderWithJob();
     const reply = gate();
     const failed = runner.handOver(owner, rejected).catch(() => {});
@@ -40,7 +43,7 @@ describe('a handover', () => {
     expect([owner.stepDowns, runner.isHandingOver]).toEqual([0, true]);
   });
 
-  test('that is waiting for a job starts no other job if the node is re-elected', async () => {
+  test('that is waiting for a job keeps other jobs from starting, even if the node is re-elected', async () => {
     const { owner, runner } = await leaderWithJob();
     const tokens: number[] = [];
     void runner.handOver(owner, () => owner.transfer());
@@ -50,7 +53,7 @@ describe('a handover', () => {
     expect([tokens, runner.isHandingOver]).toEqual([[], true]);
   });
 
-  test('is not ended by a late announcement of the term that it is transferring', async () => {
+  test('continues if the node is belatedly announced as the leader of the term that it is handing over', async () => {
     const { owner, runner, step, tokens } = await leaderWithJob();
     step.open();
     void runner.handOver(owner, () => gate().shut);
@@ -92,7 +95,7 @@ describe('a handover', () => {
     expect(owner.transfers).toHaveLength(1);
   });
 
-  test('that gave up on a slow job warns only with SLOW_JOB when that job later calls stop()', async () => {
+  test('that timed out waiting for a job emits no warning besides SLOW_JOB when that job later calls stop()', async () => {
     const owner = new FakeOwner();
     const step = gate();
     void owner.runner.whileLeader(async () => {
@@ -124,14 +127,14 @@ describe('a stop', () => {
     expect(runner.drainsOnStop).toBe(true);
   });
 
-  test('is not undone by the start that it is waiting for', async () => {
+  test('that is waiting for a pending start stays in effect when that start completes', async () => {
     const { runner } = await leaderWithJob();
     void runner.beginStop();
     runner.onStarted();
     expect(runner.isHandingOver).toBe(true);
   });
 
-  test('and a leave() each give the runner a generation that it never had before', () => {
+  test('sets the `generation` of the job runner to a value that it never had before, and so does leave()', () => {
     const { runner } = new FakeOwner();
     const generations = [runner.generation];
     for (const end of [() => runner.cancelPending(), () => runner.beginStop()]) {
@@ -142,7 +145,7 @@ describe('a stop', () => {
   });
 });
 
-describe('a call that is made while a start is pending', () => {
+describe('while a start is pending,', () => {
   async function finishStart(owner: FakeOwner): Promise<void> {
     const { start } = owner;
     owner.start = null;
@@ -152,7 +155,7 @@ describe('a call that is made while a start is pending', () => {
     await settle();
   }
 
-  test('to elect() survives the end of the previous run', async () => {
+  test('a new elect() call is not rejected when the preceding stop completes', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     const elected = owner.runner.elect();
@@ -161,7 +164,7 @@ describe('a call that is made while a start is pending', () => {
     expect((await elected).fencingToken).toBe(1);
   });
 
-  test('to whileLeader() resolves without running its job if the group is left first', async () => {
+  test('a new whileLeader() call resolves without running its job if the group is left before the start completes', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     let runs = 0;

@@ -36,7 +36,8 @@ describe('the signal of a job', () => {
     elect: (node: RaftNode) => node.elect(),
   };
 
-  // Any read ends an expired leadership, so each accessor needs a cluster of its own.
+  // The first read through any accessor ends a leadership whose lease has expired. Each accessor is therefore
+  // tested on a new cluster.
   describe.each(Object.entries(SOURCES))('from %s', (_, contextOf) => {
     test.each(Object.entries(READS))(
       'shows an expired lease through %s right after a pause',

@@ -64,7 +64,7 @@ describe('a job', () => {
     for (const { node } of cluster.peers) void node.whileLeader(job.run);
     const { announceLeader } = RaftPeerSet.prototype;
     const announced = vi.spyOn(RaftPeerSet.prototype, 'announceLeader');
-    // The process is paused between the decision of the core and the event.
+    // Simulate a process pause after the core has become the leader, but before `makeLeader` is emitted.
     announced.mockImplementation(function (this: RaftPeerSet) {
       announceLeader.call(this);
       const { host } = cluster.peer(this.self.ip);
@@ -215,7 +215,7 @@ describe('a job', () => {
     expect([job.running, job.most]).toEqual([1, 1]);
   });
 
-  test('never runs twice at a time, even if it ignores its signal', async () => {
+  test('never runs concurrently with itself, even if it ignores its signal', async () => {
     const cluster = new NodeCluster([A, B, C], { handoverMs: H });
     const { leader, followers } = await cluster.elect();
     const finish = gate();

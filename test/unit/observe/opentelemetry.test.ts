@@ -79,7 +79,7 @@ test('names, units and kinds follow OpenTelemetry conventions', async () => {
     expect(descriptor.name).toMatch(/^raftbeat(\.[a-z]+(_[a-z]+)*){1,2}$/);
     expect(descriptor.unit).toMatch(/^(s|\{[a-z]+\})$/);
     expect(descriptor.description).toMatch(/^[A-Z].*\.$/);
-    // A metric name must not also be a namespace.
+    // A metric name must not also be the namespace (the dotted prefix) of another metric.
     expect(names.filter((name) => name.startsWith(`${descriptor.name}.`))).toEqual([]);
   }
   expect(

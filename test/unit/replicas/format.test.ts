@@ -20,7 +20,7 @@ test.each([
   expect(replica.fencingToken).toBeGreaterThan(4_000_000_000_000);
 });
 
-test('takes a higher term than that of a released lease in format 1', async () => {
+test('acquires a released lease in format 1 with a term higher than the stored term', async () => {
   const world = new ReplicaCluster();
   world.record.value = format1('released');
   const { replica } = world.start();

@@ -70,7 +70,7 @@ describe('the stored Lease', () => {
   });
 
   // Every later release must be able to read this Lease: add samples, but never edit one.
-  test('has the value in an annotation, and the holder in its spec', () => {
+  test('keeps the value of the record in an annotation, and the holder in its spec', () => {
     const value = encodeEntry(ENTRY);
     const time = expect.stringMatching(/^\d{4}-.*T.*\.\d{6}Z$/);
     const sample = {
@@ -89,7 +89,7 @@ describe('the stored Lease', () => {
     expect(readValue(sample)).toBe(value);
   });
 
-  test('counts a transition for each new holder, and has no holder only after a release', () => {
+  test('increments leaseTransitions for each new holder, and has an empty holder only after a release', () => {
     let lease = newLease('billing');
     const steps = [{ state: 'vacant' }, {}, { state: 'released' }, { writer: 'another' }, {}] as const;
     const specs = steps.map((step) => {
@@ -114,7 +114,7 @@ describe('the stored Lease', () => {
     [{ leaseDurationSeconds: 2 ** 31 - 1 }, 2 ** 31 - 1],
     [{}, 15_000],
   ])(
-    'with a non-raftbeat holder and the spec %j counts as held for %d ms after each change',
+    'counts as held after each change by a non-raftbeat holder (spec: %j, held for: %d ms)',
     (spec, timeoutMs) => {
       const released = written(newLease('billing'), { state: 'released' });
       const value = readValue(heldBy(released, spec));
@@ -130,7 +130,7 @@ describe('the stored Lease', () => {
     });
   });
 
-  test('keeps other annotations, and gets no holder when the value is not a lease entry', () => {
+  test('keeps other annotations, and gets no holder if the stored value does not describe a raftbeat lease', () => {
     const lease = withValue({ metadata: { name: 'billing', annotations: { team: 'a' } } }, '{"version":1}');
     expect(lease).toEqual({
       metadata: { name: 'billing', annotations: { team: 'a', 'raftbeat/record': '{"version":1}' } },
@@ -152,7 +152,7 @@ describe('the stored Lease', () => {
 
 describe('inKubernetes', () => {
   test.each([false, true])(
-    'fails the record contract only if the server lets an update recreate a deleted Lease (server does: %s)',
+    'fails the record contract only if the server lets an update recreate a deleted Lease (server allows it: %s)',
     async (ignoresUid) => {
       const server = fakeServer({ ignoresUid });
       const remove = () => Object.assign(server, { lease: null });
@@ -168,7 +168,7 @@ describe('inKubernetes', () => {
     },
   );
 
-  test('a renewal takes one request, and a record with an outdated cache reads the Lease again before it reports a mismatch', async () => {
+  test('a swap takes one request, but if the cached Lease is outdated, the swap rereads the Lease before it reports a mismatch', async () => {
     const server = fakeServer();
     const [record, other] = [server.open(), server.open()];
     expect([await record.swap(null, 'a', call), await record.swap('a', 'b', call)]).toEqual([true, true]);
@@ -177,7 +177,7 @@ describe('inKubernetes', () => {
     expect([await record.swap('c', 'd', call), await other.swap('c', 'e', call)]).toEqual([true, false]);
   });
 
-  test('a swap is repeated after a conflict that left the value unchanged, up to five attempts', async () => {
+  test('a swap makes up to five attempts if it gets a 409 Conflict although the value is unchanged', async () => {
     const server = fakeServer();
     server.put.mockResolvedValueOnce(reply(409));
     expect(await server.open().swap(null, 'a', call)).toBe(true);
@@ -269,7 +269,7 @@ describe('inKubernetes', () => {
     expect(close).toHaveBeenCalledOnce();
   });
 
-  test('an error reply to a read is not mistaken for a Lease, although a Status also has metadata', async () => {
+  test('an error reply to a read is not mistaken for a Lease, although a Kubernetes Status object also has metadata', async () => {
     const server = fakeServer();
     server.get.mockResolvedValue(reply(500, { kind: 'Status', reason: 'NotFound', metadata: {} }));
     await expect(server.open().read(call)).rejects.toThrow('answered 500');
@@ -293,7 +293,7 @@ describe('inKubernetes', () => {
   });
 
   test.each(['get', 'put'] as const)(
-    'a persistent denial of %s fails the first read within its time limit',
+    'the first read fails within its time limit if the server keeps denying %s requests',
     async (verb) => {
       const server = fakeServer();
       server[verb].mockResolvedValue(DENIED);

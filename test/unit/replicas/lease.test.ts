@@ -1,5 +1,5 @@
-// Tests the rules for changing the record one call at a time. The tests of whole replicas are in
-// `replica.test.ts`.
+// Tests the rules for changing the shared record, by making individual calls to a lease. The tests of whole
+// replicas are in `replica.test.ts`.
 import { getEventListeners } from 'node:events';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
@@ -34,7 +34,10 @@ function setUp() {
     hasFailedJob: () => state.hasFailedJob,
   };
   const lease = new RecordLease(options);
-  /** Stores another replica's entry, or deletes the record, and lets the lease read the result. */
+  /**
+   * Writes another replica's lease entry to the record, or deletes the record if `changes` is null. Then
+   * makes the lease read the record.
+   */
   const see = (changes: Partial<LeaseEntry> | null): Promise<void> => {
     record.value = changes && encodeEntry({ ...OTHER, ...changes });
     return lease.refresh();
@@ -69,14 +72,14 @@ describe('a lease', () => {
     },
   );
 
-  test('gives up a renewal after two swaps that do not match', async () => {
+  test('gives up a renewal after two compare-and-swap mismatches', async () => {
     const { lease, record, hold } = setUp();
     await hold();
     const swap = vi.spyOn(record, 'swap').mockResolvedValueOnce(false).mockResolvedValueOnce(false);
     expect([await lease.renew(6), swap.mock.calls.length]).toEqual([false, 2]);
   });
 
-  test('does not adopt the term of its own failed swap', async () => {
+  test('does not remember a term that it tried to write in a failed compare-and-swap', async () => {
     const { lease, record, state, see } = setUp();
     await see({ state: 'released' });
     record.value = encodeEntry({ ...OTHER, term: 6 });
@@ -96,7 +99,7 @@ describe('a lease', () => {
 });
 
 describe('when a job has failed', () => {
-  test('the holder offers its lease while it renews, but not when it releases', async () => {
+  test('the leader marks its lease as offered to other replicas when it renews the lease, but not when it releases the lease', async () => {
     const { lease, state, hold, stored } = setUp();
     await hold();
     state.hasFailedJob = true;
@@ -110,7 +113,7 @@ describe('when a job has failed', () => {
     [false, 'requested'],
     [true, 'offered'],
   ])(
-    'a follower accepts the offer only if its own job is healthy (own job failed: %s)',
+    'a follower requests an offered lease only if its own job is healthy (own job failed: %s)',
     async (failed, turn) => {
       const { lease, state, see, stored } = setUp();
       state.hasFailedJob = failed;
@@ -175,7 +178,7 @@ test.each([
   );
 });
 
-test('a stopping arbiter does not acknowledge a heartbeat that it has not written', async () => {
+test('an Arbiter that is stopping does not acknowledge a heartbeat that it has not written to the shared record', async () => {
   const peer = snapshotOf('replica', 'LEADER', 6);
   const arbiter = new Arbiter({ ...setUp().options, node: () => peer, onChange() {} }, vi.fn());
   const reply = arbiter.request({ type: 'beat', peer, datums: [] }, new AbortController().signal);

@@ -12,7 +12,10 @@ const OTHER: LeaseEntry = {
   timeoutMs: 60_000,
 };
 
-/** Starts a replica that follows a holder which never renews its entry. */
+/**
+ * Starts a replica as a follower. The record names another replica as the lease holder, and that lease is
+ * never renewed.
+ */
 async function follow(changes: Partial<LeaseEntry> = {}) {
   const world = new ReplicaCluster();
   world.record.value = encodeEntry({ ...OTHER, ...changes });
@@ -25,16 +28,19 @@ describe('a replica that cannot reach its record', () => {
   test.each<[string, Fate]>([
     ['ECONNRESET', { fails: 'before' }],
     ['no response within 500 ms', { requestMs: Infinity }],
-  ])('starts despite "%s", warns once about that and once about the missing leader', async (reason, fate) => {
-    const world = new ReplicaCluster();
-    const process = world.create();
-    process.link = () => fate;
-    await Promise.all([process.replica.start(), world.run(7 * TIMEOUT)]);
-    expect(process.warnings).toEqual([
-      { code: 'RECORD_UNAVAILABLE', message: `cannot use the shared record: ${reason}; retrying` },
-      { code: 'NO_LEADER', message: `There is no leader; cannot use the shared record: ${reason}` },
-    ]);
-  });
+  ])(
+    'starts despite the error "%s", and warns once about the error and once about the missing leader',
+    async (reason, fate) => {
+      const world = new ReplicaCluster();
+      const process = world.create();
+      process.link = () => fate;
+      await Promise.all([process.replica.start(), world.run(7 * TIMEOUT)]);
+      expect(process.warnings).toEqual([
+        { code: 'RECORD_UNAVAILABLE', message: `cannot use the shared record: ${reason}; retrying` },
+        { code: 'NO_LEADER', message: `There is no leader; cannot use the shared record: ${reason}` },
+      ]);
+    },
+  );
 
   test('is unhealthy while its reads fail, and healthy after the next successful read', async () => {
     const { world, process, replica } = await follow();
@@ -49,7 +55,7 @@ describe('a replica that cannot reach its record', () => {
     expect(replica.metrics().health.ok).toBe(true);
   });
 
-  test("forgets the leader when the leader's entry expires, even while a read hangs", async () => {
+  test("forgets the leader when the leader's lease expires, even while a read hangs", async () => {
     const { world, process, replica } = await follow({ timeoutMs: TIMEOUT / 2 });
     process.link = () => ({ requestMs: Infinity });
     await world.run(TIMEOUT / 2 - 9);
@@ -58,7 +64,7 @@ describe('a replica that cannot reach its record', () => {
     expect(replica.leader).toBeNull();
   });
 
-  test("retries only once per heartbeat interval after a candidate's entry has expired", async () => {
+  test("retries only once per heartbeat interval after a candidate's entry in the record has expired", async () => {
     const { world, process } = await follow({ candidate: true, timeoutMs: 20 });
     process.link = () => ({ fails: 'before' });
     await world.run(TIMEOUT / 2);
@@ -67,7 +73,7 @@ describe('a replica that cannot reach its record', () => {
     expect(process.calls).toBe(5);
   });
 
-  test("does not set timers in a loop after the leader's entry has expired", async () => {
+  test("does not set timers in a loop after the leader's lease has expired", async () => {
     const { world, process } = await follow({ timeoutMs: 20 });
     process.link = () => ({ fails: 'before' });
     const schedule = vi.spyOn(world.scheduler, 'after');
@@ -115,14 +121,14 @@ describe('a leading replica', () => {
 });
 
 describe('a following replica', () => {
-  test('notices a new holder in the same term, which a non-raftbeat elector can cause', async () => {
+  test('notices when the lease holder changes within a term, as can happen with a non-raftbeat elector', async () => {
     const { world, replica } = await follow();
     world.record.value = encodeEntry({ ...OTHER, label: 'scheduler' });
     await world.run(TIMEOUT / 4);
     expect(replica.leader?.ip).toBe('scheduler');
   });
 
-  test("reports its own term as a candidate, and the record's term when it loses", async () => {
+  test("reports its own term while it is a candidate, and the record's term after it loses the election", async () => {
     const { world, process, replica } = await follow({ timeoutMs: 100 });
     const changes: [string, number][] = [];
     replica.on('stateChange', ({ to, term }) => changes.push([to, term]));

@@ -78,7 +78,7 @@ describe('a record that borrows from the pool', () => {
     await expect(pooled(pool).read(call)).rejects.toMatchObject({ code: 'ECONNRESET' });
   });
 
-  test('discards a connection that breaks during the query of a connect listener, and opens its own', async () => {
+  test('opens its own connection if the borrowed connection breaks while a connect listener is running a query', async () => {
     const pool = new LendingPool();
     pool.on('acquire', (client: FakeClient) => {
       client.readyForQuery = false;
@@ -99,7 +99,7 @@ describe('a record that borrows from the pool', () => {
     await expect(pooled(pool).read(call)).rejects.toThrow('after calling end()');
   });
 
-  test('bypasses a full pool until the pool answers the request that timed out', async () => {
+  test('bypasses a full pool after a checkout times out, until the pool completes that checkout', async () => {
     const pool = new LendingPool();
     let makeRoom = (): void => {};
     pool.beforeLending = () => new Promise<void>((resolve) => (makeRoom = resolve));
@@ -113,7 +113,7 @@ describe('a record that borrows from the pool', () => {
     expect([await pooled(pool).read(call), pool.requests]).toEqual([null, 2]);
   });
 
-  test('bypasses a pool that has failed until 10 s after the server is reachable again', async () => {
+  test('bypasses the pool after a connection failure, and uses the pool again 10 s after the server becomes reachable', async () => {
     const now = vi.spyOn(performance, 'now');
     const pool = new LendingPool();
     const requestsAfterReadAt = async (ms: number): Promise<number> => {
@@ -190,7 +190,7 @@ describe('a connection outside the pool', () => {
     );
 
     test.each(['08006', '57P01', 'EPIPE', 'EHOSTUNREACH'])(
-      'fails the call with the connection error %s, and hides it from the listener, which might crash',
+      'fails the call with the connection error %s, and does not pass the error to the listener, because the listener might crash',
       async (code) => {
         expect(await readWhileListenerFails(code)).toEqual({ outcome: code, listenerSaw: [] });
       },
@@ -220,7 +220,7 @@ describe('a PostgreSQL error', () => {
     ['08P01', 'database "shop" does not exist'],
     [undefined, 'SASL: SCRAM-SERVER-FIRST-MESSAGE: client password must be a string'],
     [undefined, `${LIBPQ} role "app" does not exist`],
-  ])('needs an operator, and becomes STORE_FAILED: %s %s', async (code, message) => {
+  ])('that an operator must fix becomes STORE_FAILED (code: %s, message: %s)', async (code, message) => {
     expect(await errorOfRead(code, message)).toMatchObject({
       code: 'STORE_FAILED',
       message: expect.stringContaining(message),
@@ -232,7 +232,7 @@ describe('a PostgreSQL error', () => {
     ['08P01', 'no more connections allowed'],
     [undefined, 'vault: authentication failed'],
     [undefined, `vault: ${LIBPQ} authentication failed`],
-  ])('counts as an outage, and is passed on unchanged: %s %s', async (code, message) => {
+  ])('that indicates an outage is passed on unchanged (code: %s, message: %s)', async (code, message) => {
     expect(await errorOfRead(code, message)).toMatchObject({ code, message });
   });
 
@@ -248,8 +248,8 @@ describe('a PostgreSQL error', () => {
 
 describe('once a lease has found the table', () => {
   /**
-   * Lets a lease find the table in `public`. Then it returns the schema that `open` uses although the search
-   * path has changed.
+   * Lets a lease find the table in the schema `public`, and then changes the search path. Returns the schema
+   * that the record from `open` queries afterwards.
    */
   async function schemaOf(pool: LendingPool, open: () => SharedRecord): Promise<string | undefined> {
     dedicated(pool, 'not connected yet');

@@ -62,7 +62,7 @@ describe('the connection of a lease', () => {
     expect(pool.open).toEqual([pool.clients[1]]);
   });
 
-  test('stays in use while its replacement does not answer, with one warning per outage', async () => {
+  test('stays in use while the replacement connection does not respond, with one warning per outage', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     for (const count of [1, 2]) {
@@ -76,17 +76,18 @@ describe('the connection of a lease', () => {
     }
   });
 
-  test('retries a failed replacement after 5 s', async () => {
+  test('retries after 5 s if opening a replacement connection fails', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     await lease.read();
     pool.logIn = failing('ECONNREFUSED');
     await lease.readFor(60);
-    // One login opened the connection. The others came after 50, 55 and 60 s.
+    // The first login opened the connection. The other three tried to replace the connection after 50, 55 and
+    // 60 s.
     expect(pool.logins).toBe(4);
   });
 
-  test('does not warn about a pending replacement when it is closed', async () => {
+  test('does not warn if it is closed while a replacement connection is still logging in', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     await lease.read();
@@ -112,7 +113,7 @@ describe('the connection of a lease', () => {
     expect([await lease.read(), pool.open]).toEqual(['ok', [pool.clients[1]]]);
   });
 
-  test('closes a replacement whose first query fails', async () => {
+  test('closes a replacement connection whose first query fails', async () => {
     const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
     const lease = leaseOn(pool);
     pool.answer = (client) => client !== pool.clients[0] && failing('53200')();
@@ -134,26 +135,29 @@ describe('the connection of a lease', () => {
   test.each([
     ['55P03', 1],
     ['25006', 2],
-  ])('after the error %s, has connected %d times in total', async (code, count) => {
-    const pool = new FakePool();
-    const lease = leaseOn(pool);
-    pool.answer = failing(code);
-    expect(await lease.read()).toBe(`error ${code}`);
-    pool.answer = () => {};
-    expect([await lease.read(), pool.clients.length]).toEqual(['ok', count]);
-  });
+  ])(
+    'is reopened after an SQL error only if necessary (error: %s, total connections: %d)',
+    async (code, count) => {
+      const pool = new FakePool();
+      const lease = leaseOn(pool);
+      pool.answer = failing(code);
+      expect(await lease.read()).toBe(`error ${code}`);
+      pool.answer = () => {};
+      expect([await lease.read(), pool.clients.length]).toEqual(['ok', count]);
+    },
+  );
 
   test.each([
     [{}, 29_000],
     [{ connectionTimeoutMillis: 60_000 }, 50_000],
-  ])('with the pool options %j, waits for a login of %d ms', async (options, ms) => {
+  ])('with the pool options %j, waits for a login that takes %d ms', async (options, ms) => {
     const pool = new FakePool(options);
     pool.logIn = () => sleep(ms);
     expect((await leaseOn(pool).readFor(ms / 1_000 + 1)).at(-1)).toBe('ok');
     expect(pool.open).toEqual([pool.clients[0]]);
   });
 
-  test('gives up on a login that hangs, so that a slow one can succeed', async () => {
+  test('abandons a login that hangs, and then succeeds with a second login that is merely slow', async () => {
     const pool = new FakePool();
     pool.logIn = (client) => (client === pool.clients[0] ? never() : sleep(2_500));
     expect((await leaseOn(pool).readFor(35)).at(-1)).toBe('ok');
@@ -206,7 +210,7 @@ describe('the connection of a lease', () => {
 });
 
 describe('inPostgres', () => {
-  test('says how to get a pool from other clients', () => {
+  test('rejects an object that is not a pool, and explains how to get a pool from TypeORM, Drizzle, Knex and Prisma', () => {
     expect(() => inPostgres({} as never, 'lease')).toThrow(/TypeORM.*Drizzle.*Knex.*Prisma/);
   });
 

@@ -61,7 +61,7 @@ describe('replica election', () => {
     },
   );
 
-  test('a single replica leads again one timeout after it resigns', async () => {
+  test('a single replica becomes the leader again one election timeout after it resigns', async () => {
     const world = new ReplicaCluster();
     const { replica } = world.create();
     const resigned = replica.elect().then(() => replica.resign());
@@ -70,7 +70,7 @@ describe('replica election', () => {
     expect(replica.metrics()).toMatchObject({ isLeader: true, electionsWon: 2, leadershipsLost: 1 });
   });
 
-  test('stop rejects waiters and ends all queries and timers, even during an outage', async () => {
+  test('stop() rejects pending waits and ends all queries and timers, even during an outage', async () => {
     const world = new ReplicaCluster();
     const process = world.start();
     process.link = () => ({ requestMs: Infinity });
@@ -162,7 +162,7 @@ describe('replica monitoring', () => {
     expect(warnings.map(({ message }) => message.replace(led, 'LED'))).toEqual(expected);
   });
 
-  test('a follower that has read the entry of a candidate learns of the new leader sooner than at its next regular poll', async () => {
+  test('a follower that finds a candidate in the record learns of the new leader before its next regular poll', async () => {
     const world = new ReplicaCluster();
     const candidate = world.start();
     candidate.link = () => ({ requestMs: 20 });
@@ -201,7 +201,7 @@ describe('replica monitoring', () => {
 });
 
 describe('replica input validation', () => {
-  test('reads format 1 with unknown fields, and takes the next term', async () => {
+  test('reads a format 1 record that has unknown fields, and later becomes the leader in the next term', async () => {
     const world = new ReplicaCluster();
     world.record.value = JSON.stringify({ ...FORMAT_1, addedLater: true });
     const leader = world.start().replica.waitForLeader();

@@ -3,8 +3,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
 
 /**
- * Returns a function that sets both clocks and reads `suspendAwareNow`, and a list of the jumps reported so
- * far.
+ * Returns a function and a list. The function sets the monotonic and wall clocks, and then reads
+ * `suspendAwareNow`. The list collects the reported clock jumps.
  */
 function manualClock() {
   const shown = { now: 1_000, wall: 50_000 };
@@ -46,18 +46,21 @@ describe('suspendAwareNow', () => {
   test.each([
     [0, []],
     [30, [30]],
-  ])('ignores a pause between its two clock reads, with a real jump of %d ms', (aheadMs, expected) => {
-    const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
-    const wallNow = () => {
-      shown.now += shown.pauseMs;
-      return 49_000 + shown.now + shown.aheadMs;
-    };
-    const jumps: number[] = [];
-    const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) => jumps.push(ms));
-    Object.assign(shown, { pauseMs: 20, aheadMs });
-    expect(time()).toBe(1_020);
-    expect(jumps).toEqual(expected);
-  });
+  ])(
+    'does not count a pause between its two clock reads as a jump (actual wall clock jump: %d ms)',
+    (aheadMs, expected) => {
+      const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
+      const wallNow = () => {
+        shown.now += shown.pauseMs;
+        return 49_000 + shown.now + shown.aheadMs;
+      };
+      const jumps: number[] = [];
+      const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) => jumps.push(ms));
+      Object.assign(shown, { pauseMs: 20, aheadMs });
+      expect(time()).toBe(1_020);
+      expect(jumps).toEqual(expected);
+    },
+  );
 
   test('measures from the new wall clock time after a backward jump', () => {
     const { readAt, jumps } = manualClock();

@@ -3,7 +3,7 @@ import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/reg
 import { Datums } from '../../../src/core/registry/datums.js';
 import { copyIncrementally, RegistryState } from '../../../src/runtime/store/registry-state.js';
 
-/** Returns the batch with the sequence number `seq`. It writes one key, which is also named `seq`. */
+/** Returns the batch with the sequence number `seq`. The batch writes one key, whose name is that number. */
 const batch = (seq: number): Batch => ({
   revision: { term: 1, seq },
   ops: [{ key: String(seq), value: '1', timestamp: 1 }],
@@ -56,7 +56,7 @@ test.each([
   [3, '1,2,3', '4'],
   [9, '1,2,3,4', ''],
 ])(
-  'fold(%i) applies the available batches to the snapshot, and never reverts the snapshot',
+  'fold(%i) applies the log up to that sequence number to the snapshot, and never moves the snapshot backward',
   (seq, base, tail) => {
     const data = filled();
     data.fold(seq);
@@ -64,7 +64,7 @@ test.each([
   },
 );
 
-test('commits do not change frozen data until thaw()', () => {
+test('after freeze(), committed batches are not applied to the snapshot until thaw()', () => {
   const data = filled();
   const frozen = data.freeze();
   data.fold(3);
@@ -75,7 +75,7 @@ test('commits do not change frozen data until thaw()', () => {
   expect(keysIn(data.copy())).toEqual(['1,2,3', '4,5']);
 });
 
-test('a large copy yields every 2,000 datums and reports its size', async () => {
+test('copying a large registry yields to the event loop every 2,000 datums, and reports the size of the copy', async () => {
   const datums = new Map(
     Array.from({ length: 5_000 }, (_, at) => {
       const key = String(at);

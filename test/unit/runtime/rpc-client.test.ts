@@ -20,7 +20,7 @@ function silent(): { transport: Transport; options: RequestOptions[] } {
 
 const ignore = (): void => {};
 
-test("RpcClient aborts an abandoned request's signal, whether the transport reads it before or afterwards", async () => {
+test("RpcClient aborts an abandoned request's signal, whether the transport reads the signal before or after the request is abandoned", async () => {
   const { transport, options } = silent();
   const requests = new RpcClient(transport, systemClock, 1_000);
   const error = new RaftError('NOT_RUNNING', 'over');

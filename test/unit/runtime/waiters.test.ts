@@ -21,7 +21,7 @@ function counted() {
 }
 
 describe('waiters', () => {
-  test('get the next value, once', async () => {
+  test('all resolve with the next value, and ignore later values', async () => {
     const waiters = new Waiters<number>();
     const both = [waiters.next(), waiters.next()];
     waiters.resolveAll(1);
@@ -29,7 +29,7 @@ describe('waiters', () => {
     expect(await Promise.all(both)).toEqual([1, 1]);
   });
 
-  test('get the error, if that comes first', async () => {
+  test('reject if an error arrives before the next value', async () => {
     const waiters = new Waiters<number>();
     const waiting = waiters.next();
     const error = new RaftError('NOT_RUNNING', 'stopped');

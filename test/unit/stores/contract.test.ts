@@ -271,7 +271,7 @@ describe('the store contract', () => {
     await expect(locked?.run()).rejects.toThrow(/STORE_IN_USE.*empty.*null/);
   });
 
-  it('fails a check with an error that has the given message', () => {
+  it('has a check() helper that throws the given message if its condition is false', () => {
     expect(() => check(true, 'unseen')).not.toThrow();
     expect(() => check(false, 'seen')).toThrow(new Error('seen'));
   });

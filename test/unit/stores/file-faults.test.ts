@@ -104,8 +104,8 @@ const SAVE = [
   'close directory',
 ];
 /**
- * The shorter save on Linux. Each step delays a vote by one event-loop turn, except that the two opens run
- * concurrently.
+ * The steps of a save on Linux, which needs fewer steps than other platforms. Each step delays a vote by one
+ * event-loop turn. The two `open` steps run concurrently, so they count as one.
  */
 const LINUX_SAVE = [
   'check state.lock',
@@ -134,7 +134,8 @@ let removeDirectory: () => Promise<void>;
 beforeEach(async () => {
   [directory, removeDirectory] = await makeDirectory();
   path = join(directory, 'state');
-  // Fake the timer that touches the lock, or the touches would be recorded as steps too.
+  // Fake the timer that periodically touches the lock file. Otherwise its file operations would be recorded
+  // as steps too.
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
 });
 afterEach(async () => {
@@ -323,7 +324,7 @@ describe('a save of registry data', () => {
     await store.close();
   });
 
-  it('leaves the state unchanged if the first log cannot be created', async () => {
+  it('leaves the state unchanged if the first log file cannot be created', async () => {
     const steps = [
       ...SAVE.slice(0, 1),
       'open state.tail.1.tmp',

@@ -371,7 +371,7 @@ describe("FileStore's lock", () => {
     await store.close();
   });
 
-  it("is respected if it has our pid but an unknown token, as a worker thread's does", async () => {
+  it("is not taken over if it has this process's pid but an unknown token, as a worker thread's lock does", async () => {
     await leaveLock({ ...(await ownLock()), token: 'of another thread' });
     expect(await codeOf(read())).toBe('STORE_IN_USE');
   });
@@ -394,12 +394,12 @@ describe("FileStore's lock", () => {
       beatMs,
     });
 
-    it('is taken over when its owner stops touching it', async () => {
+    it('is taken over when its owner stops updating the mtime of the lock file', async () => {
       await leaveLock(await lockOf(10));
       expect(await read()).toBe(null);
     });
 
-    it('is held as long as its holder touches it', async () => {
+    it('is not taken over while its owner keeps updating the mtime of the lock file', async () => {
       await leaveLock(await lockOf(1_000));
       let touches = 0;
       const holder = setInterval(() => void utimes(`${path}.lock`, ++touches, touches), 5);
@@ -409,7 +409,7 @@ describe("FileStore's lock", () => {
       expect(error.message).toContain(`held by process ${process.ppid}:`);
     });
 
-    it('is checked by pid only if it comes from an older version that never touches it', async () => {
+    it('is taken over from an older release that never updates the mtime, unless its pid can be checked and is running', async () => {
       await leaveLock(await lockOf());
       const outcome = await read().catch(({ code }) => code);
       expect(outcome).toBe('start' in elsewhere ? 'STORE_IN_USE' : null);
@@ -490,14 +490,17 @@ describe("FileStore's lock", () => {
     expect(await readdir(directory)).toEqual([]);
   });
 
-  it.each([-11, 3600])('is taken over despite an abandoned guard (mtime %i s from now)', async (seconds) => {
-    await writeFile(`${path}.lock`, '');
-    await mkdir(`${path}.lock.takeover`);
-    const at = Date.now() / 1000 + seconds;
-    await utimes(`${path}.lock.takeover`, at, at);
-    expect(await read()).toBe(null);
-    expect(await readdir(directory)).toEqual([]);
-  });
+  it.each([-11, 3600])(
+    'is taken over even if an earlier takeover left its guard directory behind (mtime of the guard: %i s from now)',
+    async (seconds) => {
+      await writeFile(`${path}.lock`, '');
+      await mkdir(`${path}.lock.takeover`);
+      const at = Date.now() / 1000 + seconds;
+      await utimes(`${path}.lock.takeover`, at, at);
+      expect(await read()).toBe(null);
+      expect(await readdir(directory)).toEqual([]);
+    },
+  );
 });
 
 /** Creates a zombie process, which its parent never reaps. The caller must kill `parent` afterwards. */
@@ -553,7 +556,7 @@ describe('When several processes use one FileStore,', () => {
     });
   });
 
-  it('exactly one of six contenders takes over a stale lock, with or without an abandoned guard', async () => {
+  it('exactly one of six contenders takes over a stale lock, whether or not an earlier takeover left its guard directory behind', async () => {
     await withStoreProcesses(7, async ([dying, ...contenders]) => {
       await dying!.send({ type: 'open', path, ip: IP });
       await dying!.kill();

@@ -30,7 +30,7 @@ test('stores import nothing synchronous from node:fs', async () => {
   expect(new Set(imports)).toEqual(new Set(["import { constants } from 'node:fs'"]));
 });
 
-test('a lock runs one touch at a time on a stalled volume, and reports no loss if that touch ends after the release', async () => {
+test('on a stalled volume, a lock runs one periodic refresh at a time, and is not reported as lost if the refresh ends after release()', async () => {
   const onLost = vi.fn();
   const lock = await FileLock.acquire(path, onLost);
   let resume = (_text: string): void => {};
@@ -64,7 +64,7 @@ test.each([
 });
 
 test.each([[[]], [['takeover']], [['takeover', 'takeover.1']]])(
-  'exactly one contender takes over a stale lock with the abandoned guards %j',
+  'exactly one contender takes over a stale lock (guard directories left by earlier takeovers: %j)',
   async (guards) => {
     await fs.writeFile(path, '');
     for (const guard of guards) {

@@ -8,9 +8,9 @@ export interface HistoryOptions {
   readonly count: number;
   readonly keys: number;
   readonly clients: number;
-  /** The share of operations whose outcome stays unknown; half of them take effect. */
+  /** The fraction of operations whose outcome stays unknown. Half of these operations take effect. */
   readonly unknown: number;
-  /** The number of distinct values. By default every write has its own. */
+  /** The number of distinct values. By default every write has a unique value. */
   readonly values?: number;
 }
 
@@ -62,7 +62,9 @@ function plan(
   return { op: { ...op, return: null }, at: random.chance(0.5) ? within + random.skewed(1, 200) : null };
 }
 
-/** A sequential registry. All keys share one timestamp floor. */
+/**
+ * A sequential model of the registry. The timestamp of a new key starts above `#floor`, which all keys share.
+ */
 class Registry {
   readonly #datums = new Map<string, { value: string; timestamp: number }>();
   readonly #random: SimRandom;

@@ -156,7 +156,7 @@ describe('checkLinearizable accepts', () => {
     [0.3, 20],
     [0.3, 1],
   ])(
-    'random histories of 2,000 operations, a fraction %f of them with an unknown outcome, on %i keys',
+    'random histories of 2,000 operations (fraction with an unknown outcome: %f, keys: %i)',
     (unknown, keys) => {
       for (let seed = 1; seed <= 10; seed++) {
         const history = randomHistory({ seed, count: 2_000, keys, clients: 10, unknown });
@@ -205,7 +205,7 @@ function smallHistory(seed: number): RegistryOperation[] {
 }
 
 describe('the result of checkLinearizable', () => {
-  test('names the key, the invalid result and a linearization of the earlier ones', () => {
+  test('names the key, the invalid operation and a linearization of the earlier operations', () => {
     const other = { ...read([0, 1]), key: 'other' };
     const history = [other, second, first, read([4, 5], 'a', 1), read([6, 7], 'z', 9)];
     expect(checkLinearizable(history)).toEqual({

@@ -92,7 +92,7 @@ test('the hub tolerates a channel that fails to send', () => {
   expect(last.sent).toHaveLength(1);
 });
 
-test('a process exit immediately ends pending and held requests', async () => {
+test('when a process exits, requests to it fail immediately, and its own `hold` requests get their disconnect signal', async () => {
   const { hub, ports } = hubOf(1);
   const [b] = ports as [Port];
   const signals: (AbortSignal | undefined)[] = [];

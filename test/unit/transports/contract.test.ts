@@ -332,7 +332,7 @@ class RejectsWithText extends Wrapped {
   }
 }
 
-/** Implements broadcast with the faulty delivery function `goes`. */
+/** Implements `broadcast` with a faulty delivery function, which is passed as `goes`. */
 function broadcasting(goes: (to: readonly string[], send: (ip: string, as: string) => void) => void): Make {
   return (network) =>
     new (class extends Wrapped {
@@ -361,7 +361,7 @@ const GONE_TOLD = 'aborts the signal of a held request only when the sender disc
 const ALL = 'broadcast(), if implemented, reaches each peer once and attributes each reply';
 const NO_WAIT = 'stop() does not wait for pending replies';
 
-/** Each faulty transport, and the rules that it must fail. It may fail others too. */
+/** Each faulty transport, and the contract cases that it must fail. A transport may fail other cases too. */
 const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly string[]])[] = [
   ['matches replies to requests by their order', (network) => new InOrder(network), [OWN_REPLY]],
   ['ignores the abort signal', (network) => new DeafToAbort(network), [ABORT, NO_WAIT]],
@@ -444,7 +444,7 @@ describe('The default contract', () => {
 });
 
 describe('The transport contract', () => {
-  test('has no case that lacks a faulty transport to test it', () => {
+  test('has, for each of its cases, a faulty transport that must fail the case', () => {
     const refuted = new Set(BROKEN.flatMap(([, , rules]) => rules));
     const rules = transportContract(
       overMemory((network) => network.transport()),
@@ -459,8 +459,8 @@ describe('The transport contract', () => {
 });
 
 /**
- * Returns the rules that a transport fails. Timeouts fire at once, because in-memory delivery is immediate
- * and no case needs to wait.
+ * Returns the names of the contract cases that a transport fails. Timeouts fire at once, because in-memory
+ * delivery is immediate and no case needs to wait.
  */
 async function brokenRules(make: Make, strict = true): Promise<string[]> {
   const { setTimeout: setTimer } = globalThis;

@@ -18,7 +18,7 @@ describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) 
     ['127.0.0.2', 'nothing', 0, {}],
     ['::1', 'nothing', 0, {}],
   ])(
-    'for a server on %s that is protected by %s is emitted %i times across restarts',
+    'is emitted at most once across restarts (server address: %s, protected by: %s, warnings: %i)',
     async (address, _, count, options) => {
       const { warnings, restart } = await start(options);
       vi.spyOn(Server.prototype, 'address').mockReturnValue({ address, family: '', port: 7001 });

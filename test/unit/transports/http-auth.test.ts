@@ -162,7 +162,8 @@ describe('With a secret', () => {
       clock.mockReturnValue(start + ms);
       return post(ip, 'peer', PEER, headers);
     };
-    // The first request starts a generation of the cache, which rotates after two windows.
+    // The first request starts a generation of the replay cache. The cache rotates after twice
+    // `authWindowMs`.
     expect((await at(0, sign(ip, { time: start }))).status).toBe(200);
     const futureDated = sign(ip, { time: start + 1_900 });
     expect((await at(900, futureDated)).status).toBe(200);
@@ -177,7 +178,7 @@ describe('With a secret', () => {
     [-1_000, 200],
     [1_000, 200],
     [1_001, 401],
-  ])('a clock skew of %i ms gets status %i with a 1000 ms window', async (ms, status) => {
+  ])('a clock skew of %i ms gets status %i if authWindowMs is 1000', async (ms, status) => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
     fakeLongUptime();
     const now = Date.now();

@@ -44,7 +44,7 @@ describe('When there are too many connections', () => {
     expect([first, second, third, fourth].map(({ closed }) => closed)).toEqual([false, true, false, false]);
   });
 
-  test('upgraded and busy connections are kept, but those with a partial request are not', async () => {
+  test('a connection with a partial request is closed, but upgraded and busy connections are kept', async () => {
     const answers: (() => void)[] = [];
     const { connected } = await small((req, res) => {
       if (req.url === '/held') answers.push(() => res.end());

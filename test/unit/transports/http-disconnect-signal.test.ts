@@ -35,7 +35,7 @@ function silent() {
   return { receive, next, signals };
 }
 
-describe('The disconnect signal of a hold request', () => {
+describe('The disconnect signal of a `hold` request', () => {
   test('aborts when the caller stops', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);

@@ -222,7 +222,7 @@ describe('A request fails', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('with ABORTED when a hold request is aborted, which closes its connection', async () => {
+  test('with ABORTED if it is a `hold` request that the caller aborts, and its connection is closed', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
     const abort = new AbortController();
@@ -288,7 +288,7 @@ describe('A GET request', () => {
   test.each([
     ['b', 200],
     [null, 503],
-  ])('for /state, when the leader is %s, returns %i and the state', async (leader, status) => {
+  ])('for /state returns the state (leader: %s, status: %i)', async (leader, status) => {
     const { ip } = await serve({}, async () => state(leader));
     const answer = await send(ip, '/raft/state');
     expect([answer.status, answer.body]).toEqual([status, state(leader)]);

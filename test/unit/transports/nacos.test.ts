@@ -143,7 +143,7 @@ describe('recorded Nacos requests', () => {
     return { ip, node };
   }
 
-  test("get election replies in Nacos's field order, and a stale heartbeat is rejected", async () => {
+  test("get a vote reply in Nacos's field order, and a rejection for a stale heartbeat", async () => {
     const { ip, node } = await place();
     const vote = await sendAgain(ip, recorded('post-vote-ok-1'));
     const beat = await sendAgain(ip, recorded('post-beat-ok-0'));

@@ -7,9 +7,9 @@ const WINDOW_MS = 1_000;
 const EPOCH_MS = 1_700_000_000_000;
 
 /**
- * Creates an `HttpAuth` that has been running for `uptimeMs`. Returns a function that offers it a request at
- * the time `nowMs`, and returns 'admitted' or the message of the rejection. Requests with the same `id` have
- * the same digest.
+ * Creates an `HttpAuth` that has been running for `uptimeMs`, and returns a function that submits a request
+ * to the `HttpAuth` at the time `nowMs`. That function returns 'admitted' or the error message. Requests with
+ * the same `id` have the same digest.
  */
 function startAuth(uptimeMs = 3_600_000) {
   const monotonic = vi.spyOn(performance, 'now').mockReturnValue(50_000);
@@ -32,30 +32,38 @@ const TIMES_MS = [0, 1, 999, 1_000, 1_999, 2_000, 2_001, 3_000, 3_999, 4_000, 4_
 test.each([
   ['no other requests', []],
   ['steady traffic', [1, 500, 1_000, 1_500, 1_999]],
-])('rejects a replay until its timestamp expires, whenever the original arrived, with %s', (_, delaysMs) => {
-  for (const arrivalMs of TIMES_MS) {
-    const offer = startAuth();
-    expect(offer(0, 0)).toBe('admitted');
-    // A request dated one window ahead stays valid for the longest time: two windows.
-    const signedAtMs = arrivalMs + WINDOW_MS;
-    expect(offer(1, arrivalMs, signedAtMs)).toBe('admitted');
-    for (const delayMs of delaysMs) expect(offer(1 + delayMs, arrivalMs + delayMs)).toBe('admitted');
-    const lastValidMs = signedAtMs + WINDOW_MS;
-    expect(offer(1, lastValidMs, signedAtMs), `arrived at ${arrivalMs} ms`).toContain('is a replay');
-    expect(offer(1, lastValidMs + 1, signedAtMs)).toContain('synchronize the clocks');
-  }
-});
+])(
+  'rejects a replay until its timestamp expires, regardless of when the original arrived (with %s)',
+  (_, delaysMs) => {
+    for (const arrivalMs of TIMES_MS) {
+      const offer = startAuth();
+      expect(offer(0, 0)).toBe('admitted');
+      // A request whose timestamp is `WINDOW_MS` in the future stays valid the longest, for twice
+      // `WINDOW_MS`.
+      const signedAtMs = arrivalMs + WINDOW_MS;
+      expect(offer(1, arrivalMs, signedAtMs)).toBe('admitted');
+      for (const delayMs of delaysMs) expect(offer(1 + delayMs, arrivalMs + delayMs)).toBe('admitted');
+      const lastValidMs = signedAtMs + WINDOW_MS;
+      expect(offer(1, lastValidMs, signedAtMs), `arrived at ${arrivalMs} ms`).toContain('is a replay');
+      expect(offer(1, lastValidMs + 1, signedAtMs)).toContain('synchronize the clocks');
+    }
+  },
+);
 
 test.each([
   ['steady traffic', [1_000, 2_001, 3_000, 4_002]],
   ['an idle period', []],
-])('forgets a digest after four windows of %s, so that the cache does not grow forever', (_, timesMs) => {
-  const offer = startAuth();
-  expect(offer(0, 0)).toBe('admitted');
-  for (const ms of timesMs) expect(offer(ms, ms)).toBe('admitted');
-  // A real digest covers its timestamp. Reusing one with a new timestamp shows whether it is still cached.
-  expect(offer(0, 4_003)).toBe('admitted');
-});
+])(
+  'forgets a digest after four times authWindowMs, so that the cache does not grow forever (with %s)',
+  (_, timesMs) => {
+    const offer = startAuth();
+    expect(offer(0, 0)).toBe('admitted');
+    for (const ms of timesMs) expect(offer(ms, ms)).toBe('admitted');
+    // A real digest depends on the request's timestamp. This test reuses a digest with a new timestamp to
+    // find out whether the digest is still cached.
+    expect(offer(0, 4_003)).toBe('admitted');
+  },
+);
 
 test('keeps forgetting old digests after the wall clock is set back', () => {
   const offer = startAuth();

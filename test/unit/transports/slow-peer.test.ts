@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 
 describe('HttpTransport with overdue requests', () => {
-  /** Lets enough requests time out to throttle the peer. The server replies to later ones at once. */
+  /** Lets enough requests time out to throttle the peer. The server replies to later requests at once. */
   async function throttled() {
     const server = createServer();
     const sockets: Socket[] = [];
@@ -62,7 +62,7 @@ describe('HttpTransport with overdue requests', () => {
     expect(sockets.map(({ destroyed }) => destroyed)).toEqual(Array(THROTTLE_AT).fill(false));
   });
 
-  test('opens a new connection when the existing ones may be dead, and closes those later', async () => {
+  test('opens a new connection when the existing connections may be dead, and closes the old connections later', async () => {
     const { ip, transport, sockets, allClosed } = await throttled();
     const replies = Promise.all([ask(transport, ip), ask(transport, ip)]);
     vi.advanceTimersByTime(PROBE_MS);

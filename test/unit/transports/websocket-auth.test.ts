@@ -101,7 +101,8 @@ describe('With a secret', () => {
       clock.mockReturnValue(start + ms);
       return (await dialed(b.ip, headers)).status;
     };
-    // The first handshake starts a generation of the cache, which rotates after two windows.
+    // The first handshake starts a generation of the replay cache. The cache rotates after twice
+    // `authWindowMs`.
     expect(await statusAt(0, await signedAt(0))).toBe(101);
     const [used, unused] = [await signedAt(1_900), await signedAt(1_900)];
     expect(await statusAt(1_900, used)).toBe(101);
@@ -109,14 +110,15 @@ describe('With a secret', () => {
     expect(await statusAt(2_500, used), 'the replay').toBe(401);
   });
 
-  test('a connection opened by replaying a handshake after a restart is never sent requests', async () => {
+  test('a restarted node sends no requests over a connection that was opened with a replayed handshake', async () => {
     const b = await peer({ secret: SECRET });
     const { a, proxy } = await peerViaProxy(b.ip, { secret: SECRET });
     let call = Buffer.alloc(0);
     proxy.passed = (data) => {
       call = Buffer.concat([call, data]);
     };
-    // Run the dialer's clock ahead, so that the handshake appears newer than the restart.
+    // Set the dialing node's clock ahead, so that its handshake appears to be signed after the other node's
+    // restart.
     vi.spyOn(Date, 'now').mockReturnValueOnce(Date.now() + 5_000);
     await a.ask(b.ip);
     await b.transport.stop();

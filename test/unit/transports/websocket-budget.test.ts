@@ -10,7 +10,7 @@ const MIB = 1_048_576;
 const OPTIONS = { bodyLimitBytes: 70_000, pingMs: 600_000 };
 const LONG = 'x'.repeat(69_000);
 
-test('the message budget terminates only the connection that holds the most, and ignores the bytes that it frees afterwards', () => {
+test('the message budget terminates only the connection that buffers the most bytes, and ignores bytes that this connection frees afterwards', () => {
   const budget = new MessageBudget(MIB);
   const [small, large] = [{ terminate: vi.fn() }, { terminate: vi.fn() }];
   budget.add(small);
@@ -44,7 +44,7 @@ test.each([
   },
 );
 
-test('handled messages free their share of the budget', async () => {
+test('a message no longer counts against the budget once it has been handled', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };
   const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
   for (let sent = 0; sent < 70; sent++) expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);
@@ -61,8 +61,8 @@ test('a client is disconnected when unread replies exceed the shared budget, and
   const clients = await Promise.all(
     Array.from({ length: 11 }, (_, at) => dialed(b.ip, introduction(b.ip, `client-${at}`))),
   );
-  // Corking stands in for full kernel buffers. Three replies fit the limit per connection, but 33 exceed the
-  // shared one.
+  // Corking the sockets simulates full kernel buffers. Each client's three replies fit within the limit per
+  // connection, but all 33 replies together exceed the shared budget.
   for (const socket of accepted) socket.cork();
   for (const { socket } of clients) for (const q of [1, 2, 3]) socket.send(JSON.stringify({ q, m: PEER }));
   await Promise.any(clients.map(({ socket }) => once(socket, 'close')));

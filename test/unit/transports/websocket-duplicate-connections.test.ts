@@ -5,8 +5,12 @@ import { WebSocket, WebSocketServer } from 'ws';
 import { cleanups, listening, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
 import { dialed, introduction, next, peer } from '../../support/transports/websocket.js';
 
-/** Ids that sort before and after any address. The connection dialed by the smaller id wins. */
+/**
+ * A node id that sorts before any address. When two nodes dial each other, the connection that the node with
+ * the smaller id dialed wins.
+ */
 const LESSER = '!';
+/** A node id that sorts after any address. */
 const GREATER = '~';
 
 /** Starts a fake peer `ip` that the test controls, and a real transport that can reach it. */
@@ -16,7 +20,7 @@ async function fakePeer(ip: string) {
   taker.on('headers', (lines) => lines.push(`x-raftbeat-ip: ${ip}`, 'x-raftbeat-process: 1'));
   const address = await listening(server);
   const b = await peer({ pingMs: 60_000, address: (to) => (to === ip ? address : to) });
-  /** Waits for `b` to dial and send its first request. */
+  /** Waits until the real transport dials the fake peer and sends its first request. */
   const called = async () => {
     const [socket] = (await once(taker, 'connection')) as [WebSocket];
     return { socket, question: await next(socket) };
@@ -24,13 +28,13 @@ async function fakePeer(ip: string) {
   return { b, called, call: () => dialed(b.ip, introduction(b.ip, ip)) };
 }
 
-/** Waits for the next message or the close. */
+/** Waits until the socket receives a message or closes. */
 function heard(socket: WebSocket): Promise<unknown> {
   return Promise.race([next(socket), once(socket, 'close').then(() => 'closed')]);
 }
 
 describe('When two peers dialed each other', () => {
-  test('the side that accepted the winning connection does not close the other one', async () => {
+  test('the peer that accepted the surviving connection does not close the redundant connection', async () => {
     const { b, called, call } = await fakePeer(LESSER);
     const [{ socket }, asked] = await Promise.all([
       called().then((first) => {
@@ -48,7 +52,7 @@ describe('When two peers dialed each other', () => {
     expect(await heard(socket)).toEqual({ a: 1, m: SNAPSHOT });
   });
 
-  test('the dialer of the winning connection drains and closes the other one after both sides have switched', async () => {
+  test('the peer that dialed the surviving connection drains and closes the redundant connection after both peers have switched', async () => {
     const { b, called } = await fakePeer(GREATER);
     void rejection(b.ask(GREATER));
     const { socket } = await called();
@@ -70,15 +74,18 @@ describe('When two peers dialed each other', () => {
   });
 });
 
-test.each([LESSER, GREATER])('A second connection from the same peer (%s) replaces the first', async (ip) => {
-  const { b, call } = await fakePeer(ip);
-  const [first, second] = [await call(), await call()];
-  const asked = b.ask(ip);
-  const over = await Promise.race([
-    next(first.socket).then(() => 'the first'),
-    next(second.socket).then(() => 'the second'),
-  ]);
-  expect(over).toBe('the second');
-  second.socket.send(JSON.stringify({ a: 0, m: SNAPSHOT }));
-  expect(await asked).toEqual(SNAPSHOT);
-});
+test.each([LESSER, GREATER])(
+  'A second connection from the same peer replaces the first (peer id: %s)',
+  async (ip) => {
+    const { b, call } = await fakePeer(ip);
+    const [first, second] = [await call(), await call()];
+    const asked = b.ask(ip);
+    const over = await Promise.race([
+      next(first.socket).then(() => 'the first'),
+      next(second.socket).then(() => 'the second'),
+    ]);
+    expect(over).toBe('the second');
+    second.socket.send(JSON.stringify({ a: 0, m: SNAPSHOT }));
+    expect(await asked).toEqual(SNAPSHOT);
+  },
+);

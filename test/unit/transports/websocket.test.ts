@@ -256,7 +256,7 @@ test('A connection from a node to itself closes after one reply, but connections
   expect(upgrades()).toBe(2);
 });
 
-describe('The disconnect signal of a hold request', () => {
+describe('The disconnect signal of a `hold` request', () => {
   test('is aborted when the connection is lost', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
@@ -448,7 +448,7 @@ test.each([
   ['before', { path: '/chat' }],
   ['after', { path: '/chat' }],
 ])(
-  'WebSocketTransport shares a server with a WebSocketServer attached %s it with %j',
+  'WebSocketTransport shares a server with a WebSocketServer that is attached %s the transport starts (its options: %j)',
   async (when, options) => {
     const server = http.createServer();
     const ip = await listening(server);

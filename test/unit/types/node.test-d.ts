@@ -26,7 +26,7 @@ describe('node options', () => {
   });
 
   test('reject unknown names and presets', () => {
-    // @ts-expect-error: it is called leaderTimeoutMs
+    // @ts-expect-error: the option is called leaderTimeoutMs
     new RaftNode({ ip: 'a:1', electionTimeoutMs: 500 });
     // @ts-expect-error: there is no such preset
     new RaftNode({ ip: 'a:1', preset: 'man' });
@@ -102,7 +102,7 @@ describe('An error', () => {
     expectTypeOf(new RaftError('BUSY', '').code).toEqualTypeOf<RaftErrorCode>();
     expectTypeOf<'NOT_LEADER'>().toExtend<RaftErrorCode>();
     expectTypeOf<string>().not.toExtend<RaftErrorCode>();
-    // @ts-expect-error: it is called BUSY
+    // @ts-expect-error: the code is spelled BUSY
     new RaftError('busy', '');
   });
 });

@@ -55,7 +55,7 @@ describe('The core', () => {
 
   test('handles a heartbeat synchronously', () => {
     expectTypeOf(core.receivedBeat({ peer, datums: [] }, 0)).toEqualTypeOf<BeatReply>();
-    // @ts-expect-error: time is given by the caller
+    // @ts-expect-error: the caller must pass the current time
     core.receivedBeat({ peer, datums: [] });
   });
 
@@ -73,7 +73,7 @@ describe('A host', () => {
     expectTypeOf(group).toEqualTypeOf<RaftGroup>();
     expectTypeOf(group.fencingToken).toEqualTypeOf<number | null>();
     expectTypeOf(group).not.toHaveProperty('publish');
-    // @ts-expect-error: hosts keep no data
+    // @ts-expect-error: hosts have no registry
     new RaftHost({ ip: 'a:1', registry: true });
   });
 });

@@ -279,7 +279,7 @@ describe('message validation', () => {
     { revisions: ['0/2'], fits: false },
     { revisions: ['2/2', '1/3'], fits: false },
   ])(
-    'accepts the batches $revisions (term/seq) after 1/1 only if they are consecutive and their terms do not decrease',
+    'accepts batches only if they are consecutive and their terms do not decrease (term/seq of the batches that follow 1/1: $revisions)',
     ({ revisions, fits }) => {
       const batches = revisions.map((text) => {
         const [term, seq] = text.split('/').map(Number);

@@ -106,7 +106,7 @@ describe('a reply to a coalesced heartbeat', () => {
     }
   });
 
-  test('is thrown if it is an error reply', () => {
+  test('makes the decoder throw the reported error if it is an error reply', () => {
     expect(objection(decodeBeatsReply, { code: 'UNSUPPORTED', message: 'no hosts here' })).toBe(
       'UNSUPPORTED no hosts here',
     );
@@ -146,7 +146,7 @@ describe('a batch of group requests', () => {
   });
 });
 
-test('a batch of replies must have one item per request, and its items are not validated yet', () => {
+test('a batch of replies must have one item per request, and decoding the batch does not validate the items', () => {
   const decode = (raw: unknown): unknown => decodeGroupReplies(raw, 2);
   expect(decode({ replies: [1, { code: 'x' }] })).toEqual([1, { code: 'x' }]);
   for (const replies of [[], [1], [1, 2, 3], undefined, null, {}, 'ab'])

@@ -291,8 +291,8 @@ function keysOf(path: string): readonly string[] {
 }
 
 /**
- * Returns a copy of `whole` in which `put` has changed the field at `path`. `put` receives the enclosing
- * object and the field's name.
+ * Returns a copy of `whole` in which the field at `path` has been changed by the callback `put`. The callback
+ * receives the enclosing object and the field's name.
  */
 function changed(
   whole: object,
@@ -334,7 +334,8 @@ describe.each(CASES)('the field $path of $name', ({ decode, whole, code, root, p
   });
 
   test('accepts values within its range', () => {
-    // Another type would need other fields, and the fields of an object have their own tests.
+    // The `type` field is tested only with its sample value, because another message type would need other
+    // fields. The fields of a nested object have their own tests.
     const sampleValue = keysOf(path).reduce<unknown>((holder, key) => Object(holder)[key], whole);
     for (const value of name === 'type' ? [sampleValue] : [sampleValue, ...right(field)]) {
       const raw = changed(whole, path, (holder, key) => {

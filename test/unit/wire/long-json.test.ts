@@ -3,7 +3,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
 
-/** Pads short inputs, because the number of arrays allowed depends on the length of the input. */
+/** Padding for short inputs. The parser allows more arrays in a longer input. */
 const ROOM = `"${'x'.repeat(500)}"`;
 const withRoom = (json: string): string => `[${ROOM},${json}]`;
 
@@ -74,7 +74,7 @@ test('readLongJson rejects zero or two top-level values', () => {
     for (const length of [1, 100, 10_000]) expect(() => read(text, length)).toThrow(SyntaxError);
 });
 
-test('readLongJson yields once per part, whether the input is small items, one long string or whitespace', () => {
+test('readLongJson yields after each part of its input, whether the input is small items, one long string or whitespace', () => {
   const many = (count: number, item: string): string => `[${Array(count).fill(item).join()}]`;
   for (const text of [many(5_000, '1'), JSON.stringify('"'.repeat(5_000)), `1${' '.repeat(10_000)}`])
     expect(read(text, 1_000)[1]).toBeOneOf([10, 11]);

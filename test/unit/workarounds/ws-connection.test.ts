@@ -15,7 +15,7 @@ test('a WebSocket connects although http.request is patched, as by global-agent,
   expect(http.request).toBe(patched);
 });
 
-test('a WebSocket that ignores the prepared connection is closed, together with that connection', () => {
+test('if a WebSocket does not use the connection that was prepared for it, both the WebSocket and the connection are closed', () => {
   const connection = new PassThrough();
   const socket = { on: () => socket, terminate: vi.fn() };
   expect(overConnection(connection, () => socket as unknown as WebSocket)).toBeNull();
@@ -23,7 +23,7 @@ test('a WebSocket that ignores the prepared connection is closed, together with 
   expect(connection.destroyed).toBe(true);
 });
 
-test('a WebSocket that uses only the createConnection option is kept', () => {
+test('a WebSocket that gets its connection only through the createConnection option is not closed', () => {
   const connection = new PassThrough();
   const socket = overConnection(connection, (connect) => ({ stream: connect(0) }) as unknown as WebSocket);
   expect(socket).toEqual({ stream: connection });

@@ -45,7 +45,7 @@ test.each([
   [500, 30],
   [5_000, 280],
 ])(
-  'EventLoopMonitor does not warn with an election timeout of %i ms and turns of %i ms',
+  'EventLoopMonitor does not warn with an election timeout of %i ms and event loop turns of %i ms',
   (timeoutMs, turnMs) => {
     const { monitor, warnings, turns } = setUp(timeoutMs);
     turns(5_000, turnMs);
@@ -59,7 +59,7 @@ test.each([
   [500, 850],
   [5_000, 570],
 ])(
-  'with an election timeout of %i ms, EventLoopMonitor warns about turns of %i ms and suggests a sufficient timeout',
+  'with an election timeout of %i ms, EventLoopMonitor warns about event loop turns of %i ms and suggests a sufficient timeout',
   (timeoutMs, turnMs) => {
     const { monitor, warnings, turns } = setUp(timeoutMs);
     turns(50, turnMs);
@@ -73,7 +73,7 @@ test.each([
 );
 
 test.each([0, 50, 199, 200])(
-  'EventLoopMonitor detects a block long enough to end a lease, starting %i ms into its sampling interval',
+  'EventLoopMonitor detects an event loop stall that is long enough to end a lease (stall begins %i ms into the sampling interval)',
   (offset) => {
     const { monitor, warnings, turns, block } = setUp(1_000);
     turns(offset, 1);
@@ -83,7 +83,7 @@ test.each([0, 50, 199, 200])(
   },
 );
 
-test('EventLoopMonitor ignores a block that is too short to end a lease', () => {
+test('EventLoopMonitor ignores an event loop stall that is too short to end a lease', () => {
   const { warnings, block } = setUp(1_000);
   for (let time = 0; time < 20; time++) block(450);
   expect(warnings).toEqual([]);

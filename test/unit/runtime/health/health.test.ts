@@ -59,7 +59,7 @@ describe("a leader's health", () => {
     ['an observer down', [up('b'), up('c'), { ...down('d'), observer: true }], false, 1],
     ['one witness', [up('b'), witness('c')], true, 1],
     ['no other electable node', [witness('b'), witness('c')], true, 0],
-  ])('counts the failures tolerated with %s', (_, peers, ok, failuresTolerated) => {
+  ])('says how many more node failures the cluster tolerates with %s', (_, peers, ok, failuresTolerated) => {
     expect(assess({ peers })).toMatchObject({ ok, failuresTolerated });
   });
 
@@ -145,7 +145,7 @@ describe('the health of a node without a leader', () => {
       up('c'),
       `${run('c')}, ${START}`,
     ],
-  ])('advises, on every survivor, recovering %s', (_name, one, other, advice) => {
+  ])('gives the same advice on every surviving node: recover %s', (_name, one, other, advice) => {
     for (const [self, peer] of [
       [one, other],
       [other, one],
@@ -165,16 +165,19 @@ describe('the health of a node without a leader', () => {
   test.each([
     [false, 'A new cluster needs every member running'],
     [true, 'A new group must be opened on every host'],
-  ])('names only the absent voters while it waits for the first election (host: %s)', (isHost, rule) => {
-    const awaited = [
-      { ip: 'b', isRunning: true },
-      { ip: 'c', isRunning: false },
-    ];
-    const peers = [up('b'), down('c'), { ...down('d'), observer: true }];
-    const { text } = assess({ role: 'leaderless', isHost, awaited, peers });
-    expect(text).toContain('a is waiting for c. ');
-    expect(text).toContain(`Start or reconnect c. ${rule}, unless a quorum of them has bootstrap: true`);
-  });
+  ])(
+    'names only the absent voters while it waits for the first election (is a RaftHost: %s)',
+    (isHost, rule) => {
+      const awaited = [
+        { ip: 'b', isRunning: true },
+        { ip: 'c', isRunning: false },
+      ];
+      const peers = [up('b'), down('c'), { ...down('d'), observer: true }];
+      const { text } = assess({ role: 'leaderless', isHost, awaited, peers });
+      expect(text).toContain('a is waiting for c. ');
+      expect(text).toContain(`Start or reconnect c. ${rule}, unless a quorum of them has bootstrap: true`);
+    },
+  );
 });
 
 test.each([

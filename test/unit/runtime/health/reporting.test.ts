@@ -205,13 +205,16 @@ describe.each([
     ['UNAUTHORIZED', 'same secret'],
     ['UNKNOWN_PEER', 'same list'],
     ['REJOINING', `${B} has an empty store`],
-  ])('explains in its NO_LEADER warning why peers reject it with %s', async (code, advice) => {
-    const { world, network, add } = setUp();
-    network.treat(() => ({ does: 'answer', reply: { code, message: 'no' } }));
-    const a = await add(A);
-    await world.advance(5 * L);
-    expect(a.problems).toEqual([{ code: 'NO_LEADER', message: expect.stringContaining(advice) }]);
-  });
+  ])(
+    'explains the cause in its NO_LEADER warning when peers reject its requests with %s',
+    async (code, advice) => {
+      const { world, network, add } = setUp();
+      network.treat(() => ({ does: 'answer', reply: { code, message: 'no' } }));
+      const a = await add(A);
+      await world.advance(5 * L);
+      expect(a.problems).toEqual([{ code: 'NO_LEADER', message: expect.stringContaining(advice) }]);
+    },
+  );
 
   test('explains that a running cluster does not list a new member', async () => {
     const { world, add } = setUp();
@@ -253,7 +256,7 @@ describe.each([
     [[A, B], ['EVENT_LOOP_DELAY']],
     [[A], []],
   ])(
-    'with members %j, emits %j after a blocked event loop, and keeps health.ok true',
+    'keeps health.ok true after the event loop was blocked (members: %j, expected warnings: %j)',
     async (members, expected) => {
       vi.useFakeTimers();
       let blockedMs = 0;
