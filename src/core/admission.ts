@@ -14,9 +14,9 @@ import { isNewerMemberList, mayEverCampaign, pendingMemberEntries } from './voti
 /**
  * Rejects a sender that is not a member (D6), and every sender if this node is not a member.
  *
- * Member lists can differ during a membership change, so a sender is also admitted if its list is newer, or
- * if an uncommitted change could make it a member. For example, a newly added node replays older lists that
- * omit it, and must keep accepting the leader's messages.
+ * Member lists can differ during a membership change. A sender is therefore also admitted if the sender's
+ * list is newer, or if an uncommitted change could make the sender a member. For example, a newly added node
+ * must keep accepting the leader's messages while it replays older lists that do not include it.
  *
  * @returns whether the sender was admitted without being in the current list
  */
@@ -51,8 +51,8 @@ function mayHaveNewerList(core: Core, membersRevision?: Revision): boolean {
 }
 
 /**
- * Whether `ip` is an observer of this sole voter. An observer that claims to lead must be leading another
- * cluster, and following it would overwrite this node's log.
+ * Whether this node is the only voter and `ip` is one of its observers. An observer that claims to be the
+ * leader must be leading another cluster. Following that observer would overwrite this node's log.
  */
 function isOwnObserver(core: Core, ip: string): boolean {
   if (!core.registry?.datums.members || !isSoleVoter(core)) return false;
@@ -60,8 +60,8 @@ function isOwnObserver(core: Core, ip: string): boolean {
 }
 
 /**
- * Like `checkSender`, but rejects an unlisted sender while a promise to the current leader lasts. That sender
- * could be the leader of another cluster that lists this node by mistake.
+ * Like `checkSender`, but rejects a sender that is not in the member list while this node's promise to the
+ * current leader lasts. Such a sender could be the leader of another cluster that lists this node by mistake.
  */
 export function checkBeatSender(core: Core, ip: string, membersRevision?: Revision): void {
   const isAdmitted = checkSender(core, ip, membersRevision);
@@ -111,8 +111,8 @@ export function adoptTerm(core: Core, term: number): void {
 }
 
 /**
- * Whether a reply from `from` counts. If its term is higher, this node adopts that term and becomes a
- * follower.
+ * Whether to process a reply from the peer `from`. If the reply has a higher term, this node adopts that term
+ * and becomes a follower.
  */
 export function admitReply(core: Core, from: string, reply: { readonly term: number }): boolean {
   if (!core.peers.contains(from) || core.state.rejoin !== null) return false;

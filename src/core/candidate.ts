@@ -29,8 +29,8 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
 }
 
 /**
- * Counts a vote or pre-vote reply. If a promise blocked the vote, this node retries no later than when that
- * promise expires.
+ * Counts a vote or pre-vote reply. If the voter denied the vote because of its promise to a leader, this node
+ * retries by the time that promise expires.
  */
 export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
   if (reply.granted && !replyCounts(core, from, reply)) return;
@@ -55,7 +55,7 @@ function closeRoundIfWon(core: Core, round: PreVoteRound): void {
 
 /**
  * Starts an election in the next term. `transfer` means that the leader requested the election, so voters
- * disregard their promises.
+ * disregard their promises to that leader.
  */
 export function campaign(core: Core, transfer: boolean): void {
   core.state.round = null;

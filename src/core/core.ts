@@ -100,7 +100,10 @@ export class RaftCore {
     if (stored === null) beginRejoin(this, options);
   }
 
-  /** Whether this node is still recovering from an empty store, during which it neither votes nor leads. */
+  /**
+   * Whether this node is still recovering from an empty store. During recovery, a node neither votes nor
+   * leads.
+   */
   get rejoining(): boolean {
     return joinPhase(this) === 'empty';
   }
@@ -127,8 +130,8 @@ export class RaftCore {
   }
 
   /**
-   * @internal The sole voter that this observer follows without taking its data, because that voter lost its
-   *   store.
+   * @internal Set on an observer whose only voter has lost its store. The value is that voter's id. The
+   *   observer follows the voter, but does not accept the voter's data.
    */
   get followsWithoutData(): string | undefined {
     const ip = this.registry?.founder.secondFounder;
@@ -154,8 +157,8 @@ export class RaftCore {
   }
 
   /**
-   * Milliseconds left on the lease at `now`, or 0 if this node is not the leader. Infinity if no lease is
-   * needed: for a sole voter, and under the Nacos rules.
+   * Milliseconds left on the lease at `now`, or 0 if this node is not the leader. The result is Infinity for
+   * a sole voter and under the Nacos rules, because neither needs a lease.
    */
   leaseLeftMs(now: number): number {
     this.#checkQueryTime(now);
@@ -211,10 +214,11 @@ export class RaftCore {
   }
 
   /**
-   * Accepts a leader's heartbeat and promises not to elect another node for one election timeout. Once the
-   * sender is admitted, the steps are those of `RaftCore.receivedBeat` in Nacos, in the same order.
+   * Accepts a leader's heartbeat and promises not to elect another node for one election timeout. After
+   * checking the sender, this method runs the same steps as `RaftCore.receivedBeat` in Nacos, in the same
+   * order.
    *
-   * @returns the local peer, and which heartbeat it acknowledges
+   * @returns this node's state, and fields that identify the acknowledged heartbeat
    * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`,
    *   `REJOINING`
    */
@@ -346,9 +350,9 @@ export class RaftCore {
   }
 
   /**
-   * Reports a lost connection to or from `ip`. With `releaseOnDisconnect` (D17), a follower drops its promise
-   * to that leader and may vote immediately, and a leader discards that follower's acknowledgements. Without
-   * that option, this call has no effect.
+   * Reports a lost connection to or from `ip`. This call has an effect only with `releaseOnDisconnect` (D17).
+   * If `ip` is this node's leader, this node drops its promise and may vote immediately. If this node is the
+   * leader, it discards the acknowledgements from `ip`.
    */
   disconnected(ip: string, now: number): void {
     const peer = this.peers.spelled(ip);
@@ -360,10 +364,11 @@ export class RaftCore {
   }
 
   /**
-   * Writes to the registry on the leader, in one batch if possible. Each result is an `answer` output with
-   * the write's id: a `WriteReply` once committed, or a RaftError. `NO_LEADER`, `NOT_LEADER` (forwarded to
-   * the leader of another term), `BUSY`, `TOO_LARGE` and `CONFLICT` mean nothing was written. After
-   * `OUTCOME_UNKNOWN` the write may still commit.
+   * Writes to the registry on the leader, in one batch if possible. Each result arrives as an `answer` output
+   * with the write's id. The result is a `WriteReply` once the write is committed, or a RaftError.
+   *
+   * The codes `NO_LEADER`, `BAD_REQUEST`, `BUSY`, `TOO_LARGE` and `CONFLICT` mean that nothing was written.
+   * After `OUTCOME_UNKNOWN`, the write may still commit.
    *
    * @throws RaftError `UNSUPPORTED` without a registry
    */
@@ -382,9 +387,10 @@ export class RaftCore {
    * change takes effect once a quorum of the new member list has acknowledged a heartbeat, and an `answer`
    * output follows when it is committed.
    *
-   * Some rejections arrive as an `answer` instead of being thrown: `BUSY` if no such quorum responds within
-   * one election timeout, any rejection of a forwarded change, and `BAD_TARGET` with `releaseOnDisconnect`,
-   * where the leader first confirms its leadership with a heartbeat round.
+   * Some rejections arrive as an `answer` output instead of being thrown:
+   * - `BUSY`, if no quorum of the new member list responds within one election timeout.
+   * - Any rejection of a forwarded change.
+   * - `BAD_TARGET` with `releaseOnDisconnect`, because the leader must first confirm its leadership.
    *
    * @throws RaftError `NOT_LEADER`, `BUSY`, `BAD_TARGET`, `UNSUPPORTED`; nothing was changed
    */
@@ -500,8 +506,8 @@ export class RaftCore {
   }
 
   /**
-   * Steps down, transferring leadership if possible, and backs off: for `ms`, this node neither campaigns nor
-   * accepts a transfer.
+   * Steps down, and transfers leadership if possible. For the next `ms` milliseconds, this node neither
+   * campaigns nor accepts a leadership transfer.
    */
   standBack(ms: number, now: number): void {
     runInput(this, now, () => {
@@ -516,8 +522,8 @@ export class RaftCore {
   }
 
   /**
-   * Reports a missing `now` once, as an `error` event, because queries never throw. Without `now`, a query
-   * cannot see that a lease has expired.
+   * Emits an `error` event the first time that a query is called without `now`. Such a query cannot see that
+   * a lease has expired. The error is emitted rather than thrown, because queries never throw.
    */
   #checkQueryTime(now: number): void {
     if (typeof now === 'number' || this.#hasReportedTime) return;

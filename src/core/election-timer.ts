@@ -3,14 +3,14 @@ import type { Core } from './state.js';
 // jitter.
 
 /**
- * Schedules a campaign after `base`, delayed according to this node's rank. `leader` ranks last, and defaults
- * to the last known leader.
+ * Schedules a campaign for the time `base`, plus a delay that depends on this node's rank. The node `leader`
+ * ranks last. By default, `leader` is the last known leader.
  */
 export function campaignAfter(core: Core, base: number, leader?: string): void {
   core.state.electionDue = core.timeouts.after(base, leader);
 }
 
-/** Schedules the next campaign for when the promise expires. */
+/** Schedules the next campaign for the time when this node's promise to its leader expires. */
 export function scheduleCampaign(core: Core): void {
   campaignAfter(core, Math.max(core.state.now, core.state.promise.until));
 }
@@ -25,12 +25,12 @@ export function campaignAfterRelease(core: Core): void {
   core.state.electionDue = core.timeouts.afterRelease(core.state.now);
 }
 
-/** Schedules the retry of a pre-vote or election that starts now. */
+/** Schedules a retry, in case the pre-vote or election that starts now does not succeed. */
 export function scheduleRetry(core: Core): void {
   core.state.electionDue = core.timeouts.retryAfter(core.state.now);
 }
 
-/** Brings the retry forward to at most `ms` from now. */
+/** Ensures that the election is retried within `ms` milliseconds. */
 export function retryWithin(core: Core, ms: number): void {
   core.state.electionDue = Math.min(core.state.electionDue, core.state.now + ms);
 }
@@ -40,7 +40,7 @@ export function backOff(core: Core): void {
   core.state.campaignBackoffUntil = core.state.now + 2 * core.timing.leaderTimeoutMs;
 }
 
-/** Prevents both campaigns and incoming transfers for `ms`. */
+/** Prevents this node from campaigning or accepting a leadership transfer for `ms` milliseconds. */
 export function becomeIneligible(core: Core, ms: number): void {
   core.state.ineligibleUntil = core.state.now + ms;
   core.state.electionDue = Math.max(core.state.electionDue, core.state.ineligibleUntil);

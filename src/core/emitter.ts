@@ -41,7 +41,8 @@ export class Emitter<Events extends { error: (error: RaftError) => void }> exten
 
   #call(name: unknown, { fn, context }: Registration, args: readonly unknown[]): void {
     const onFailure = (cause: unknown): void => {
-      if (name === 'error') return; // Reporting a failed error listener would recurse.
+      // Do not report the failure of an `error` listener, because the report would call that listener again.
+      if (name === 'error') return;
       const message = `${String(name)} listener failed: ${textOf(cause)}`;
       const error = new RaftError('LISTENER_FAILED', message, { cause });
       (this.emit as unknown as (name: 'error', error: RaftError) => boolean).call(this, 'error', error);

@@ -30,8 +30,8 @@ export function nextDue(core: Core): number {
 }
 
 /**
- * Follows the sender of a heartbeat in its term, and promises not to elect another node (section 3, promise).
- * A new term or a longer promise is saved before the reply is sent.
+ * Becomes a follower of the heartbeat's sender, in the sender's term, and promises not to elect another node
+ * (section 3, promise). A new term or a longer promise is saved before the reply is sent.
  */
 export function becomeFollower(core: Core, beat: Beat): void {
   const { peer } = beat;
@@ -53,8 +53,9 @@ export function resetTimers(core: Core, beat: Beat): void {
 }
 
 /**
- * Brings the local data in line with the leader's. Under the Nacos rules, a follower with `sendBeatOnly`
- * skips this step. With a registry, a leader with `sendBeatOnly` omits `data` instead.
+ * Brings the local data in line with the leader's. `sendBeatOnly` disables this step in one of two ways.
+ * Under the Nacos rules, the follower skips the step. With a registry, the leader omits `data` from the
+ * heartbeat.
  *
  * @returns the replication progress to report, if the heartbeat carried registry data
  */
@@ -68,8 +69,8 @@ export function syncData(core: Core, beat: Beat): BeatDataReply | undefined {
 }
 
 /**
- * Builds the reply to a heartbeat. It holds the local peer's state, as in Nacos, and identifies the heartbeat
- * that it acknowledges.
+ * Builds the reply to a heartbeat. The reply contains this node's state, as in Nacos, and identifies the
+ * acknowledged heartbeat.
  */
 export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply | undefined): BeatReply {
   const { ip, voteFor, term, state } = core.self;

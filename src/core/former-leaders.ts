@@ -1,8 +1,8 @@
 import type { PeerState, RaftPeer } from './peer.js';
 import type { PeerTable } from './peer-table.js';
 
-// After a leader change, the previous leader is still recorded as LEADER, so this node fetches its state, as
-// Nacos does (D14). Other messages may overtake the reply and make it stale.
+// After a leader change, the previous leader is still recorded as LEADER. This node therefore fetches the
+// previous leader's state, as Nacos does (D14). Other messages may overtake the reply and make it stale.
 
 export interface FormerLeaders {
   /** How many peers are recorded as LEADER. This saves scanning all members on every heartbeat. */

@@ -6,7 +6,7 @@ import type { Registry } from './registry/registry.js';
 import type { Core } from './state.js';
 
 // These steps surround every input: advance the clock, step down if the lease has expired, and save changes
-// before they are visible.
+// before any message or event reveals them.
 
 /** Runs `act` as one input. */
 export function runInput<T>(core: Core, now: number, act: () => T): T {
@@ -18,7 +18,10 @@ export function runInput<T>(core: Core, now: number, act: () => T): T {
   }
 }
 
-/** Runs `act` as one input that produces a reply or rejection, which must wait for all pending saves. */
+/**
+ * Runs `act` as one input that produces a reply or a rejection. The reply or rejection must not be sent until
+ * all pending saves are complete.
+ */
 export function runRequest<T>(core: Core, now: number, act: () => T): T {
   try {
     return runInput(core, now, act);
@@ -45,7 +48,7 @@ export function advance(core: Core, now: number): void {
   if (isFirst) core.elections.start(core);
 }
 
-/** Queues the save of what changed, then emits the events. */
+/** Queues a save of the changed state, and then emits the events. */
 function endInput(core: Core): void {
   if (core.registry === null) save(core);
   else saveData(core, core.registry);

@@ -41,8 +41,9 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
 }
 
 /**
- * Sends followers the data they are missing; with `isBeat`, every follower gets a message. This need not wait
- * for the local save, because the leader counts towards the quorum only once that completes.
+ * Sends followers the data that they are missing. With `isBeat`, every follower gets a message. Sending need
+ * not wait for the leader's own save, because the leader counts toward the quorum only after that save
+ * completes.
  */
 export function sendData(core: Core, isBeat: boolean): void {
   if (core.registry === null || core.self.state !== 'LEADER') return;
@@ -61,7 +62,7 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   core.registry?.answered(from, data, !counts, learner ?? store);
   if (sentAt !== undefined) core.registry?.followers.onReply(from, sentAt);
   if (data !== undefined) commit(core);
-  // Stop if the commit removed this node from the cluster, which made it step down.
+  // Stop if this node has stepped down because the commit removed it from the cluster.
   if (core.self.state !== 'LEADER') return;
   leadOnceLeased(core);
   advanceMembers(core, from, reply);
@@ -91,7 +92,10 @@ export function changeDue(core: Core): number {
   return core.registry?.changeQueue.queued?.until ?? Infinity;
 }
 
-/** Appends a membership change, or queues it and sends the heartbeat that shows whether it can commit. */
+/**
+ * Appends a membership change, or queues it. For a queued change, the leader sends a heartbeat, and the
+ * replies show whether the change can commit.
+ */
 export function requestChange(core: Core, registry: Registry, write: MembersWrite): void {
   const { lease, now } = core.state;
   const wait = { since: lease.timeOf(now), until: now + core.timing.leaderTimeoutMs };
@@ -102,8 +106,8 @@ export function requestChange(core: Core, registry: Registry, write: MembersWrit
 }
 
 /**
- * Activates and replicates a new member list. It checks the lease again, because the acknowledgements so far
- * may not form a quorum of the new list.
+ * Activates and replicates a new member list. The lease is checked again, because the acknowledgements
+ * received so far may not form a quorum of the new list.
  */
 function activateMembers(core: Core): void {
   applyMembers(core);
@@ -111,7 +115,9 @@ function activateMembers(core: Core): void {
   sendData(core, false);
 }
 
-/** Starts a heartbeat round for pending reads. Reads that arrive during a round share the next one. */
+/**
+ * Starts a heartbeat round for pending reads. Reads that arrive during a round all wait for the next round.
+ */
 export function startReadRound(core: Core): void {
   const { lease, now } = core.state;
   const needs = core.registry?.needsBeat(lease.majoritySentAt, lease.timeOf(now)) === true;
@@ -138,8 +144,8 @@ export function commit(core: Core): void {
 }
 
 /**
- * Announces leadership with the first lease (D8). Before that, it is possible that no other node knows the
- * election result.
+ * Announces leadership once this node gains its first lease (D8). Until then, the other nodes may not know
+ * the election result.
  */
 function leadOnceLeased(core: Core): void {
   if (!core.state.lease.tryAcquire(core.state.now)) return;
@@ -207,7 +213,7 @@ export function liveSuccessors(core: Core): readonly string[] {
 }
 
 /**
- * The transfer target: `to`, or by default the most up-to-date voter. Undefined if there is no eligible one.
+ * The transfer target: `to`, or by default the most up-to-date voter. Undefined if no voter is eligible.
  */
 function bestTarget(core: Core, to?: string): string | undefined {
   const upToDate = rankSuccessors(core);
@@ -219,7 +225,10 @@ function rankSuccessors(core: Core): readonly { readonly ip: string }[] {
   return able.toSorted((a, b) => freshness(core, b.ip, a.ip));
 }
 
-/** Positive if `a` has newer data than `b`, or the same data and a more recent acknowledgement. */
+/**
+ * Compares two followers. The result is positive if follower `a` has newer data than follower `b`. If their
+ * data is the same, the more recent acknowledgement wins.
+ */
 function freshness(core: Core, a: string, b: string): number {
   // Rank a learner last, because it would reject the transfer however much data it has.
   const match = (ip: string): number => (core.registry?.isLearner(ip) ? -1 : (core.registry?.match(ip) ?? 0));
@@ -227,7 +236,7 @@ function freshness(core: Core, a: string, b: string): number {
   return ahead || core.state.lease.sentAt(a) - core.state.lease.sentAt(b);
 }
 
-/** After a commit, the next heartbeat is sent within `heartbeatMs` divided by this. */
+/** After a commit, the next heartbeat is sent within `heartbeatMs / COMMIT_BEAT_DIVISOR`. */
 const COMMIT_BEAT_DIVISOR = 10;
 
 const NO_KEYS: readonly DatumKey[] = [];

@@ -1,7 +1,7 @@
 import { type Core, NO_LEASE } from './state.js';
-// These functions read and age the leader's own lease.
+// These functions read the leader's own lease, and shorten it when the wall clock jumps ahead.
 
-/** Advances lease time by `ms` relative to the clock. */
+/** Moves lease time `ms` further ahead of the monotonic clock, which shortens the lease. */
 export function ageLease(core: Core, ms: number): void {
   core.state.aheadMs += ms;
   if (core.state.lease !== NO_LEASE) core.state.lease.age(ms);

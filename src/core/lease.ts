@@ -1,9 +1,9 @@
 import { leaseMs, type Timing } from './timing.js';
 
 /**
- * A follower's promise to vote only for `holder` before `until` (section 3, promise). At start-up `holder` is
- * null, and the node waits out any promise it made before. A promise survives a new term, the loss of the
- * leader and stepping down.
+ * A follower's promise to vote only for `holder` before `until` (section 3, promise). At startup, `holder` is
+ * null, and the node waits until any promise from before the restart has expired. A promise stays in force
+ * even if the node enters a new term, loses its leader or steps down.
  */
 export interface LeaderPromise {
   holder: string | null;
@@ -13,14 +13,18 @@ export interface LeaderPromise {
 
 /** The state of a `Lease`. All times are in lease time, which is ahead of the clock by `aheadMs`. */
 export interface LeaseState {
-  /** The other members, and the indexes of the voters among them. */
+  /** The other members. */
   others: readonly string[];
+  /** The indexes of the voters in `others`. */
   voters: readonly number[];
-  /** How many of these voters the leader needs for a quorum. */
+  /** How many of the other voters the leader needs for a quorum. */
   requiredAcks: number;
-  /** For each of `others`, the send time of the latest heartbeat it acknowledged. */
+  /** The send time of the latest heartbeat that each member in `others` acknowledged. */
   sentAt: number[];
-  /** For each of `others`, when it last disconnected. Heartbeats sent before then do not count. */
+  /**
+   * The time at which each member in `others` last disconnected. A member's acknowledgements of heartbeats
+   * sent before that time do not count.
+   */
   lostAt: number[];
   electedAt: number;
   majoritySentAt: number;
@@ -34,8 +38,9 @@ export interface LeaseState {
  * The leader's lease. While it is valid, a quorum has promised not to elect another node, so there is no
  * second leader.
  *
- * It is measured from when a heartbeat was *sent*. Each follower's promise starts later, and so outlasts it.
- * An expired lease stays expired for the term, regardless of late replies or clock changes.
+ * The lease is measured from when a heartbeat was *sent*. Each follower's promise starts later, and so
+ * outlasts the lease. An expired lease stays expired for the term, regardless of late replies or clock
+ * changes.
  */
 export class Lease {
   readonly #timing: Timing;
@@ -91,8 +96,8 @@ export class Lease {
   }
 
   /**
-   * Converts `now` to lease time, which follows whichever of the monotonic and wall clocks advanced further.
-   * Heartbeats carry it.
+   * Converts `now` to lease time. Lease time follows the monotonic clock or the wall clock, whichever has
+   * advanced further. The `sentAt` of a heartbeat is in lease time.
    */
   timeOf(now: number): number {
     return now + this.state.aheadMs;
@@ -116,7 +121,8 @@ export class Lease {
   }
 
   /**
-   * Counts the acknowledgements recorded in `other`, which uses the same lease time and has validated them.
+   * Counts the acknowledgements recorded in the lease `other`. That lease uses the same lease time, and has
+   * already validated the acknowledgements.
    */
   merge(other: Lease): void {
     for (const ip of this.state.others) this.acknowledged(ip, other.sentAt(ip), Infinity);
@@ -148,12 +154,15 @@ export class Lease {
     return true;
   }
 
-  /** Whether this term has had a lease. */
+  /** Whether the leader has gained a lease at any time in this term. */
   get isGained(): boolean {
     return this.state.isGained;
   }
 
-  /** Whether the lease is valid at `now`. Observing it expired is final. */
+  /**
+   * Whether the lease is valid at `now`. Once this method has found the lease expired, it returns false for
+   * the rest of the term.
+   */
   checkValid(now: number): boolean {
     if (!this.state.isGained || this.state.isOver) return false;
     this.state.isOver = this.timeOf(now) >= this.state.end;
@@ -165,14 +174,14 @@ export class Lease {
     return this.state.end - this.timeOf(now);
   }
 
-  /** When the acknowledgements so far expire, on the caller's clock. */
+  /** When the lease expires unless more acknowledgements arrive, on the caller's clock. */
   get expiresAt(): number {
     return this.state.end - this.state.aheadMs;
   }
 
   /**
-   * When the leader must step down: at expiry, or one election timeout after winning if it never gained a
-   * lease.
+   * When the leader must step down. This is normally when the lease expires. A leader that never gained a
+   * lease steps down one election timeout after winning.
    */
   get stepDownDue(): number {
     if (this.state.isOver) return -Infinity;

@@ -9,8 +9,8 @@ export interface Member {
    */
   readonly ip: string;
   /**
-   * Election priority, an integer from 0 to 1000. Higher priorities campaign first; a node with 0 votes but
-   * never leads.
+   * Election priority, an integer from 0 to 1000. Higher priorities campaign first; a node with priority 0
+   * can vote, but never leads.
    * @default 1
    */
   readonly priority?: number;

@@ -66,7 +66,10 @@ export interface VoteReply extends PeerSnapshot, StoreIdentity {
   readonly granted: boolean;
   /** The request's pre-vote round. */
   readonly round?: number;
-  /** Milliseconds left on the promise, lease or founding wait that blocked the vote. */
+  /**
+   * If the vote was denied, the milliseconds until the obstacle ends. The obstacle is a promise to a leader,
+   * the voter's own lease, or the wait for the founders of a new cluster.
+   */
   readonly promiseMs?: number;
 }
 
@@ -79,8 +82,7 @@ export interface BeatReply extends PeerSnapshot, StoreIdentity {
   /** Replication progress, if the heartbeat carried `data`. */
   readonly data?: BeatDataReply;
   /**
-   * Set if a job with `retry` has failed on the follower, and has not run successfully there since. The core
-   * ignores it.
+   * Set if the follower has a failed `retry` job that has not succeeded since. The core ignores this field.
    */
   readonly jobFailed?: boolean;
 }
@@ -107,8 +109,8 @@ export interface Beats {
   /** The sending host. */
   readonly ip: string;
   /**
-   * The id of the sender's group list. Each process has its own list and may start a new one. Each list
-   * counts its versions from 0.
+   * The id of the sender's group list. Each process has its own list, and may replace it with a new list. The
+   * versions of each list start at 0.
    */
   readonly process: number;
   /** The sender's election timeout in milliseconds. */
@@ -137,8 +139,8 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
   /** The id of the request, if it had one. */
   readonly id?: number;
   /**
-   * Whether the responder is recovering from an empty store. In a reply to a co-founder, this stays true
-   * until the first election.
+   * Whether the responder is recovering from an empty store. If the requester co-founded the cluster with the
+   * responder, this field stays true until the first election.
    */
   readonly empty?: boolean;
   /** The responder's own recovery id, while it is recovering. */

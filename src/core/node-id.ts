@@ -1,9 +1,10 @@
 // One node id has several spellings: host names may differ in case and in a trailing dot, `é` may be one code
-// point or two, and an IPv6 address may have brackets. Ids are normalized where they enter (options, public
-// methods, messages and the store), to the spelling that this node was configured with: see
-// `RaftPeerSet.spelled`. Past that point, compare them with `===`.
+// point or two, and an IPv6 address may have brackets. Ids are normalized as they enter through options,
+// public methods, messages and the store. The normal form is the spelling in this node's configuration; see
+// `RaftPeerSet.spelled`. Normalized ids can be compared with `===`.
 //
-// The functions here are for that boundary, and for code that has no peer set, such as transports and stores.
+// The functions in this file are for ids that are not normalized yet, and for code that has no peer set, such
+// as transports and stores.
 
 /** Matches ids that need no normalization, as is true of most ids. */
 const PLAIN = /^[a-z\d:_-]+(?:\.[a-z\d_-][a-z\d:_-]*)*$/;
@@ -20,8 +21,8 @@ export function isSameNodeId(a: string, b: string): boolean {
 }
 
 /**
- * Finds a node in a list that is not normalized, such as a replicated member list, which must be identical on
- * all nodes.
+ * Finds a node in a list whose ids are not normalized. For example, a replicated member list is not
+ * normalized, because it must be identical on all nodes.
  */
 export function findMember<Entry extends { readonly ip: string }>(
   members: readonly Entry[],

@@ -34,8 +34,8 @@ export interface RaftCoreOptions {
    */
   readonly bootstrap?: boolean;
   /**
-   * Which peers must reply before a node with an empty store recovers: enough to overlap every quorum
-   * (`majority`), or all of them (`strict`).
+   * Which peers must reply before a node with an empty store recovers. `majority` requires enough peers to
+   * overlap every quorum. `strict` requires all peers.
    *
    * @default 'majority'
    */

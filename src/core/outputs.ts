@@ -10,8 +10,8 @@ export interface StoredState {
   readonly term: number;
   readonly voteFor: string | null;
   /**
-   * The longest promise this node has made, in milliseconds. After a restart it waits at least this long
-   * before voting.
+   * The longest promise this node has made, in milliseconds. After a restart, the node waits at least this
+   * long before voting.
    */
   readonly promisedMs: number;
   /**
@@ -43,8 +43,8 @@ export interface FetchPeerOutput {
   readonly type: 'fetchPeer';
   readonly from: string;
   /**
-   * Set while this node recovers from an empty store or founds a cluster. Pass it to the peer's `getPeer`,
-   * with this node's id as `sender`.
+   * Set while this node recovers from an empty store or founds a cluster. Pass this id to the peer's
+   * `getPeer`, with this node's id as `sender`.
    */
   readonly id?: number;
 }
@@ -72,8 +72,8 @@ export interface ChangesOutput {
 }
 
 /**
- * Nacos rules only: notify listeners that `key` was set or removed (null), and persist the change if
- * `isStored`.
+ * Nacos rules only: notify listeners that `key` was set, or was removed if `datum` is null. Persist the
+ * change if `isStored` is true.
  */
 export interface NacosDatumOutput {
   readonly type: 'nacosDatum';

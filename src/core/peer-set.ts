@@ -18,7 +18,8 @@ export interface RaftPeerSetOptions {
   /** The protocol rules. Use `nacos` in a cluster that includes Nacos servers. @default 'raftbeat' */
   readonly rules?: RulesName;
   /**
-   * Supplies the timer values shown for a member that has not reported yet, as Nacos does.
+   * Supplies `leaderDueMs` and `heartbeatDueMs` for a member that has not reported its state yet, as Nacos
+   * does.
    * @default both are 0
    */
   readonly freshDues?: () => Dues;
@@ -28,8 +29,8 @@ export interface RaftPeerSetOptions {
 export interface LeaderState extends FormerLeaders {
   leader: PeerSnapshot | null;
   /**
-   * Whether the leader's entry has not been updated since it became leader. Until then, Nacos uses one object
-   * for both the leader and its member entry, so changing one changes the other.
+   * True from a leader change until the new leader's member entry is next updated. During that time, Nacos
+   * uses a single object for both the leader and its member entry, so a change to either affects both.
    */
   isLeaderFresh: boolean;
   /** The leader named in the latest `makeLeader` event; null after `leaderLost`. */
@@ -68,7 +69,7 @@ export class RaftPeerSet extends OutputBuffer {
   };
   readonly #table: PeerTable;
   #standpoint: Standpoint;
-  /** Whether this node is a member in its own list, or may be one in a peer's newer list. */
+  /** Whether this node is in its own member list, or may be in a peer's newer member list. */
   #isMember = false;
   #isFixed = false;
 
@@ -104,8 +105,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * The leader, if it is a remote node whose entry has not been updated since it became leader; otherwise
-   * null. Its term reflects `noteLeaderTerm`.
+   * The leader, if it is a remote node and its member entry has not been updated since the leader change.
+   * Otherwise null. The returned term includes any update made by `noteLeaderTerm`.
    */
   get freshLeader(): PeerSnapshot | null {
     return this.state.isLeaderFresh && this.state.leader !== this.self ? this.state.leader : null;
@@ -127,7 +128,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Whether messages from `ip` are accepted: it is a member, or was admitted ahead of a membership change.
+   * Whether messages from `ip` are accepted. They are accepted if `ip` is a member, or was admitted ahead of
+   * a membership change.
    */
   contains(ip: string): boolean {
     return this.#table.contains(ip);
@@ -219,8 +221,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Accepts messages from `ip`, which has a newer member list, even though the local list omits `ip` or this
-   * node.
+   * Accepts messages from `ip` because that peer has a newer member list. This applies even if the local list
+   * omits `ip`, or omits this node.
    *
    * @internal
    */
@@ -244,8 +246,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Replaces the member list. A known node keeps the spelling of its id, because the leader, the vote and the
-   * promise refer to it by that string.
+   * Replaces the member list. A node that is already known keeps the spelling of its id, because the recorded
+   * leader, vote and promise may contain that exact string.
    */
   #setMembers(given: Membership): void {
     const self = this.self;
@@ -281,8 +283,9 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Sets the leader and emits `makeLeader` if its id or term is new (D8), fetches the state of former
-   * leaders, and updates the leader's entry. These are the steps of `RaftPeerSet.makeLeader` in Nacos.
+   * Sets the leader and emits `makeLeader` if the leader's id or term is new (D8). Then fetches the state of
+   * former leaders, and updates the leader's member entry. These are the steps of `RaftPeerSet.makeLeader` in
+   * Nacos.
    *
    * @throws RaftError `UNKNOWN_PEER`; nothing changes
    */
@@ -313,8 +316,8 @@ export class RaftPeerSet extends OutputBuffer {
 
   /**
    * Counts a vote reply. On reaching a quorum, this node becomes the leader and emits `leaderElectFinished`.
-   * Only a candidate counts votes, and only votes for itself in its current term. Each voter counts once,
-   * including the candidate (D2).
+   * A vote counts only if this node is a candidate, and the vote is for this node in its current term. Each
+   * voter counts once, including the candidate (D2).
    *
    * @returns the leader, or null
    * @throws RaftError `UNKNOWN_PEER`
@@ -393,8 +396,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Records the leader's new term, which every write raises under the Nacos rules. Returns false if there is
-   * no leader.
+   * Records the leader's new term. Under the Nacos rules, every write raises the leader's term. Returns false
+   * if there is no leader.
    */
   noteLeaderTerm(term: number): boolean {
     const leader = this.state.leader;
@@ -411,8 +414,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Marks an unresponsive former leader as a follower, so that it is not fetched again on every heartbeat
-   * (D14).
+   * Marks an unresponsive former leader as a follower, so that its state is not fetched again on every
+   * heartbeat (D14).
    */
   fetchFailed(from: string): void {
     const peer = this.#table.find(from);

@@ -71,8 +71,8 @@ export class PeerTable {
   }
 
   /**
-   * Returns the recorded state of `ip`, or null. With `freshDues`, it creates missing state at once, so that
-   * random numbers are drawn in a deterministic order.
+   * Returns the recorded state of `ip`, or null. With `freshDues`, missing state is created immediately
+   * rather than on first use, so that random numbers are drawn in a deterministic order.
    */
   #lastKnown(ip: string): RaftPeer | null {
     const place = this.membership.placeOf(ip);

@@ -8,11 +8,11 @@ export interface PeerSnapshot {
   readonly state: PeerState;
   /** The current election term, an integer from 0 to 2^53 - 1. */
   readonly term: number;
-  /** The node it voted for in this term, or null. */
+  /** The candidate that the node voted for in this term, or null. */
   readonly voteFor: string | null;
-  /** Milliseconds until its election timer expires. */
+  /** Milliseconds until the node's election timer expires. */
   readonly leaderDueMs: number;
-  /** Milliseconds until its next heartbeat, if it is the leader. */
+  /** Milliseconds until the node's next heartbeat, if the node is the leader. */
   readonly heartbeatDueMs: number;
 }
 

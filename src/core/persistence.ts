@@ -35,9 +35,11 @@ function queueSave(core: Core, data: DataChanges | null): void {
 }
 
 /**
- * Queues another save if one is pending, so that the reply waits for it. Counterexample: b votes for a, a
- * retries while b is saving, and b replies immediately. Then b crashes, forgets its vote and votes for c, so
- * the term has two leaders.
+ * Queues another save if a save is pending, so that the reply is not sent until the state is on disk.
+ *
+ * Counterexample: node B votes for node A. While B is still saving the vote, A repeats its request and B
+ * replies immediately. Node B then crashes, forgets its vote and votes for node C, so the term has two
+ * leaders.
  */
 export function saveForReply(core: Core): void {
   if (core.state.openSaves > 0 && !core.peers.hasSaveQueued()) queueSave(core, null);

@@ -38,8 +38,8 @@ export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'l
 }
 
 /**
- * Returns how many more milliseconds a promise, a lease or the startup wait blocks a vote or pre-vote for
- * `ip`, or 0 if nothing blocks it. `ip` may be this node itself.
+ * Returns how many more milliseconds this node must deny a vote or pre-vote to `ip`, or 0 if it need not
+ * wait. The cause can be a promise, this node's own lease or the startup wait. `ip` may be this node itself.
  *
  * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a
  * flapping node and depose itself.

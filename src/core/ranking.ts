@@ -53,8 +53,8 @@ export class ElectionTimeouts {
   }
 
   /**
-   * Returns the time at which this node campaigns, given that no node may campaign before `base`. `leader`
-   * ranks last; it defaults to the last known leader.
+   * Returns the time at which this node campaigns, given that no node may campaign before the time `base`.
+   * The node `leader` ranks last. By default, `leader` is the last known leader.
    */
   after(base: number, leader?: string): number {
     if (this.#peers.isNacos) return base + this.random() * this.#timing.randomMs;
@@ -78,7 +78,7 @@ export class ElectionTimeouts {
   /**
    * Returns the time at which to retry an election that starts at `now`: after a round trip plus jitter.
    * After a few attempts the wait doubles each time, up to half the election timeout. Otherwise replies on a
-   * slow machine could always arrive too late, and retries would add to its load.
+   * slow machine could always arrive too late, and the retries would add to the machine's load.
    */
   retryAfter(now: number): number {
     const { requestTimeoutMs, leaderTimeoutMs, randomMs } = this.#timing;
@@ -114,8 +114,8 @@ function comesBefore(a: Ranked, b: Ranked, lastLeader: string | null, election: 
 }
 
 /**
- * FNV-1a with a final mix. Without the mix, ids that differ in one digit would be in the same order in every
- * term.
+ * The FNV-1a hash with a final mixing step. Without that step, node ids that differ in one digit would be in
+ * the same order in every term.
  */
 export function hash(text: string): number {
   let value = 0x811c9dc5;

@@ -25,8 +25,8 @@ export class SharedLease {
   }
 
   /**
-   * The sum of all `wallClockGained` calls. Report this amount to each new core, so that it uses the same
-   * lease time.
+   * The total milliseconds passed to `wallClockGained`. Report this amount to each new core, so that the core
+   * uses the same lease time.
    */
   get aheadMs(): number {
     return this.#lease.state.aheadMs;
@@ -48,7 +48,10 @@ export class SharedLease {
     this.#lease.acknowledged(ip, sentAt, now);
   }
 
-  /** Extends a group's lease, unless that would bridge a time when neither lease was valid. */
+  /**
+   * Extends a group's lease with the acknowledgements in the shared lease. Does nothing if there was a gap
+   * during which neither lease was valid.
+   */
   extend(lease: Lease): void {
     if (lease.isGained && this.#unbrokenSince < lease.stepDownDue) lease.merge(this.#lease);
   }

@@ -27,8 +27,8 @@ export interface CoreState {
   durable: StoredState;
   openSaves: number;
   /**
-   * Set while this node is a learner: a random id, generated when it found its store empty in a cluster that
-   * holds data.
+   * A random store id, set while this node is a learner. The node generates the id when it starts with an
+   * empty store in a cluster that holds data.
    */
   learner: number | undefined;
 
@@ -42,14 +42,15 @@ export interface CoreState {
   campaignBackoffUntil: number;
   /** Until this time, this node neither campaigns nor accepts a transfer. */
   ineligibleUntil: number;
-  /** The pre-vote round in progress, and the number of the latest round. */
+  /** The pre-vote round in progress, or null. */
   round: PreVoteRound | null;
+  /** The number of the latest pre-vote round. */
   roundNumber: number;
   /** Set during recovery from an empty store. */
   rejoin: Rejoin | null;
   /** Set while this node founds a cluster and waits for the other founders to save their stores. */
   founding: Founding | null;
-  /** The recovery ids of the processes that founded the cluster with this one. */
+  /** The recovery ids of the processes that founded the cluster together with this process. */
   bootstrapPeerIds: readonly number[];
   /**
    * The term in which the cluster was founded. It is 0, unless the founders had seen a term from nodes that
@@ -62,8 +63,8 @@ export interface CoreState {
   // ---- Volatile, leader only
 
   /**
-   * The lease of the latest term that this node won. Before its first win, this is the shared and immutable
-   * `NO_LEASE`.
+   * The lease of the latest term that this node won. Until the node first wins an election, the value is the
+   * shared and immutable `NO_LEASE`.
    */
   lease: Lease;
   /**
@@ -144,14 +145,15 @@ export interface NacosStore {
 
 /**
  * The steps that differ between the default rules (`elections.ts`) and those of Nacos (`nacos/elections.ts`).
- * `NacosDatums` supplies the Nacos steps, so that programs without it do not bundle them.
+ * `NacosDatums` supplies the Nacos steps, so that programs that do not use `NacosDatums` do not bundle those
+ * steps.
  */
 export interface Elections {
   /** Sets the timers on the first input. */
   start(core: Core): void;
   tick(core: Core): void;
   nextDeadline(core: Core): number;
-  /** Schedules the retry of an election that starts now. */
+  /** Schedules a retry, in case the election that starts now does not succeed. */
   scheduleRetry(core: Core): void;
   answerVote(core: Core, vote: Vote): VoteReply;
   becomeFollower(core: Core, beat: Beat): void;

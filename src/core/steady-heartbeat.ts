@@ -4,8 +4,9 @@ import type { Beat, BeatReply } from './messages.js';
 import { makePromise } from './promise.js';
 import type { Core } from './state.js';
 
-// This file is a fast path for `RaftCore.receivedBeat`, and adds no rules. Without it, that method is only
-// 3.8 times as fast as liferaft's equivalent (`npm run bench -- hot`), and the project requires a factor of 5.
+// This file is a fast path for `RaftCore.receivedBeat`, and adds no rules. Without the fast path,
+// `receivedBeat` is only 3.8 times as fast as liferaft's equivalent (`npm run bench -- hot`), and the project
+// requires a factor of 5.
 
 /**
  * Whether a heartbeat comes from the current leader and leaves nothing to reject, save, fetch or announce.

@@ -15,7 +15,8 @@ export function enterTerm(self: RaftPeer, term: number): void {
 }
 
 /**
- * Enters `term` with the vote marked as used, because this node may have voted in that term and forgotten it.
+ * Enters `term` with the vote marked as used, because this node may have voted in that term and forgotten the
+ * vote.
  */
 export function enterTermWithUsedVote(self: RaftPeer, term: number): void {
   self.term = term;
@@ -31,7 +32,10 @@ export function castUnusedVote(self: RaftPeer, ip: string): void {
   self.voteFor ??= ip;
 }
 
-/** Clears the recorded vote of any peer, as Nacos does before an election. */
+/**
+ * Clears the recorded vote of `peer`, which may be this node or another node, as Nacos does before an
+ * election.
+ */
 export function clearVote(peer: RaftPeer): void {
   peer.voteFor = null;
 }

@@ -29,14 +29,17 @@ export function isNewerMemberList(core: Core, membersRevision: Revision = NO_REV
   return known !== undefined && compareRevisions(membersRevision, known) > 0;
 }
 
-/** The entries for `ip` in every member list that could still apply. Empty unless a change is pending. */
+/**
+ * The entries for `ip` in the committed member list and in every uncommitted member list. Empty unless a
+ * membership change is pending.
+ */
 export function pendingMemberEntries(core: Core, ip: string): readonly StoredMember[] {
   return core.registry?.datums.standings(ip) ?? [];
 }
 
 /**
- * This node's voter entry from before its pending removal. This node may be the only one with the full log,
- * so it can still campaign, although its own vote does not count.
+ * If this node's removal is uncommitted, returns the voter entry that this node had before the removal. This
+ * node can still campaign, because it may be the only node with the full log. Its own vote does not count.
  */
 function formerVoterEntry(core: Core): StoredMember | undefined {
   if (core.state.learner !== undefined) return undefined;
@@ -44,8 +47,9 @@ function formerVoterEntry(core: Core): StoredMember | undefined {
 }
 
 /**
- * Whether this node may vote. It trusts a candidate with a newer member list, because a promoted node may be
- * needed for a quorum before it has learned of its promotion.
+ * Whether this node may vote. A node that is not a voter in its own list may still vote for a candidate with
+ * a newer member list. The newer list may have promoted this node, and the candidate may need this node for a
+ * quorum.
  */
 export function mayVote(core: Core, { membersRevision }: Vote): boolean {
   if (core.state.learner !== undefined) return false;

@@ -32,9 +32,9 @@ import type { HoldReply } from './replies.js';
 /**
  * The message format version, sent as `v` in requests (1 if absent). A reply uses the format of its request.
  *
- * Raise it only for a change that older nodes would misread: they already ignore unknown fields and reject
- * unknown request types. They also reject a newer format, so the sender can fall back. Version 0.1.0 ignores
- * `v`.
+ * Raise the version only for a change that older nodes would misread. Older nodes already ignore unknown
+ * fields and reject unknown request types. They also reject a newer format, so the sender can fall back to an
+ * older format. Version 0.1.0 ignores `v`.
  */
 export const MESSAGE_FORMAT = 1;
 

@@ -19,8 +19,8 @@ export class Fields {
   readonly #item: number | null;
 
   /**
-   * @param parent the enclosing object; together with `name` and the array index `item`, it gives the path
-   *   for errors
+   * @param parent the enclosing object. The path in an error message is built from `parent`, `name` and the
+   *   array index `item`
    */
   constructor(
     source: unknown,
@@ -174,14 +174,14 @@ export function readPeer(fields: Fields): PeerSnapshot {
 function isJsonObject(value: unknown): value is NacosValue {
   if (typeof value !== 'object' || value === null) return false;
   const prototype: unknown = Object.getPrototypeOf(value);
-  // The last test accepts a plain object from another realm, which is what structuredClone returns under
+  // The last condition accepts a plain object from another realm, which is what structuredClone returns under
   // Jest.
   return prototype === Object.prototype || prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
 /**
- * Whether `value` is JSON nested at most `depth` levels deep. It avoids allocations and calls `hasOwn` only
- * for an invalid property, because a value may contain hundreds of thousands of objects.
+ * Whether `value` is JSON nested at most `depth` levels deep. A value may contain hundreds of thousands of
+ * objects, so this function avoids allocations and calls `hasOwn` only for an invalid property.
  */
 function isJson(value: unknown, depth: number): boolean {
   if (typeof value === 'number') return Number.isFinite(value);

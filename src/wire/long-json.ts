@@ -1,19 +1,19 @@
 /** The nesting limit. It allows 100 levels for a datum's value, plus the enclosing message. */
 const MAX_DEPTH = 110;
 /**
- * The input must have at least this many characters for each object or array in it. Even an array of number
- * pairs has more.
+ * The input must have at least this many characters for each object or array in it. Even dense input, such as
+ * an array of number pairs, has more characters per array.
  */
 const MIN_LENGTH = 5;
 /**
- * Limits on distinct property names (approximate) and their length. Parsing a new name costs far more than
- * parsing a value.
+ * The approximate limit on distinct property names. Parsing a new name costs far more than parsing a value.
  */
 const MAX_NAMES = 20_000;
+/** The maximum length of a property name. */
 const MAX_NAME_LENGTH = 65_536;
 /**
- * The limit on short strings, excluding property names. V8 interns them, and collecting a million at once
- * pauses the process for 60 ms.
+ * The limit on short strings, excluding property names. V8 interns short strings, and garbage-collecting a
+ * million of them at once pauses the process for 60 ms.
  */
 const MAX_SHORT_STRINGS = 250_000;
 const SHORT_LENGTH = 10;
@@ -83,7 +83,7 @@ class ContainerStack {
     this.#inner.comma(at, this.#partLength);
   }
 
-  /** @returns whether the container was longer than a part, and has therefore just been parsed */
+  /** @returns whether this call parsed the container, which happens if it is longer than `partLength` */
   close(at: number): boolean {
     const closed = this.#inner;
     const parent = this.#outer.pop();
@@ -107,8 +107,9 @@ class Container {
   readonly start: number;
   readonly #text: string;
   readonly #value: unknown[] | object;
-  /** The offsets of the unparsed part and of its last item. */
+  /** The offset at which this container's unparsed text starts. */
   #part: number;
+  /** The offset of the last item in the unparsed text. */
   #item: number;
   /** Whether the unparsed part comes directly after a separately parsed item. */
   #followsLongItem = false;
@@ -191,8 +192,11 @@ class StringCounter {
   readonly #seen = new Uint8Array(65_536);
   #names = 0;
   #short = 0;
-  /** The range of the last string, while it could still be a property name. Otherwise `to` < `from`. */
+  /** The start offset of the last string. */
   #from = 1;
+  /**
+   * The end offset of the last string. Less than `#from` if there is no string that could be a property name.
+   */
   #to = 0;
 
   constructor(text: string) {

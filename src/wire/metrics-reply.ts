@@ -46,18 +46,21 @@ export interface PeerProblem {
 }
 
 /**
- * The state of the cluster as one node or host sees it. The leader knows most, because only it talks to every
- * member.
+ * The state of the cluster as one node or host sees it. The leader has the most complete view, because only
+ * the leader talks to every member.
  */
 export interface Health {
-  /** True if there is a leader (on a host, in every group), and `missing` and `nonVoting` are empty. */
+  /**
+   * True if there is a leader, and both `missing` and `nonVoting` are empty. On a host, every group must have
+   * a leader.
+   */
   readonly ok: boolean;
   /** A summary for operators: who the leader is, what is wrong, and what to do. The wording may change. */
   readonly text: string;
   /**
-   * How many more voters can fail while the rest can still elect a leader. It is 0 without a leader, and null
-   * on a follower or a stopped node, which cannot know. On a host it is a lower bound for the groups that the
-   * host leads.
+   * How many more voters can fail while the rest can still elect a leader. The value is 0 if there is no
+   * leader. It is null on a follower or a stopped node, because those nodes cannot know. On a host, the value
+   * is a lower bound for the groups that the host leads.
    */
   readonly failuresTolerated: number | null;
   /** The members that do not respond or that reject this node's requests. */
@@ -76,7 +79,10 @@ export interface Health {
 
 /** Event loop delay that is too long for the election timeout. */
 export interface EventLoopDelay {
-  /** The measured length of one block, or of a typical turn under sustained load. */
+  /**
+   * How long the event loop was blocked. Under sustained load, this is the duration of a typical event loop
+   * iteration.
+   */
   readonly delayMs: number;
   /** A `leaderTimeoutMs` that would have kept the lease. */
   readonly suggestedTimeoutMs: number;
@@ -89,8 +95,8 @@ export interface PeerMetrics extends LinkMetrics {
   readonly term: number;
   readonly isVoter: boolean;
   /**
-   * The highest sequence number known to be replicated to the peer. Null before its first reply, on a
-   * follower, and without a registry.
+   * The highest sequence number known to be replicated to the peer. Null if the peer has not replied yet, if
+   * this node is a follower, or if there is no registry.
    */
   readonly matchSeq: number | null;
   /**
@@ -125,8 +131,9 @@ export interface CommonMetrics {
   readonly leaderTimeoutMs: number;
   /** The number of `makeLeader` events. */
   readonly leaderChanges: number;
-  /** The number of elections that this node has started; `electionsWon` counts the successful ones. */
+  /** The number of elections that this node has started. */
   readonly electionsBegun: number;
+  /** The number of elections that this node has won. */
   readonly electionsWon: number;
   /** How often this node lost or transferred leadership. */
   readonly leadershipsLost: number;
@@ -154,8 +161,8 @@ export interface RaftMetrics extends CommonMetrics {
   /** Cluster health as this node sees it. The leader has the most complete view. */
   readonly health: Health;
   /**
-   * The remaining lease: 0 unless this node is the leader, null if unlimited (a single voter, or the Nacos
-   * rules).
+   * The time left on the lease, or 0 if this node is not the leader. Null if the lease is unlimited, as it is
+   * for a single voter and under the Nacos rules.
    */
   readonly leaseLeftMs: number | null;
   /** Whether the node started with an empty store and is waiting to hear from its peers before it votes. */
@@ -174,11 +181,9 @@ export interface RaftMetrics extends CommonMetrics {
   readonly committed: Revision;
   /** The number of keys. */
   readonly datums: number;
-  /**
-   * Local `publish` and `remove` calls by outcome: `ok` or an error code. `reads` does the same for
-   * `readDatum`.
-   */
+  /** Local `publish` and `remove` calls by outcome: `ok` or an error code. */
   readonly writes: Tally<RaftErrorCode | 'ok'>;
+  /** Local `readDatum` calls by outcome: `ok` or an error code. */
   readonly reads: Tally<RaftErrorCode | 'ok'>;
   /** The other members. */
   readonly peers: readonly PeerMetrics[];
@@ -188,14 +193,15 @@ export interface RaftMetrics extends CommonMetrics {
 
 /** The result of `RaftHost.metrics`, aggregated over all groups. */
 export interface HostMetrics extends CommonMetrics {
-  /** The number of open groups; `leads` counts those that this host leads. */
+  /** The number of open groups. */
   readonly groups: number;
+  /** The number of groups that this host leads. */
   readonly leads: number;
   /** How many of this host's groups have no leader. */
   readonly leaderless: number;
   /**
-   * The shortest remaining lease of the groups that this host leads: 0 if it leads none, null if it is the
-   * only voter.
+   * The shortest remaining lease among the groups that this host leads. The value is 0 if the host leads no
+   * group, and null if the host is the only voter.
    */
   readonly leaseLeftMs: number | null;
   /** The health of all of this host's groups. */
@@ -240,8 +246,8 @@ export interface ScheduleRunStatus {
 }
 
 /**
- * A `whileLeader` job that would not run even if its node were the leader, or a schedule with a late or lost
- * run.
+ * A problem with a `whileLeader` job or a schedule. A faulty job would not run even if its node were the
+ * leader. A faulty schedule has a late or lost run.
  */
 export interface JobFault {
   /**

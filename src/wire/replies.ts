@@ -13,7 +13,10 @@ import type {
 import type { Revision } from '../core/revision.js';
 import type { Health, HostMetrics, RaftMetrics } from './metrics-reply.js';
 
-/** The reply to `hold`. It confirms a probe, or releases a request that was held open. */
+/**
+ * The reply to a `hold` request, the long poll that detects a disconnect. A probe gets this reply
+ * immediately. Any other `hold` request gets it when the long poll ends.
+ */
 export interface HoldReply {
   readonly held: true;
 }
@@ -31,13 +34,17 @@ export interface BeatsReply {
   readonly process: number;
   readonly sentAt: number;
   /**
-   * The receiver's version of the group list. If it differs from the heartbeat's, nothing is acknowledged.
+   * The receiver's version of the group list. If this differs from the version in the heartbeat, the reply
+   * acknowledges no group.
    */
   readonly version: number;
   readonly refused: readonly RefusedBeat[];
-  /** The groups whose job has failed or hangs on the receiver, if any. A hint for balancing. */
+  /**
+   * The groups that have a failed or hung job on the receiver, if any. The host that sent the heartbeat uses
+   * this list as a hint when it balances leaders.
+   */
   readonly faulty?: readonly string[];
-  /** The groups in which a job with `retry` has failed on the receiver, and has not recovered there since. */
+  /** The groups in which the receiver has a failed `retry` job that has not succeeded since. */
   readonly failed?: readonly string[];
 }
 
@@ -49,11 +56,13 @@ export interface GroupReplies {
 /** A host's reply to `state`. */
 export interface HostStateReply {
   readonly ip: string;
-  /** The number of open groups; `leads` counts those that this host leads. */
+  /** The number of open groups. */
   readonly groups: number;
+  /** The number of groups that this host leads. */
   readonly leads: number;
   /**
-   * How many of this host's groups have no leader. Older versions send neither this nor the following fields.
+   * How many of this host's groups have no leader. Older versions omit this field and all the fields below
+   * it.
    */
   readonly leaderless?: number;
   /** Whether any group is recovering from an empty store. */
@@ -79,8 +88,8 @@ export interface StateReply {
   /** The result of `isLeader()` when this reply was made. */
   readonly isLeader: boolean;
   /**
-   * The remaining lease. Absent unless the node is the leader, and for a single voter, whose lease is
-   * unlimited.
+   * The time left on the lease. Absent if the node is not the leader. Also absent for a single voter, whose
+   * lease is unlimited.
    */
   readonly leaseMs?: number;
   /** The newest local registry revision; absent without a registry. */

@@ -4,7 +4,7 @@ import type { Timing } from '../timing.js';
 /** A voter that a new cluster is waiting for. */
 export interface AwaitedVoter {
   readonly ip: string;
-  /** Whether the voter responds, and only has to finish its startup wait. */
+  /** Whether the voter is responding. A responding voter only has to finish its startup wait. */
   readonly isRunning: boolean;
 }
 
@@ -12,13 +12,13 @@ export interface FoundingRules {
   readonly voters: readonly string[];
   /** The voters that are known to be down, or not started yet. */
   readonly silent: readonly string[];
-  /** How many voters the first election may leave behind: none, unless `bootstrap` is set. */
+  /** How many voters may be absent from the first election. This is 0 unless `bootstrap` is set. */
   readonly spare: number;
   readonly timing: Timing;
 }
 
 export interface FoundingState {
-  /** The voters that are not yet known to have saved a store, and when each last replied. */
+  /** The time of the last reply from each voter that is not yet known to have saved a store. */
   readonly awaited: Map<string, number>;
   askDue: number;
   /**
@@ -30,8 +30,9 @@ export interface FoundingState {
 /**
  * Delays a founder's first campaign until the other voters have saved a store (section 3, first election).
  *
- * Counterexample: a and b elect a while c is still in its startup wait, and a stops. Node c cannot tell a new
- * cluster from a lost disk without a reply from a, and b cannot win without c.
+ * Counterexample: nodes A and B elect A while node C is still in its startup wait. Node A then stops. Without
+ * a reply from A, node C cannot tell a new cluster from a lost disk, so C cannot vote. Node B cannot win
+ * without C's vote.
  */
 export class Founding {
   /** Identifies this process in its queries. */
@@ -60,8 +61,8 @@ export class Founding {
   }
 
   /**
-   * The time between queries. It is shorter than the default delay between ranks, so that the founders still
-   * campaign in rank order.
+   * The time between queries. This interval is shorter than the default `staggerMs`, so that the founders
+   * still campaign in rank order.
    */
   get #intervalMs(): number {
     return this.#timing.requestTimeoutMs / 2;
@@ -71,7 +72,10 @@ export class Founding {
     return this.state.awaited.size === 0;
   }
 
-  /** The voters to query at `now`, after giving up on those that `bootstrap` does not wait for. */
+  /**
+   * Returns the voters to query at `now`. With `bootstrap`, this call first drops any voters that are no
+   * longer worth waiting for.
+   */
   peersToQuery(now: number): readonly string[] {
     const { state } = this;
     if (now < state.askDue) return [];
@@ -81,9 +85,9 @@ export class Founding {
   }
 
   /**
-   * How long a candidate in the first election should wait before it asks again, or 0 unless a running voter
-   * has yet to save its store. This node enforces the wait because a candidate with `bootstrap` may know
-   * nothing of that voter.
+   * How long a candidate in the first election should wait before it asks again. The result is 0 unless a
+   * running voter has yet to save its store. This node enforces the wait because a candidate with `bootstrap`
+   * may be unaware of that voter.
    */
   delayMs(now: number): number {
     return this.awaitedVoters(now).some(({ isRunning }) => isRunning) ? this.#intervalMs : 0;
@@ -100,8 +104,9 @@ export class Founding {
   }
 
   /**
-   * Stops waiting for voters that a quorum does not need. The time limit starts only once a quorum has saved,
-   * because no election could succeed earlier, and a voter that starts before then can still be a founder.
+   * Stops waiting for voters that a quorum does not need. The time limit starts only once a quorum of voters
+   * have saved their stores. No election could succeed before that point, so a voter that starts earlier can
+   * still be a founder.
    */
   #giveUpOnSpareVoters(now: number): void {
     const { state } = this;

@@ -25,8 +25,8 @@ export function joinPhase(core: Core): JoinPhase {
 }
 
 /**
- * Returns the founding in progress, if any. A higher term or a known leader ends it, because either shows
- * that the first election has begun.
+ * Returns the state of the `founding` phase, or null if this node is not in that phase. A higher term or a
+ * known leader ends the phase, because either shows that the first election has begun.
  */
 function currentFounding({ state, self, peers }: Core): Founding | null {
   return self.term === state.bootstrapTerm && peers.lastLeader === null ? state.founding : null;
@@ -63,7 +63,7 @@ export function joiningDue(core: Core): number | null {
   return core.state.rejoin?.due ?? currentFounding(core)?.state.askDue ?? null;
 }
 
-/** Queries the peers that this node is waiting for, or moves on if it has waited long enough. */
+/** Queries the peers that this node is waiting for. Enters the next phase instead if the wait is over. */
 export function tickJoining(core: Core): void {
   const { rejoin, now } = core.state;
   const founding = currentFounding(core);
@@ -75,7 +75,7 @@ export function tickJoining(core: Core): void {
   }
 }
 
-/** Records a peer's state, and moves on if enough peers have now replied. */
+/** Records a peer's state, and enters the next phase if enough peers have now replied. */
 export function onPeerReply(core: Core, from: string, reply: PeerReply): void {
   const { rejoin, now } = core.state;
   rejoin?.answered(from, reply);
@@ -90,7 +90,10 @@ export function awaitedVoters(core: Core): readonly AwaitedVoter[] {
   return core.state.rejoin?.awaitedVoters ?? currentFounding(core)?.awaitedVoters(core.state.now) ?? [];
 }
 
-/** How long this node's founding wait blocks a pre-vote for `term`. It blocks only the first election. */
+/**
+ * How long this node denies a pre-vote for `term` because it is waiting for other founders to save their
+ * stores. Only the first election is delayed in this way.
+ */
 export function foundingDelayMs(core: Core, term: number): number {
   return term === core.self.term + 1 ? (currentFounding(core)?.delayMs(core.state.now) ?? 0) : 0;
 }
@@ -102,7 +105,10 @@ export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
   throw refusal(core, 'REJOINING', `${core.self.ip} is still recovering from an empty store`);
 }
 
-/** Queries the sender of a heartbeat, because all the configured members may have been replaced since. */
+/**
+ * During recovery from an empty store, also queries the sender of a heartbeat. Querying the configured
+ * members is not enough, because membership changes may have replaced all of them.
+ */
 export function queryLeaderForRejoin(core: Core, leader: string): void {
   if (core.state.rejoin !== null && core.registry !== null) query(core, [leader], core.state.rejoin.id);
 }
@@ -144,14 +150,14 @@ function finishFounding(core: Core): void {
 }
 
 /**
- * Switches this node between learner and member when a new member list binds its entry to a store or suspends
- * the entry.
+ * Switches this node between learner and member after a membership change. A switch can happen when the new
+ * member list binds this node's entry to a store, or suspends the entry.
  */
 export function onMembersChanged(core: Core, registry: Registry): void {
   const learner = registry.binding.onMembersChanged(core.state.learner);
   // Save the new list before clearing the learner id, because a store may write its state before its data.
-  // Otherwise a crash could leave this node with an older list and no learner id, and it would be mistaken
-  // for the store that it replaces.
+  // Otherwise a crash could leave this node with an older list and no learner id. This node's new store would
+  // then be mistaken for the lost store.
   if (learner === undefined && core.state.learner !== undefined) save(core);
   core.state.learner = learner;
 }

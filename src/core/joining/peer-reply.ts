@@ -12,12 +12,12 @@ import { storeIdentity } from '../voting-rights.js';
 export function peerReply(core: Core, now: number, id?: number, sender?: string): PeerReply {
   const { rejoin, learner, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
   const isNew = core.self.term === bootstrapTerm;
-  // After the first election, only a cluster with a registry needs to recognize founders, because a founder
-  // cannot have lost any data.
+  // After the first election, recognizing a co-founder matters only with a registry. A process that
+  // co-founded the cluster cannot have lost any data, so it need not become a learner.
   const isForFounder = (isNew || core.registry !== null) && id !== undefined && bootstrapPeerIds.includes(id);
   const isBlank = core.registry?.datums.last.seq === 0 && rejoin === null && learner === undefined;
-  // A founder forgets the others' ids when it restarts. At term 0 it can vouch for any peer, because no data
-  // exists yet.
+  // A founder that restarts forgets the recovery ids of its co-founders. At term 0, it can safely report any
+  // requester as a co-founder, because no data exists yet.
   const vouches = isForFounder || (isBlank && core.self.term === 0 && id !== undefined);
   return {
     ...snapshot(core, now),

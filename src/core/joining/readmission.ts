@@ -17,7 +17,10 @@ export class Readmission {
     this.#waitMs = waitMs;
   }
 
-  /** Records a heartbeat reply from a voter. `learner` is its store id if it replied as a learner. */
+  /**
+   * Records a heartbeat reply from a voter. If the voter replied as a learner, `learner` is the voter's store
+   * id.
+   */
   onReply(ip: string, learner: number | undefined, now: number): void {
     if (learner === undefined) this.applicants.delete(ip);
     else if (this.applicants.get(ip)?.store !== learner)
@@ -25,11 +28,13 @@ export class Readmission {
   }
 
   /**
-   * Returns the store to readmit, once it has been the only store to reply as `ip` for a whole election
-   * timeout. Without the wait, a node started briefly without its volume would displace its intact store, and
-   * a two-node cluster would never have a quorum again.
+   * Returns the id of the store to readmit. A store qualifies once it has been the only store to reply as
+   * `ip` for a whole election timeout.
    *
-   * @param sentAt when the heartbeat that the learner has just acknowledged was sent
+   * Without this wait, starting a node briefly without its volume would replace the node's intact store with
+   * an empty store. A two-node cluster would then never have a quorum again.
+   *
+   * @param sentAt the send time of the heartbeat that the learner has just acknowledged
    */
   eligibleStore(ip: string, sentAt: number): number | undefined {
     const applicant = this.applicants.get(ip);
@@ -37,15 +42,20 @@ export class Readmission {
   }
 
   /**
-   * Returns the entry for the first step of a readmission. No store counts for `member` under this entry, so
-   * the other voters must commit it. Without this step, a deposed leader a could readmit c and commit with
-   * it, although c had elected b and acknowledged b's writes before the wipe.
+   * Returns the member entry for the first step of a readmission. While this entry applies, no reply from
+   * `member` counts toward a quorum, so the other voters must commit the entry.
+   *
+   * Counterexample without this step: node C votes for node B, acknowledges B's writes, and then loses its
+   * store. Node A, the deposed leader, readmits C and forms a quorum with C to commit conflicting writes.
    */
   suspend(member: StoredMember, store: number): StoredMember {
     return { ...member, readmit: store };
   }
 
-  /** Returns the entry for the second step of a readmission, under which only the new store counts. */
+  /**
+   * Returns the member entry for the second step of a readmission. While this entry applies, only replies
+   * from the node's new store count toward a quorum.
+   */
   bind({ readmit, ...member }: StoredMember): StoredMember {
     return readmit === undefined ? member : { ...member, learner: readmit };
   }

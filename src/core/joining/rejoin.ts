@@ -19,13 +19,19 @@ export interface RejoinRules {
 }
 
 export interface RejoinState {
-  /** The latest valid reply from each voter that lists this node. */
+  /** The latest valid reply from each voter whose member list includes this node. */
   readonly answers: Map<string, PeerReply>;
-  /** The voters whose latest answer does not list this node in its configured role. */
+  /**
+   * The voters whose latest reply says that their member list does not include this node in its configured
+   * role.
+   */
   unlistedBy: readonly string[];
   /** The highest term seen from a member, in an answer or in a rejected request. */
   seenTerm: number;
-  /** With a registry, a reply proving that the cluster is not new. It makes this node a learner. */
+  /**
+   * A reply that proves that the cluster is not new. Such a reply makes this node a learner. Set only with a
+   * registry.
+   */
   existingClusterReply: PeerReply | null;
   startedAt: number;
   askDue: number;
@@ -35,9 +41,11 @@ export interface RejoinState {
  * Collects peers' state until a node with an empty store can safely participate again (section 3, empty
  * store).
  *
- * It waits one election timeout before asking, so that messages in flight drain. Counterexample: c campaigns
- * in term 5, and a votes for it and loses its store. If a queries b before c's request reaches b, it never
- * learns of term 5 and can vote for b. Both b and c then win that term.
+ * The node waits one election timeout before its first query, so that messages in flight can drain.
+ *
+ * Counterexample: node C campaigns in term 5. Node A votes for C, and then loses its store. Node A queries
+ * node B before C's vote request reaches B, so A does not learn of term 5. Node A can now vote for B, and
+ * both B and C win term 5.
  */
 export class Rejoin {
   /**
@@ -78,8 +86,8 @@ export class Rejoin {
   }
 
   /**
-   * Records a reply, unless it is meant for another process. A reply from a non-empty store is never replaced
-   * by an older reply or by one from an empty store.
+   * Records a reply, unless it is meant for another process. Once a voter has reported a non-empty store,
+   * only a reply with a non-empty store and a higher term replaces that report.
    */
   answered(from: string, reply: PeerReply): void {
     if (reply.id !== this.id) return;
@@ -98,9 +106,10 @@ export class Rejoin {
   }
 
   /**
-   * Whether the peer that sent `reply` includes this node in its quorums. If replies from other peers
-   * counted, growing `[a]` to `[a, b, c]` with the new nodes first would let b and c elect a leader while a
-   * still leads alone.
+   * Whether the peer that sent `reply` includes this node in its quorums. Only replies from such peers count.
+   *
+   * Counterexample: a cluster grows from node A alone to nodes A, B and C, and the new nodes start first. If
+   * A's reply counted, B and C could elect a leader while A still leads alone.
    */
   isListedIn({ senderRole }: PeerReply): boolean {
     const { peers } = this.#rules;
@@ -135,7 +144,7 @@ export class Rejoin {
 
   /**
    * The voters that have not replied. The list is empty once a peer shows that the cluster is not new, or
-   * lists other members.
+   * that the peer has a different member list.
    */
   get awaitedVoters(): readonly AwaitedVoter[] {
     return this.#mayBeNew() ? this.silentVoters.map((ip) => ({ ip, isRunning: false })) : [];
@@ -175,21 +184,21 @@ export class Rejoin {
     return this.#areEnough() || this.#canBootstrap();
   }
 
-  /** Whether the responders overlap every quorum that this node may have been part of. */
+  /** Whether the peers that have replied overlap every quorum that this node may have been part of. */
   #areEnough(): boolean {
     const { peers, rejoin, registry } = this.#rules;
     if (this.state.answers.size === peers.otherVoters.length) return true;
     const needed = peers.voters.length - peers.majorityCount() + 1;
-    // With a registry, count only co-founders. A voter without data proves little, because a leader may have
-    // committed a write on this node's old store and on a third node.
+    // With a registry, count only co-founders. A reply from a voter without data does not prove that no data
+    // exists. A leader may have committed a write using only this node's old store and a third node.
     const counts = ({ empty, founder }: PeerReply): boolean =>
       empty === false && (registry === undefined || founder === true);
     return rejoin !== 'strict' && this.#replies().filter(counts).length >= needed;
   }
 
   /**
-   * Whether `bootstrap` applies. The option may have been left on by mistake, so a single peer can veto it by
-   * reporting a store that is in use, or a different member list.
+   * Whether `bootstrap` applies. The option may have been left on by mistake, so it is ignored if any peer
+   * reports a store that is in use, or a different member list.
    */
   #canBootstrap(): boolean {
     const { peers, rejoin, bootstrap } = this.#rules;
@@ -218,16 +227,16 @@ export function isFoundingRecord({ term, voteFor }: Pick<PeerSnapshot, 'term' | 
 }
 
 /**
- * Whether the responder has no record of any election. A founder that restarts must not make its cluster look
- * old.
+ * Whether the responder has no record of any election. The state that a founder saves at term 0 is not such a
+ * record. Otherwise restarting a founder would make a new cluster look like an established cluster.
  */
 function isUnused(reply: PeerReply): boolean {
   return reply.empty !== false || isFoundingRecord(reply);
 }
 
 /**
- * Whether the responder may hold registry data or know of some. Older versions omit `blank`, but they hold no
- * data at term 0.
+ * Whether the responder may hold registry data, or may know that such data exists. Older versions omit
+ * `blank`, so the term is checked too: a node at term 0 holds no data.
  */
 function mayHoldData({ empty, blank, term }: PeerReply): boolean {
   return empty === false && blank !== true && term > 0;

@@ -5,10 +5,10 @@ import { promisedForMs } from '../promise.js';
 import type { Core } from '../state.js';
 
 /**
- * Rejects a heartbeat from a cluster with another founder id, with two exceptions. If this node is the one
- * that founded a second cluster, it steps down permanently, and keeps its data. If the sender is the only
- * voter in this node's list, no other leader is possible, so this node follows the sender without taking its
- * data.
+ * Rejects a heartbeat from a cluster with a different founder id. There are two exceptions:
+ * - If this node founded the second cluster, this node steps down permanently and keeps its data.
+ * - If the sender is the only voter in this node's member list, no other leader is possible. This node then
+ *   follows the sender, but does not accept the sender's data.
  */
 export function checkFounder(core: Core, { peer, founder }: Beat): void {
   const { registry } = core;

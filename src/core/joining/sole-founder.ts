@@ -18,14 +18,14 @@ export function drawFounderId(term: number, random: () => number): number {
 }
 
 /**
- * Tells apart two clusters that one node founded alone (section 4, sole founder). A node that lists only
- * itself cannot ask anyone whether it has lost its store, so it founds a second cluster with a new founder
- * id.
+ * Distinguishes two clusters that were both founded by the same single node (section 4, sole founder). A node
+ * whose member list contains only itself has no peer to ask whether it has lost its store. After losing its
+ * store, such a node therefore founds a second cluster with a new founder id.
  */
 export class SoleFounder {
   /**
-   * The node id of this observer's only voter, if that voter's latest heartbeat came from a second cluster.
-   * The observer must not accept that cluster's data.
+   * Set on an observer if the latest heartbeat from its only voter came from a second cluster. The value is
+   * that voter's node id. The observer must not accept that cluster's data.
    */
   secondFounder: string | undefined;
   readonly #datums: Datums;
@@ -49,8 +49,8 @@ export class SoleFounder {
   }
 
   /**
-   * The founder to name in a call that is forwarded to `leader`, or undefined if any cluster may serve the
-   * call.
+   * The value of the `founder` field for a request that is forwarded to `leader`. Undefined if any cluster
+   * may serve the request.
    */
   expectedOf(leader: string): Founder | undefined {
     if (this.#datums.members === null || leader === this.secondFounder) return undefined;
@@ -67,8 +67,8 @@ export class SoleFounder {
 
   /**
    * Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded
-   * a second cluster. A store that was readmitted has founded nothing, so it cannot tell which cluster came
-   * first.
+   * a second cluster. The result is false for a readmitted node. Its current store has not founded any
+   * cluster, so the node cannot tell which cluster came first.
    */
   mustYieldTo({ ip, id }: Founder): boolean {
     const entry = this.#read();
@@ -93,8 +93,8 @@ export class SoleFounder {
   }
 
   /**
-   * Whether a forwarded call was meant for the cluster that this node founded before it lost its store. The
-   * term cannot tell, because both clusters can be in the same term.
+   * Whether a forwarded call was meant for the cluster that this node founded before it lost its store.
+   * Comparing terms is not enough, because both clusters can be in the same term.
    */
   isOriginalCluster({ id }: Founder): boolean {
     const own = this.#read()?.founder ?? UNKNOWN_FOUNDING;

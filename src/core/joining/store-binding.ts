@@ -3,7 +3,7 @@ import type { Datums } from '../registry/datums.js';
 import type { StoredMember } from '../registry/members.js';
 import type { StoreIdentity } from '../registry/messages.js';
 
-/** The id of a store whose member entry has never been bound, such as that of a founding node. */
+/** The store id of a node whose member entry has never been bound to a store, such as a founding node. */
 export const ORIGINAL_STORE = 0;
 
 /**
@@ -16,8 +16,8 @@ export class StoreBinding {
   /** The store that the member list names for this node; undefined if the node is not listed. */
   #store: number | undefined;
   /**
-   * The entries that restrict which store counts. They are cached because every reply searches them. The list
-   * is usually empty.
+   * The member entries that restrict which store may vote under their node id. They are cached because they
+   * are searched for every reply. The list is usually empty.
    */
   #bound: readonly StoredMember[] = [];
 
@@ -34,8 +34,9 @@ export class StoreBinding {
   }
 
   /**
-   * Whether a reply from `ip` may count toward a quorum. Without the store check, a surviving old process of
-   * c could vote for a while its replacement votes for b in the same term.
+   * Whether a reply from `ip` may count toward a quorum. The store check prevents a double vote. Without the
+   * check, an old process of node C that is still running could vote for node A, while C's new process votes
+   * for node B in the same term.
    */
   counts(ip: string, { learner, store }: StoreIdentity): boolean {
     if (learner !== undefined) return false;
@@ -46,7 +47,7 @@ export class StoreBinding {
 
   /**
    * Applies a new member list. If this node's entry now names another store, this node becomes a learner.
-   * Otherwise it would assume that store's identity by accepting the list.
+   * Otherwise, accepting the list would make this node vote under the other store's id.
    *
    * @returns this node's learner id from now on, or undefined if it is not a learner
    */

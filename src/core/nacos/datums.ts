@@ -29,7 +29,10 @@ import { checkPublish } from './values.js';
 const TERM_STEP = 100;
 /** How long a publish waits for a quorum. */
 const PUBLISH_TIMEOUT_MS = 5_000;
-/** Warn if data is still missing after this many heartbeats. It normally arrives before the next one. */
+/**
+ * Warn if data is still missing after this many heartbeats. Missing data normally arrives before the next
+ * heartbeat.
+ */
 const WARN_AFTER_HEARTBEATS = 3;
 /** The maximum number of failed fetches to split and retry per heartbeat. */
 const MAX_SPLITS = 100;
@@ -55,8 +58,8 @@ export interface NacosHost {
 }
 
 /**
- * The result of `publish`: the id of a local write, which a `nacosWritten` output completes, or the leader to
- * forward to.
+ * The result of `publish`. On the leader, it is the id of the write, and a `nacosWritten` output later
+ * reports the outcome. On any other node, it is the leader to forward the write to.
  */
 export type NacosWrite = { readonly write: number } | { readonly forwardTo: string };
 
@@ -83,7 +86,9 @@ export class NacosDatums {
   readonly elections: Elections = NACOS_ELECTIONS;
   readonly #host: NacosHost;
   readonly #datums: Map<string, NacosDatum>;
-  /** The pending writes. Each write raises this node's term to a unique value, which is its key here. */
+  /**
+   * The pending writes, by term. Each write raises this node's term, so the new term identifies the write.
+   */
   readonly #writes = new Map<number, PendingWrite>();
   /**
    * For each rolled-back key, its timestamp before the failed writes. Failed writes inflate the local
@@ -93,8 +98,8 @@ export class NacosDatums {
   readonly #rolledBack = new Map<string, number>();
   readonly #missing = new MissingDatums();
   /**
-   * The highest timestamp of a failed write. New keys start above it, because a peer may still hold that
-   * write.
+   * The highest timestamp of a failed write. New keys get a higher timestamp, because a peer may still hold
+   * the failed write.
    */
   #failedTimestamp = 0;
   /** The number of consecutive heartbeats at which data was still missing. */
@@ -129,8 +134,8 @@ export class NacosDatums {
    * `nacosWritten` output reports success once a quorum has acknowledged it, or failure after 5 s. A failed
    * value stays until `rollBack` is called.
    *
-   * Wait for that output before the next publish. Otherwise a partitioned leader's term can overtake its
-   * successor's.
+   * Wait for the `nacosWritten` output before the next publish. Otherwise a partitioned leader can reach a
+   * higher term than its successor.
    *
    * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this node is not a member), `BUSY` (the
    *   term would overflow)
@@ -239,8 +244,8 @@ export class NacosDatums {
         this.#host.renewElectionDue(at);
         if (!wasBehind) this.#followTerm(leaderTerm);
       }
-      // Adopt the term only after catching up. With the leader's term but only part of its data, this node
-      // could win an election after a restart.
+      // Adopt the leader's term only after catching up. Otherwise this node could restart with that term but
+      // incomplete data, and win an election.
       if (wasBehind && this.#missing.size === 0) this.#raiseTerm(leaderTerm);
     });
   }
@@ -306,8 +311,8 @@ export class NacosDatums {
   }
 
   /**
-   * Records the keys of a heartbeat rejected for its low term. Its sender may be this node's successor, with
-   * newer data.
+   * Records the keys listed in a heartbeat that was rejected for its low term. Despite the low term, the
+   * sender may have replaced this node as the leader, and may have newer data.
    */
   refusedBeat({ datums }: Beat): void {
     for (const { key: brief, timestamp } of datums) {
@@ -385,7 +390,7 @@ export class NacosDatums {
     this.#host.peers.output({ type: 'nacosDatum', key, datum: null, isStored });
   }
 
-  /** Stores a fetched datum if it is newer, and returns whether it was. */
+  /** Stores a fetched datum if it is newer than the local copy. Returns whether the datum was stored. */
   #applyFetched(datum: NacosDatum | null): boolean {
     if (datum === null || !isKnownKey(datum.key) || !this.#isNewer(datum)) return false;
     this.#rolledBack.delete(datum.key);
@@ -393,7 +398,10 @@ export class NacosDatums {
     return true;
   }
 
-  /** Marks a leader's datum as missing if it is newer than the local one, and returns whether it is. */
+  /**
+   * Marks a leader's datum as missing if it is newer than the local copy. Returns whether the datum is
+   * missing.
+   */
   #noteIfMissing(datum: DatumKey): boolean {
     const isLacking = this.#isNewer(datum);
     if (isLacking) this.#missing.note(datum);
@@ -406,7 +414,7 @@ export class NacosDatums {
 
   // ---- The term, which Nacos also uses as the version of the data (D11)
 
-  /** Advances the term by one publish, but not beyond the leader's. */
+  /** Raises the term by `TERM_STEP`, as one publish does, but not beyond the leader's term. */
   #followTerm(leaderTerm: number): void {
     const { peers } = this.#host;
     const nextTerm = peers.self.term + TERM_STEP;
@@ -465,9 +473,9 @@ export class NacosDatums {
   }
 
   /**
-   * Records why a commit failed. The publish still waits for its timeout, as in Nacos. If it failed early, a
-   * retrying client could raise a deposed leader's term above its successor's, and that leader would then
-   * delete the successor's writes.
+   * Records why a commit failed. The publish still waits for its timeout, as in Nacos. If the publish failed
+   * early, a client's rapid retries could raise a deposed leader's term above the new leader's term. The
+   * deposed leader would then delete the new leader's writes.
    */
   #onCommitFailed(from: string, { source }: NacosCommit, error: RaftError): void {
     const write = this.#writes.get(source.term);

@@ -23,7 +23,7 @@ export const NACOS_ELECTIONS: Elections = {
 function start(core: Core): void {
   const { now } = core.state;
   // Wait one election timeout before the first campaign. Otherwise a restarted node would depose a healthy
-  // leader before its first heartbeat arrives.
+  // leader before receiving that leader's first heartbeat.
   campaignAfter(core, core.peers.isAlone ? now : now + core.timing.leaderTimeoutMs);
   core.state.heartbeatDue = now + core.timeouts.random() * core.timing.heartbeatMs;
 }

@@ -35,8 +35,8 @@ export function briefKey(key: string): string {
 }
 
 /**
- * Expands a key from a heartbeat; null for an unknown prefix. Like Nacos, it expands a full key a second
- * time.
+ * Expands an abbreviated key from a heartbeat. Returns null for an unknown prefix. As in Nacos, a key that
+ * already has the full prefix is expanded again.
  */
 export function fullKey(key: string): string | null {
   const kind = kindOf(key);
@@ -44,7 +44,7 @@ export function fullKey(key: string): string | null {
 }
 
 /**
- * Returns the key that a removal actually deletes, because Nacos URL-decodes it first; null if decoding
+ * Returns the key that a removal actually deletes: Nacos URL-decodes the key first. Returns null if decoding
  * fails.
  */
 export function keyToRemove(key: string): string | null {
@@ -58,8 +58,8 @@ export function keyToRemove(key: string): string | null {
 /**
  * Splits `keys` into fetch requests.
  *
- * @param includesPartial whether to include an incomplete last batch. Nacos skips it if the heartbeat ends
- *   with an unknown key.
+ * @param includesPartial whether to include an incomplete last batch. Nacos skips that batch if the last key
+ *   in the heartbeat has an unknown prefix.
  */
 export function batchesOf(
   keys: readonly string[],
@@ -82,7 +82,7 @@ export function batchesOf(
   return batches;
 }
 
-/** Whether `key` fits into the URL of a fetch and of a removal, which encodes it twice. */
+/** Whether `key` fits into the URL of both a fetch and a removal. A removal URL-encodes the key twice. */
 export function fitsUrl(key: string): boolean {
   return 2 * lengthInUrl(key) <= MAX_URL_LENGTH;
 }

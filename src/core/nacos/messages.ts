@@ -15,8 +15,8 @@ export interface NacosDatum {
 export interface NacosGet {
   readonly keys: readonly string[];
   /**
-   * The requester's live record of the leader, whose term may change before the reply arrives. Only used
-   * locally.
+   * The requester's record of the leader. The term in this record may change before the reply arrives. Only
+   * the requester uses this field.
    */
   readonly leader?: { readonly term: number };
 }

@@ -7,8 +7,8 @@ interface Missing {
 }
 
 /**
- * Tracks datums that a leader has announced but this node does not have. While any are missing, this node
- * must not become the leader, because its first heartbeat would delete them everywhere.
+ * Tracks datums that a leader has announced but this node does not have. While any datum is missing, this
+ * node must not become the leader, because its first heartbeat would delete that datum from every node.
  */
 export class MissingDatums {
   readonly #missing = new Map<string, Missing>();
@@ -41,9 +41,9 @@ export class MissingDatums {
   }
 
   /**
-   * Records that the voter `from` does not have `key` either. A datum that a quorum lacks was never
-   * acknowledged, so it is dropped. Otherwise a leader that crashed during a publish could leave no node
-   * eligible for election.
+   * Records that the voter `from` does not have `key` either. If a quorum lacks a datum, the write was never
+   * acknowledged, so this node stops waiting for the datum. Otherwise a leader that crashed during a publish
+   * could leave no node eligible for election.
    */
   absentAt(from: string, key: string, majority: number): void {
     const missing = this.#missing.get(key);

@@ -1,7 +1,7 @@
 /**
- * Validates a datum before it is published. A Nacos server parses each value into Java classes. If that
- * fails, it discards the whole batch that it fetched, while the raftbeat nodes alone may be enough to
- * acknowledge the write.
+ * Validates a datum before it is published. A Nacos server parses each value into Java classes. If parsing
+ * fails, the server discards the whole batch that it fetched. The write could still succeed, because the
+ * raftbeat nodes alone may form a quorum.
  */
 import { RaftError } from '../errors.js';
 import { fitsUrl, isInstanceListKey, isKnownKey } from './keys.js';

@@ -4,11 +4,9 @@ import type { Base, StoredDatum } from './datum.js';
 import type { Datums } from './datums.js';
 import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 
-/**
- * The initial and maximum number of values per request. The size adapts to how many values fit in earlier
- * replies.
- */
+/** The number of values in the first request. Later requests adapt to how many values fit in a reply. */
 const FIRST_BATCH = 50;
+/** The maximum number of values per request. */
 const MAX_BATCH = 1_000;
 /** The approximate limit on the total length of the keys in one request, in characters. */
 const MAX_KEYS_SIZE = 2 ** 18;

@@ -3,11 +3,11 @@ import type { MemberChangePlanner } from './member-changes.js';
 import type { MemberChange, StoredMember } from './members.js';
 import type { MembersWrite } from './writes.js';
 
-/** The limits on how long a manual membership change waits for a quorum to respond. */
+/** The time window in which a quorum must respond before a manual membership change is appended. */
 export interface ChangeWait {
   /**
-   * Only acknowledgements of heartbeats sent at or after this lease time count. A follower that acknowledged
-   * an earlier heartbeat may have crashed since.
+   * The start of the window, in lease time. An acknowledgement counts only if its heartbeat was sent at or
+   * after this time. A follower that acknowledged an earlier heartbeat may have crashed since.
    */
   readonly since: number;
   /** The time at which the leader gives up, on the core's clock. */
@@ -22,13 +22,13 @@ export interface QueuedChange extends ChangeWait {
 export interface ChangeHandlers {
   /** Appends the member list, and answers once it is committed. */
   append(write: MembersWrite, members: readonly StoredMember[], term: number): void;
-  /** Answers a dry run that could have committed. */
+  /** Reports success for a dry run whose change could have been committed. */
   confirm(write: MembersWrite): void;
   /** Answers with `error`, or throws it if `mayThrow`. */
   reject(write: MembersWrite, error: RaftError, mayThrow: boolean): void;
 }
 
-/** Holds one manual membership change until it can commit, or its wait is over (section 4, members). */
+/** Queues one manual membership change until the change can commit or times out (section 4, members). */
 export class ChangeQueue {
   queued: QueuedChange | null = null;
   readonly #planner: MemberChangePlanner;

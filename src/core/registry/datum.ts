@@ -10,11 +10,14 @@ export interface StoredDatum {
    * removal.
    */
   readonly timestamp: number;
-  /** The batch that set it. */
+  /** The revision of the batch that wrote this value. */
   readonly revision: Revision;
 }
 
-/** A write or removal of one key. It holds the final value and timestamp, so followers compute nothing. */
+/**
+ * A write or removal of one key. The op contains the final value and timestamp, so followers do not have to
+ * compute them.
+ */
 export interface Op {
   readonly key: string;
   /** The new value as JSON text; null removes the key. */
@@ -33,7 +36,7 @@ export interface Batch {
 /** A snapshot of the committed data at `revision`. */
 export interface Base {
   readonly revision: Revision;
-  /** New keys start above this timestamp, so a re-created key never reuses one. */
+  /** New keys start above this timestamp, so that a re-created key never reuses a timestamp. */
   readonly stampFloor: number;
   /** The datums by key, in no particular order. */
   readonly datums: ReadonlyMap<string, StoredDatum>;

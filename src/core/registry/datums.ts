@@ -51,7 +51,8 @@ export interface DatumsState {
   base: Revision;
   stampFloor: number;
   /**
-   * The log: committed history, then the uncommitted tail. Sequence number s is at index `s - since.seq - 1`.
+   * The log: committed history, then the uncommitted tail. The batch with sequence number `seq` is at index
+   * `seq - since.seq - 1`.
    */
   batches: Batch[];
   since: Revision;
@@ -81,8 +82,8 @@ export class Datums {
 
   /**
    * @param maxHistorySize the amount of committed history to retain, in characters
-   * @param ownSize the precomputed size of `base`. Passing it transfers ownership of the map, which is
-   *   otherwise copied
+   * @param ownSize the precomputed size of `base`. If this is given, the instance takes ownership of
+   *   `base.datums` instead of copying the map
    */
   constructor({ base, tail }: StoredData, maxHistorySize: number, ownSize?: number) {
     this.#size = ownSize ?? sizeOfAll(base.datums);
@@ -113,12 +114,15 @@ export class Datums {
     return this.state.batches.at(-1)?.revision ?? this.state.since;
   }
 
-  /** The revision just before the history. */
+  /** The revision just before the oldest batch that the log retains. */
   get since(): Revision {
     return this.state.since;
   }
 
-  /** The highest timestamp of any removed value, including uncommitted removals. New keys start above it. */
+  /**
+   * The highest timestamp of any removed value, including uncommitted removals. New keys get a higher
+   * timestamp.
+   */
   get stampFloor(): number {
     return this.state.tailFloor;
   }
@@ -198,7 +202,8 @@ export class Datums {
 
   /**
    * Returns the entries for `ip` in `memberLists` while a change is pending, and an empty list otherwise. An
-   * uncommitted removal can be lost with its leader, so the removed node may still be needed for a quorum.
+   * uncommitted removal can be lost if the leader fails, so the removed node may still be needed for a
+   * quorum.
    */
   standings(ip: string): readonly StoredMember[] {
     if (!this.isChangingMembers) return [];

@@ -3,7 +3,8 @@ import type { RaftErrorCode } from '../errors.js';
 /** What the leader last heard from each follower: an acknowledgement, a rejection or nothing. */
 export class FollowerStatus {
   /**
-   * The send time of the heartbeat that each follower last acknowledged, unless a request has failed since.
+   * The send time of the heartbeat that each follower last acknowledged. A follower's entry is deleted when a
+   * heartbeat to that follower fails.
    */
   readonly acknowledged: Map<string, number> = new Map();
   /**
@@ -22,9 +23,9 @@ export class FollowerStatus {
   }
 
   /**
-   * Records a reply even if it is older than the previous one, because the last reply to arrive also decides
-   * whether the follower is a learner. Otherwise a delayed reply from a wiped store would be mistaken for a
-   * fresh reply.
+   * Records a reply, even if it acknowledges an older heartbeat than the previous reply did. The last reply
+   * to arrive decides whether the follower is a learner, so the send time must come from that same reply.
+   * Otherwise a delayed reply from a store that has since been wiped would be mistaken for a fresh reply.
    */
   onReply(ip: string, sentAt: number): void {
     this.acknowledged.set(ip, sentAt);
@@ -37,7 +38,7 @@ export class FollowerStatus {
     else this.rejecting.delete(ip);
   }
 
-  /** Whether `ip` keeps up with the heartbeats, and has acknowledged one sent at or after `since`. */
+  /** Whether `ip` keeps up with the heartbeats, and has acknowledged a heartbeat sent at or after `since`. */
   isResponsive(ip: string, since: number): boolean {
     const sentAt = this.acknowledged.get(ip);
     const newest = Math.max(...this.acknowledged.values());

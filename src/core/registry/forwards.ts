@@ -15,7 +15,8 @@ interface Forward {
  * Deduplicates forwarded writes, which the network may deliver twice (section 4, writes).
  *
  * Outcomes are cached until this node next becomes the leader. A write addressed to another term gets
- * `OUTCOME_UNKNOWN`, because an earlier process with this node id may have led that term and applied it.
+ * `OUTCOME_UNKNOWN`, because an earlier process with this node id may have been the leader in that term and
+ * applied the write.
  */
 export class Forwards {
   readonly #output: (answer: AnswerOutput) => void;

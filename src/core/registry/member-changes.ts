@@ -8,7 +8,7 @@ import type { FollowerStatus } from './follower-status.js';
 import { canLead, changeMembers, type MemberChange, type StoredMember } from './members.js';
 import type { Replication } from './replication.js';
 
-/** How many batches a node may lack and still be given a vote. */
+/** How many batches a node may lag behind the leader and still be promoted or readmitted as a voter. */
 const MAX_LAG = 100;
 
 /** The part of the registry that membership changes depend on. */
@@ -26,7 +26,7 @@ interface LeaderView {
  * readmission).
  */
 export class MemberChangePlanner {
-  /** The position of this leader's latest readmission step. */
+  /** The sequence number of this leader's latest readmission step. */
   automaticSeq = 0;
   readonly #registry: LeaderView;
   readonly #replication: Replication;
@@ -46,7 +46,7 @@ export class MemberChangePlanner {
 
   /**
    * Whether a readmission step is uncommitted. A manual change waits for that step instead of failing,
-   * because the caller could not have foreseen it.
+   * because the caller cannot know that an automatic readmission is in progress.
    */
   get isReadmitting(): boolean {
     return this.automaticSeq > this.#registry.datums.base.seq;
@@ -77,8 +77,8 @@ export class MemberChangePlanner {
    * appended, and only a quorum of that list can commit it or elect the next leader. Without that quorum, the
    * change could never be undone.
    *
-   * @param isLastChance whether the wait is over. An observer that is still down may then be promoted, if the
-   *   other voters form a quorum
+   * @param isLastChance whether the wait is over. After the wait, an observer may be promoted even if it is
+   *   still down, provided that the other voters form a quorum
    * @throws RaftError like `listAfter`
    */
   obstacleTo(change: MemberChange, since: number, isLastChance: boolean): RaftError | null {
@@ -121,9 +121,11 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Whether this leader must pass its whole log to an eligible voter before its removal commits. A removed
-   * leader never returns, so if voters with priority 0 had more of its log than every eligible voter, they
-   * would deny every vote.
+   * Whether this leader must replicate its whole log to a voter with a priority above 0 before its own
+   * removal commits.
+   *
+   * Otherwise the voters with priority 0 could end up with a longer log than every possible candidate, and
+   * would deny every vote. The removed leader never returns, so it could not resolve that deadlock.
    */
   #needsSuccessor(members: readonly StoredMember[]): boolean {
     const voters = members.filter(({ observer }) => !observer);
@@ -132,8 +134,9 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Returns an error while no available successor has caught up. The commit would have to wait for a
-   * successor anyway, and waiting before the append lets writes continue in the meantime.
+   * Returns an error until an available successor has caught up. The leader's removal could not commit
+   * without a successor anyway. Waiting before the removal is appended is better, because the leader can
+   * still accept writes.
    */
   #laggingSuccessor(present: readonly StoredMember[]): RaftError | null {
     const minSeq = this.#registry.datums.base.seq;
@@ -156,8 +159,8 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Whether a running follower needs data before it can follow this leader or be given a vote, even with
-   * `sendBeatOnly`.
+   * Whether a running follower needs data before it can follow this leader or become a voter. If so,
+   * heartbeats carry data even with `sendBeatOnly`.
    */
   get needsData(): boolean {
     const { datums, followers, readmission } = this.#registry;
@@ -196,8 +199,8 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Whether `ip` is a learner whose store differs from the one in its member entry. A learner with the
-   * matching store has merely not received that entry yet.
+   * Whether `ip` is a learner whose store id differs from the id in its member entry. If the ids match, the
+   * node is a learner only because it has not received that entry yet.
    */
   #hasOtherStore(ip: string): boolean {
     const bound = findMember(this.#registry.datums.memberList, ip)?.learner;

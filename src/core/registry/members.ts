@@ -23,8 +23,8 @@ export interface StoredMember extends Required<Member> {
   /** Set on a voter that founded the cluster alone; see `Founder.id`. */
   readonly founder?: number;
   /**
-   * Set on a founder that lost its store and founded this cluster by mistake. The value is the leader of its
-   * original cluster.
+   * Set on a founder that lost its store and founded this cluster by mistake. The value is the node id of the
+   * original cluster's leader.
    */
   readonly supersededBy?: string;
 }
@@ -97,10 +97,16 @@ export function canLead({ observer, priority }: Required<Member>): boolean {
   return !observer && priority > 0;
 }
 
-/** The founder id of a voter that became the only one through `recover`, removals or an older version. */
+/**
+ * The founder id of a sole voter that has no random id. Such a voter became the only voter through `recover`
+ * or through removals, or founded its cluster under an older version.
+ */
 export const UNKNOWN_FOUNDING = 0;
 
-/** Gives a sole voter the founder id, unless it already has one. */
+/**
+ * If `members` has exactly one voter, sets that voter's founder id to `founder`. An existing founder id is
+ * kept.
+ */
 export function withFounder(members: readonly StoredMember[], founder: number): readonly StoredMember[] {
   const [first, second] = members.filter(({ observer }) => !observer);
   return members.map((member) =>

@@ -10,7 +10,7 @@ import type { MemberChange } from './members.js';
 export interface StoreIdentity {
   /** The store id of a learner, whose reply never counts toward a quorum. */
   readonly learner?: number;
-  /** The store id of any other member. Version 0.2.0 omits it. */
+  /** The store id of a member that is not a learner. Version 0.2.0 omits it. */
   readonly store?: number;
 }
 
@@ -44,16 +44,17 @@ export interface BeatDataReply {
   readonly ok: boolean;
   /** If `ok`, the last revision known to match the leader's log. */
   readonly match: Revision;
-  /** The follower's latest committed revision. `last` is the end of its log. */
+  /** The follower's latest committed revision. */
   readonly base: Revision;
+  /** The revision of the last batch in the follower's log. */
   readonly last: Revision;
 }
 
 /** An ordered list of writes forwarded to the leader. */
 export interface WritesRequest {
   /**
-   * The founder of the sender's cluster, if it has one. A second cluster at the leader's address rejects the
-   * request.
+   * The founder of the sender's cluster, if a single voter founded that cluster. The receiver rejects the
+   * request if it has since lost its store and founded a second cluster.
    */
   readonly founder?: Founder;
   /** A random id of the sending process, used for deduplication. */

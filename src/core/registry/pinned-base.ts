@@ -6,8 +6,9 @@ import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 import type { Snapshot } from './snapshot.js';
 import type { RegistryProgress } from './state.js';
 
-/** The maximum number of keys per page, and the wire overhead per key in characters. */
+/** The maximum number of keys per page. */
 const KEYS_PAGE = 4_000;
+/** The wire overhead per key, in characters. */
 const KEY_OVERHEAD = 64;
 
 /**
@@ -36,7 +37,10 @@ export class PinnedBase {
     this.#idleMs = idleMs;
   }
 
-  /** The sequence number after which a catch-up needs the history, or Infinity if nothing is pinned. */
+  /**
+   * The sequence number of the pinned snapshot, or Infinity if no snapshot is pinned. A follower that is
+   * catching up needs all later batches.
+   */
   get keepSince(): number {
     return this.#state.pinned?.revision.seq ?? Infinity;
   }
@@ -71,7 +75,7 @@ export class PinnedBase {
   }
 
   /**
-   * Values from snapshot `at`, up to the reply size limit but at least one.
+   * Returns as many values from snapshot `at` as fit in a reply, but always at least one value.
    *
    * @throws RaftError `GONE` if `at` has been released
    */

@@ -28,8 +28,8 @@ export interface RegistryHost {
   readonly peers: RaftPeerSet;
   readonly timing: Timing;
   /**
-   * Returns the latest heartbeat's send time. Set only with `releaseOnDisconnect`, where a lease cannot rule
-   * out split brain, so reads wait until a quorum acknowledges a later heartbeat.
+   * Returns the latest heartbeat's send time. Set only with `releaseOnDisconnect`. With that option, a lease
+   * cannot rule out split brain, so reads wait until a quorum acknowledges a later heartbeat.
    */
   readonly lastSentAt?: () => number;
 }
@@ -39,8 +39,8 @@ export interface RegistryOptions {
   /** The data from the store. @default no data */
   readonly stored?: StoredData | undefined;
   /**
-   * @internal The precomputed size of `stored`. Passing it transfers ownership of the map, avoiding a slow
-   *   copy.
+   * @internal The precomputed size of `stored`. If this is given, the registry takes ownership of the map in
+   *   `stored`, which avoids a slow copy.
    */
   readonly ownSize?: number | undefined;
   /** Overrides for the default limits. */
@@ -78,7 +78,7 @@ export class Registry {
   readonly changeQueue: ChangeQueue;
   /**
    * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a
-   * follower that misses a few catches up only on the next write.
+   * follower that misses those messages catches up only on the next write.
    */
   sendBeatOnly = false;
   readonly #limits: Required<RegistryLimits>;
@@ -88,7 +88,7 @@ export class Registry {
   readonly #replication: Replication;
   readonly #pinned: PinnedBase;
   readonly #lastSentAt: (() => number) | undefined;
-  /** Outputs that must follow the save of this input. */
+  /** The outputs that must wait until the current input's changes are saved. */
   #afterSave: Output[] = [];
 
   constructor({ peers, timing, lastSentAt }: RegistryHost, options: RegistryOptions = {}) {
@@ -138,8 +138,8 @@ export class Registry {
       reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
     });
     this.founder = new SoleFounder(datums, peers.self.ip);
-    // A store may return committed batches in its log, so apply them now. No leader will ever tell a
-    // superseded node to do so.
+    // The stored log may contain committed batches that are not applied yet. A superseded node must apply
+    // them now, because no leader will ever send it a commit point.
     if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
@@ -163,9 +163,9 @@ export class Registry {
   // ---- The leader
 
   /**
-   * Starts leading `term` by appending an empty batch, because older terms' batches can only be committed
-   * along with one from the current term (Raft paper, 5.4.2). In a new cluster, the batch holds the
-   * configured members.
+   * Appends this leader's first batch of `term`. Batches from older terms can only be committed along with a
+   * batch from the current term (Raft paper, 5.4.2). The first batch is normally empty. In a new cluster, it
+   * contains the configured members.
    *
    * @param random draws the founder id of a sole voter
    */
@@ -189,8 +189,8 @@ export class Registry {
    * result is emitted on commit.
    *
    * @throws RaftError `BUSY` if another change is pending, this leader has yet to commit a batch, or the node
-   *   to promote is lagging; `BAD_TARGET`, which is an `answer` output instead with `releaseOnDisconnect`.
-   *   The members are then unchanged
+   *   to promote is lagging. `BAD_TARGET` if the change is invalid; with `releaseOnDisconnect`, that error
+   *   arrives as an `answer` output instead. After any of these errors, the members are unchanged
    */
   changeMembers(
     write: MembersWrite,
@@ -202,8 +202,8 @@ export class Registry {
   }
 
   /**
-   * Appends the queued change or else the next readmission step, after `ip` has acknowledged the heartbeat
-   * sent at `sentAt`.
+   * Appends the queued membership change, or else the next readmission step. Call this method after `ip` has
+   * acknowledged the heartbeat sent at `sentAt`.
    *
    * @returns whether the member list may have changed
    * @internal
@@ -235,8 +235,8 @@ export class Registry {
   }
 
   /**
-   * @internal Records that this node has yielded to `leader`. It applies its whole log, because no leader
-   *   will tell it to do so.
+   * @internal Records that this node has yielded to `leader`. The node applies its whole log, because no
+   *   leader will ever send it a commit point.
    */
   yieldTo(leader: string, term: number): void {
     this.founder.yieldTo(leader, term);
@@ -267,7 +267,8 @@ export class Registry {
   }
 
   /**
-   * Whether there are unsent writes or commits, or a follower needs data to regain its place in the cluster.
+   * Whether there are unsent writes or commits, or a follower needs data before it can follow this leader or
+   * become a voter.
    */
   get hasNews(): boolean {
     return this.datums.last.seq > this.state.announcedCommitSeq || this.memberChanges.needsData;

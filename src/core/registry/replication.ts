@@ -73,7 +73,8 @@ export class Replication {
   /** Records a follower's reply in the current term. */
   answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
     const progress = this.#of(ip);
-    // Start over, because a new store does not hold what the previous one acknowledged.
+    // Reset the follower's progress, because its new store does not hold the batches that its previous store
+    // acknowledged.
     if (progress.isLearner !== isLearner || progress.store !== store) {
       progress.match = 0;
       progress.from = Math.min(progress.from, Math.max(0, this.#datums.last.seq - 1));
@@ -115,7 +116,10 @@ export class Replication {
     return this.#progress.get(ip)?.isLearner === true;
   }
 
-  /** The highest sequence number that a quorum holds. If `self` is a voter, it counts only up to `saved`. */
+  /**
+   * The highest sequence number that a quorum holds. If the leader `self` is a voter, its own log counts only
+   * up to the sequence number `saved`.
+   */
   majorityMatch(voters: readonly string[], self: string, saved: number): number {
     const matches = voters.map((ip) => (ip === self ? saved : this.#counted(ip))).sort((a, b) => b - a);
     return matches[Math.floor(voters.length / 2)] ?? 0;

@@ -18,8 +18,9 @@ export interface RegistryProgress {
   readonly waiting: Map<number, Waiting[]>;
   /** Reads awaiting confirmation of leadership. */
   reads: Read[];
-  /** The snapshot pinned for lagging followers, and when it was last requested. */
+  /** The snapshot pinned for lagging followers. */
   pinned: Snapshot | null;
+  /** When a follower last requested the pinned snapshot. */
   pinnedAskedAt: number;
 
   // ---- Volatile, follower only

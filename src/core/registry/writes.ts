@@ -41,8 +41,9 @@ export interface Waiting {
 }
 
 /**
- * Batches writes and reports their outcomes (section 4, writes). Conditions and timestamps depend on earlier
- * uncommitted writes, so even a rejection must wait for those to commit.
+ * Batches writes and reports their outcomes (section 4, writes). A write's timestamp and compare-and-swap
+ * result depend on earlier uncommitted writes. Even a rejection must therefore wait until those earlier
+ * writes commit.
  */
 export class Writes {
   readonly #datums: Datums;
@@ -100,7 +101,10 @@ export class Writes {
     }
   }
 
-  /** Fails all pending writes after leadership is lost. The next leader may still commit those in the log. */
+  /**
+   * Fails all pending writes after leadership is lost. The next leader may still commit the writes that are
+   * already in the log.
+   */
   lost(): void {
     for (const waiting of this.#waiting.values()) {
       for (const { id, isBatched } of waiting) {
@@ -119,8 +123,8 @@ export class Writes {
   }
 
   /**
-   * Returns the op for a write, or null if the write changes nothing. The result of such a write waits until
-   * the latest batch commits.
+   * Returns the op for a write, or null if the write changes nothing. The result of a no-op write is withheld
+   * until the latest batch commits.
    */
   #evaluate({ id, key, value, ifTimestamp }: Write, isOpen: boolean, term: number): Op | null {
     const present = this.#datums.newest(key);
