@@ -51,7 +51,8 @@ interface LateReply {
 }
 
 /**
- * A core with a disk that records its events and outcomes. Its registry, if any, starts with a member list.
+ * A core with an in-memory disk. The node records its events and the outcomes of its calls. If it has a
+ * registry, the registry starts with a member list.
  */
 export class CoreNode extends CoreWithDisk {
   /** The outcomes of this node's writes and reads, by call id. */
@@ -100,7 +101,10 @@ function withMemberList(
   return { base: { ...base, datums: new Map([[MEMBERS_KEY, list], ...base.datums]) }, tail };
 }
 
-/** A rejection, or a function that delivers its `reply` to the sender's core. */
+/**
+ * The result of a request: either a rejection, or a function that delivers the reply to the sender's core.
+ * The function also exposes the reply as its `reply` property.
+ */
 export type Answer = RaftError | (((core: RaftCore, now: number) => void) & { readonly reply: RaftReply });
 
 interface Mail {
@@ -239,8 +243,8 @@ export class CoreCluster {
   }
 
   /**
-   * Advances time until `holds` returns true, and returns the elapsed milliseconds. Throws if that takes
-   * longer than `ms`.
+   * Advances time until the predicate `holds` returns true, and returns the elapsed milliseconds. Throws if
+   * the wait takes longer than `ms`.
    */
   runUntil(holds: () => boolean, ms = 10 * L): number {
     const start = this.now;

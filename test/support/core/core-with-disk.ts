@@ -83,7 +83,7 @@ export class CoreWithDisk {
     this.core.saved(save.state, now, save.data);
   }
 
-  /** Registers a callback for the outcome of a call, and returns the id under which to make that call. */
+  /** Registers a callback for the outcome of a call, and returns the id that the call must use. */
   newCall(onResult: (result: Result) => void): number {
     const id = this.#callers.size + 1;
     this.#callers.set(id, onResult);

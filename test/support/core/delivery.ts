@@ -62,7 +62,7 @@ export function deliverReply(
   reply: RaftReply | RaftError,
   now: number,
 ): void {
-  // The node forwards writes and reads, so their replies never reach its core.
+  // Writes and reads are forwarded by the node, not by its core, so their replies never reach the core.
   if (request.type === 'writes' || request.type === 'read') return;
   if (reply instanceof RaftError) core.requestFailed(from, request, reply, now);
   else if (request.type === 'vote') core.receivedVoteReply(from, reply as VoteReply, now);

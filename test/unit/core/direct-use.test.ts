@@ -20,12 +20,15 @@ test('an input without `now` throws an error that says what to pass, and leaves 
   expect(core.receivedBeat(beat(B, 5), 2 * L)).toMatchObject({ requestTerm: 5 });
 });
 
-test.each(['isLeader', 'leaseLeftMs', 'getPeer'] as const)('%s without `now` emits one error', (query) => {
-  const { core, errors } = startNode();
-  core[query](MISSING);
-  core[query](MISSING);
-  expect(errors).toMatchObject([{ message: expect.stringContaining('performance.now()') }]);
-});
+test.each(['isLeader', 'leaseLeftMs', 'getPeer'] as const)(
+  'calling %s twice without `now` emits only one error',
+  (query) => {
+    const { core, errors } = startNode();
+    core[query](MISSING);
+    core[query](MISSING);
+    expect(errors).toMatchObject([{ message: expect.stringContaining('performance.now()') }]);
+  },
+);
 
 test('RaftPeerSet calls each listener with the context it was registered with', () => {
   const peers = newPeers();

@@ -5,7 +5,9 @@ import { leaderOf, save, startNode, thrownBy } from '../../support/core/helpers.
 
 // These tests cover rule D2 of the protocol specification.
 describe('vote counting', () => {
-  /** Returns a candidate at term 6 in a five-node cluster, whose own vote is durable. */
+  /**
+   * Returns a candidate at term 6 in a five-node cluster. The candidate's vote for itself is already durable.
+   */
   function candidateOfFive(): CoreNode {
     const node = new CoreNode(A, [A, B, C, D, E], { ...IN_USE, term: 5 }, {});
     node.core.tick(0);
@@ -70,7 +72,7 @@ describe('vote counting', () => {
     expect(self.state).toBe('LEADER');
   });
 
-  test('a node never declares another peer the leader by counting votes for that peer', () => {
+  test('a node never concludes that a peer is the leader by counting the votes for that peer', () => {
     const { core } = candidateOfFive();
     for (const ip of [B, C, D, E]) core.receivedVoteReply(ip, { ...grant(ip, 6, D), granted: false }, 2_000);
     expect(core.peers.leader).toBeNull();
@@ -108,7 +110,7 @@ describe('one vote and one leader per term', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('a second leader is rejected by the leader itself, and by a follower that has lost the first leader', () => {
+  test('a second leader in the same term is rejected by the first leader, and also by a follower that has lost contact with the first leader', () => {
     const { core } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.tick(1 + L);
@@ -136,8 +138,8 @@ describe('one vote and one leader per term', () => {
 });
 
 // These tests cover rule D10 of the protocol specification.
-describe('a flapping peer', () => {
-  test('changes neither the leader nor the term when it misses heartbeats, even if it can still send', () => {
+describe('a node with an intermittent connection', () => {
+  test('causes no leader change and no new term when it misses heartbeats, even if it can still send', () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.elect();
     const [deaf, other] = cluster.ips.filter((ip) => ip !== leader) as [string, string];

@@ -3,7 +3,7 @@ import { B, C, type CoreNode, peer } from '../../support/core/cluster.js';
 import { leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 // These tests cover rule D14 of the protocol specification.
-describe('fetching the state of former leaders', () => {
+describe('when a node fetches the state of a former leader,', () => {
   /** Returns a node that followed B in term 5, follows C in term 6, and is fetching B's state. */
   function changedLeader(): CoreNode {
     const node = startNode();
@@ -13,13 +13,13 @@ describe('fetching the state of former leaders', () => {
   }
   const fetches = (node: CoreNode) => node.core.takeOutputs().filter((output) => output.type === 'fetchPeer');
 
-  test('keeps at most one fetch in flight', () => {
+  test('at most one request is in flight', () => {
     const node = changedLeader();
     node.core.receivedBeat({ peer: leaderOf(C, 6), datums: [] }, 3);
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('records the state in the reply', () => {
+  test('the state in the reply is recorded', () => {
     const node = changedLeader();
     node.core.receivedPeer(B, peer(B, { term: 6, voteFor: C }), 3);
     expect(node.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
@@ -44,7 +44,7 @@ describe('fetching the state of former leaders', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('any failure marks the peer FOLLOWER and stops fetching', () => {
+  test('any failure records the peer as FOLLOWER and ends the fetching', () => {
     const node = changedLeader();
     fetches(node);
     const error = thrownBy(() => node.core.peers.makeLeader(leaderOf('x:1', 1)));
@@ -70,7 +70,7 @@ describe('fetching the state of former leaders', () => {
     }
   });
 
-  test('ignores state from an older term', () => {
+  test('state from an older term is ignored', () => {
     const node = startNode();
     node.core.receivedBeat({ peer: leaderOf(B, 7), datums: [] }, 1);
     node.core.receivedVoteReply(B, { ...peer(B, { term: 6 }), granted: false }, 2);
@@ -78,7 +78,7 @@ describe('fetching the state of former leaders', () => {
     expect(node.core.peers.get(B)).toMatchObject({ state: 'LEADER', term: 7 });
   });
 
-  test('ignores an unsolicited reply', () => {
+  test('an unsolicited reply is ignored', () => {
     const node = startNode();
     node.core.receivedPeer(B, leaderOf(B, 5), 1);
     expect(node.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 0 });

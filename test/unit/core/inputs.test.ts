@@ -50,7 +50,7 @@ describe('input handling', () => {
     expect(core.getPeer(1.25).leaderDueMs).toBe(due - 1);
   });
 
-  test('round numbers and recovery ids are integers', () => {
+  test('pre-vote round numbers and recovery ids are integers', () => {
     const random = () => 0.123456789;
     const asking = startNode({ random });
     asking.core.tick(2 * L);
@@ -60,7 +60,7 @@ describe('input handling', () => {
     expect(empty.core.getPeer(0).rejoinId).toBe(Math.floor(random() * 2 ** 48));
   });
 
-  test('getPeer reports the longest promise or the election timeout, whichever is greater', () => {
+  test('getPeer reports `promisedMs` as the stored value or the election timeout, whichever is greater', () => {
     expect(startNode().core.getPeer(1).promisedMs).toBe(L);
     expect(startNode({}, { ...IN_USE, promisedMs: 4 * L }).core.getPeer(1).promisedMs).toBe(4 * L);
     expect(startNode({}, { ...IN_USE, promisedMs: L / 4 }).core.getPeer(1).promisedMs).toBe(L);
@@ -73,7 +73,7 @@ describe('input handling', () => {
     expect(startNode().core.getPeer(1, 7)).toMatchObject({ id: 7, empty: false });
   });
 
-  test('an input without a reply does not repeat a pending save', () => {
+  test('an input that needs no reply does not queue a pending save again', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), L);
     expect(node.core.takeOutputs()).toMatchObject([{ type: 'save' }]);

@@ -35,7 +35,7 @@ describe('the makeLeader event', () => {
     ]);
   });
 
-  test('holds snapshots of the leader, the term and the local node', () => {
+  test('contains copies of the leader, the term and the local node', () => {
     const { core } = startNode();
     const events: MakeLeaderEvent[] = [];
     core.peers.on('makeLeader', (event) => events.push(event));
@@ -51,7 +51,7 @@ describe('the makeLeader event', () => {
 
 // These tests cover rule D9 of the protocol specification.
 describe('the leaderLost event', () => {
-  test('is emitted once when the promise expires', () => {
+  test("is emitted once when the follower's promise to the leader expires", () => {
     const { core, events } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 10);
     expect(core.nextDeadline()).toBe(10 + L);
@@ -63,7 +63,7 @@ describe('the leaderLost event', () => {
     expect(events).toEqual(['makeLeader b:1 5', 'leaderLost b:1 5']);
   });
 
-  test('is not emitted for a leader that never emitted makeLeader', () => {
+  test('is not emitted for a leader that was never announced with makeLeader', () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.drops = (_from, _to, request) => request.type === 'beat';
     cluster.run(2 * L + 500);

@@ -50,7 +50,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('stamps heartbeats with a send time that includes wall-clock jumps, even those before the election', () => {
+  test('heartbeats carry a send time that includes wall-clock jumps, even jumps from before the election', () => {
     const node = startNode();
     node.core.wallClockGained(70);
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
@@ -168,7 +168,7 @@ describe('lease', () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('a leader without a first lease within one election timeout of winning steps down', () => {
+  test('a leader steps down if it gains no lease within one election timeout of winning', () => {
     const node = winner(2 * L);
     node.core.tick(3 * L - 1);
     expect(node.self.state).toBe('LEADER');
@@ -200,7 +200,7 @@ describe('lease', () => {
     expect(timely.events).toEqual(['leaderElectFinished 6', 'makeLeader a:1 6']);
   });
 
-  test('only a leader that never gained a lease backs off for two election timeouts', () => {
+  test('a leader that steps down backs off for two election timeouts only if it never gained a lease', () => {
     const heard = winner(2 * L);
     heard.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     heard.core.tick(3 * L);
@@ -265,7 +265,10 @@ describe('lease', () => {
 });
 
 describe('promisedForMs', () => {
-  /** Returns how long a vote for `ip` is blocked at `now`, given a promise to B until time 10. */
+  /**
+   * Returns how much longer, at time `now`, a node must withhold its vote from `ip`. The node's promise to
+   * leader B lasts until time 10.
+   */
   function refusedFor(ip: string, now: number, transfer = false): number {
     const { core } = startNode();
     Object.assign(core.state.promise, { holder: B, until: 10 });
@@ -273,13 +276,13 @@ describe('promisedForMs', () => {
     return promisedForMs(core, ip, transfer);
   }
 
-  test('a promise expires exactly at its deadline', () => {
+  test('a promise to withhold votes expires exactly at its deadline', () => {
     expect(refusedFor(C, 9)).toBe(1);
     expect(refusedFor(C, 10)).toBe(0);
     expect(refusedFor(C, 11)).toBe(0);
   });
 
-  test('a promise blocks neither the leader it was made to nor a leadership transfer', () => {
+  test('a promise to a leader blocks neither a vote for that leader nor a vote in a leadership transfer', () => {
     expect(refusedFor(B, 9)).toBe(0);
     expect(refusedFor(C, 9, true)).toBe(0);
   });

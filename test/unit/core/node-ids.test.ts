@@ -32,7 +32,7 @@ describe('another spelling of a node id', () => {
     expect(core.resign(2 * L, upper(C))).toBe(C);
   });
 
-  test('releases a promise on disconnect', () => {
+  test("in a disconnect notification still releases the follower's promise to that leader", () => {
     const { core } = startNode({ releaseOnDisconnect: true });
     core.receivedBeat(beat(B, 5), 2 * L);
     core.disconnected(upper(B), 2 * L);

@@ -244,7 +244,7 @@ describe('RaftPeerSet', () => {
     expect(peers.allPeers().map(({ voteFor }) => voteFor)).toEqual([null, null, null]);
   });
 
-  test('an unlisted local node still updates its current leader and fetches the former one', () => {
+  test('a node that is no longer a member still updates the state of its current leader, and fetches the state of the former leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     peers.makeLeader(leaderOf(B, 1));
     peers.changePeers([B, C]);
@@ -269,7 +269,7 @@ describe('RaftPeerSet', () => {
     expect(core.getPeer(0)).toMatchObject({ ip: A, term: 0, state: 'FOLLOWER' });
   });
 
-  test('listeners see consistent state, and the events they cause are emitted last', () => {
+  test('listeners see consistent state, and an event that a listener causes is emitted after the current event', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const seen: string[] = [];
     peers.on('makeLeader', ({ leader }) => {
@@ -298,7 +298,7 @@ describe('RaftPeerSet', () => {
     expect(peers.local().equals(peer(B))).toBe(false);
   });
 
-  test('noteLeaderTerm updates the leader, and also its member entry until the next heartbeat', () => {
+  test("noteLeaderTerm updates the leader's term, and until the next heartbeat also the term that get() reports for that peer", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     expect([peers.noteLeaderTerm(5), peers.freshLeader]).toEqual([false, null]);
     peers.makeLeader(leaderOf(B, 1));
@@ -326,7 +326,7 @@ describe('RaftPeerSet', () => {
     expect(peers.leader).toBe(peers.self);
   });
 
-  test('until a member reports its timers, they come from freshDues or default to 0', () => {
+  test("a member's timer values come from the `freshDues` option, or default to 0, until the member reports them", () => {
     expect(new RaftPeerSet({ local: A, members: [A, B] }).get(B)).toMatchObject({
       leaderDueMs: 0,
       heartbeatDueMs: 0,

@@ -55,7 +55,7 @@ describe('a reply while a save is pending', () => {
     ['a rejected heartbeat', (core) => thrownBy(() => core.receivedBeat(beat(C, 5), L))],
     ['a rejected transfer', (core) => thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
     ['a getPeer request', (core) => core.getPeer(L)],
-  ])('is delayed by an extra save: %s', (_what, reply) => {
+  ])('waits for an extra save if it answers %s', (_what, reply) => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [save] = core.takeOutputs();
@@ -64,7 +64,7 @@ describe('a reply while a save is pending', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('is delayed by an extra save even for a routine heartbeat', () => {
+  test('waits for an extra save even if it answers a routine heartbeat', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
     const [save] = core.takeOutputs();

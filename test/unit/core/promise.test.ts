@@ -22,7 +22,7 @@ import {
   winner,
 } from '../../support/core/helpers.js';
 
-describe('promises', () => {
+describe('promises to withhold votes', () => {
   test('a heartbeat blocks votes for other nodes for one election timeout', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
@@ -41,7 +41,7 @@ describe('promises', () => {
     expect(core.receivedVote({ peer: candidate(B, 9) }, 3 * L - 1).granted).toBe(true);
   });
 
-  test("a promise lasts for the leader's election timeout or the follower's, whichever is longer", () => {
+  test("a promise lasts for the longer of the leader's and the follower's election timeouts", () => {
     for (const [theirs, lasts] of [
       [4 * L, 4 * L],
       [L / 4, L],
@@ -152,7 +152,7 @@ describe('promises', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
-  test('the longest promise is saved before its heartbeat is acknowledged', () => {
+  test('the duration of the longest promise is saved before the heartbeat that caused it is acknowledged', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([
@@ -196,7 +196,7 @@ describe('the start-up wait', () => {
     ).toMatchObject({ granted: false, promiseMs: 1 });
   });
 
-  test('a restarted peer waits as long as the longest promise it ever made', () => {
+  test('a restarted node waits for the duration of the longest promise to withhold votes that it ever made', () => {
     const node = startNode({}, { term: 5, voteFor: null, promisedMs: 3 * L });
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L - 1).granted).toBe(false);
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);

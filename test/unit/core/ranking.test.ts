@@ -80,7 +80,7 @@ describe('ranked timeouts', () => {
     expect([placeWith(9, 1), placeWith(1, 9)]).toEqual([0, 2]);
   });
 
-  test('retries back off exponentially from the third election, up to half the election timeout, until a leader is known', () => {
+  test('retries back off exponentially, up to half the election timeout, from the third election until a leader is known', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming({ ...TIMING, randomMs: 150 }), () => 1);
     const lasts = Array.from({ length: 8 }, () => timeouts.retryAfter(0));
@@ -165,7 +165,7 @@ describe('campaign order in a cluster', () => {
     );
   });
 
-  test('the second node in rank campaigns if the first is down', () => {
+  test('the second-ranked node campaigns if the first-ranked node is down', () => {
     const cluster = new CoreCluster([A, B, C, D, E]);
     const leader = cluster.elect();
     cluster.run(L);

@@ -29,7 +29,9 @@ function elect(untilMs: number): string {
     input(node.core);
     runOutputs(node, node.core.takeOutputs());
   };
-  /** Runs the outputs in order, and then `done`. Whatever follows a save waits until the save completes. */
+  /**
+   * Runs the outputs in order, and then calls `done`. The outputs after a save wait until the save completes.
+   */
   const runOutputs = (node: CoreWithDisk, [output, ...rest]: readonly Output[], done?: () => void): void => {
     if (output === undefined) done?.();
     else if (output.type === 'save') {

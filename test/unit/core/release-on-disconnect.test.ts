@@ -101,13 +101,16 @@ describe('with releaseOnDisconnect, a disconnect on a follower', () => {
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(L);
   });
 
-  test.each([L, 3 * L])('does not revive an expired promise, %s ms after the heartbeat', (ms) => {
-    const node = startNode(RELEASE, { ...IN_USE, term: 5 }, [A, B, { ip: C, priority: 2 }]);
-    node.core.receivedBeat(beat(B, 5), 1);
-    const due = node.core.nextDeadline();
-    node.core.disconnected(B, 1 + ms);
-    expect(node.core.nextDeadline()).toBe(due);
-  });
+  test.each([L, 3 * L])(
+    'does not revive an expired promise to the leader (time since the heartbeat: %s ms)',
+    (ms) => {
+      const node = startNode(RELEASE, { ...IN_USE, term: 5 }, [A, B, { ip: C, priority: 2 }]);
+      node.core.receivedBeat(beat(B, 5), 1);
+      const due = node.core.nextDeadline();
+      node.core.disconnected(B, 1 + ms);
+      expect(node.core.nextDeadline()).toBe(due);
+    },
+  );
 
   test('starts campaigns in rank order', () => {
     const { cluster, leader, followers } = led();
@@ -135,8 +138,8 @@ describe('a leader that loses the connection to a follower', () => {
   });
 
   /**
-   * Returns a leader that was elected after two election timeouts. B acknowledged its first heartbeat, and C
-   * disconnected two heartbeats later.
+   * Returns a leader that was elected after two election timeouts. Node B acknowledged the leader's first
+   * heartbeat, and node C disconnected two heartbeats later.
    */
   function withoutC(): CoreNode {
     const node = winner(2 * L, [A, B, C], RELEASE);
@@ -189,7 +192,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
   /** Returns the send time of the latest heartbeat to B. */
   const newest = (fixture: RegistryFixture): number => fixture.requests('beat', B).at(-1)?.sentAt as number;
 
-  /** Returns a leader whose latest heartbeat B has acknowledged. */
+  /** Returns a leader. Node B has acknowledged the leader's latest heartbeat. */
   function leading(): RegistryFixture {
     const fixture = new RegistryFixture(RELEASE);
     fixture.lead();
@@ -211,7 +214,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(fixture.outcome(id)).toBe('read null');
   });
 
-  test('that arrives during a heartbeat round shares the next round with other such reads', () => {
+  test('that arrives during a heartbeat round waits for the next round, which serves all such reads', () => {
     const fixture = leading();
     fixture.clearSent();
     const first = fixture.read('k');
@@ -226,7 +229,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(later.map((id) => fixture.outcome(id))).toEqual(['read null', 'read null']);
   });
 
-  test('waits for the next heartbeat if the previous one was sent and acknowledged at the same instant as the read', () => {
+  test('waits for the next heartbeat if the previous heartbeat was sent and acknowledged at the very time of the read', () => {
     const fixture = leading();
     fixture.read('k');
     fixture.ack(B);
@@ -255,7 +258,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
         return 77;
       },
     ],
-  ])('shares its leadership check with %s', (_what, outcome, ask) => {
+  ])('waits for a quorum to confirm leadership, and so does %s', (_what, outcome, ask) => {
     const fixture = leading();
     const before = newest(fixture);
     const id = ask(fixture);

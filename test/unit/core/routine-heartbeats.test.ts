@@ -10,7 +10,7 @@ function following() {
   return node;
 }
 
-test('a routine heartbeat renews the promise and timers without any output', () => {
+test("a routine heartbeat renews the follower's promise to withhold votes and resets its timers, without any output", () => {
   const { core } = following();
   const reply = core.receivedBeat(beat(B, 5, { sentAt: 7, leaderTimeoutMs: L }), 2.5 * L);
   expect(reply).toMatchObject({ ip: A, state: 'FOLLOWER', term: 5, voteFor: B, requestTerm: 5, sentAt: 7 });
@@ -19,7 +19,7 @@ test('a routine heartbeat renews the promise and timers without any output', () 
   expect(core.takeOutputs()).toEqual([]);
 });
 
-test('a follower loses its leader when its promise expires, regardless of rank', () => {
+test('a follower reports its leader as lost as soon as its promise to that leader expires, whatever its campaign rank', () => {
   const dues = [5, 6, 7, 8].map((term) => {
     const { core } = startNode();
     const { leaderDueMs } = core.receivedBeat(beat(B, term), 2 * L);
@@ -29,7 +29,7 @@ test('a follower loses its leader when its promise expires, regardless of rank',
   expect(Math.max(...dues)).toBeGreaterThan(L);
 });
 
-test('a heartbeat extends nothing if the clock went backwards', () => {
+test("a heartbeat does not extend the follower's deadlines if the clock went backwards", () => {
   const { core } = following();
   core.receivedBeat(beat(B, 5), 2 * L - 100);
   expect(core.nextDeadline()).toBe(3 * L);
@@ -42,7 +42,7 @@ test("every heartbeat updates the leader's recorded state", () => {
   expect(core.peers.get(B)?.leaderDueMs).toBe(321);
 });
 
-test('a heartbeat that needs a longer promise triggers a save', () => {
+test('a heartbeat triggers a save if it raises the stored `promisedMs`', () => {
   const { core } = following();
   core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), 2.5 * L);
   expect(core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 3 * L } }]);
@@ -88,7 +88,7 @@ test('a leader does not treat a heartbeat with its own id as routine', () => {
   expect(error.code).toBe('DUPLICATE_PEER');
 });
 
-test("a group's core leaves periodic heartbeats to its host", () => {
+test("the core of a group schedules no periodic heartbeats, because the group's host sends them", () => {
   const { core } = winner(2 * L, [A, B, C], { group: 'g' });
   expect(core.getPeer(2 * L).heartbeatDueMs).toBe(2 ** 31 - 1);
 });

@@ -55,7 +55,7 @@ test.each([
   [-1, true],
   [0, false],
 ])(
-  'acknowledgements that arrive %d ms relative to the expiry extend the lease: %s',
+  'acknowledgements extend the lease only if they arrive before it expires (offset from expiry: %d ms, extended: %s)',
   (offsetMs, isExtended) => {
     const { core, shared, quorumAt } = elected();
     quorumAt(shared.expiresAt + offsetMs);
@@ -72,7 +72,7 @@ test('extendLease does not revive a lease that was seen to expire', () => {
   expect(core.isLeader(ELECTED + L)).toBe(false);
 });
 
-test('extendLease does not count towards a first lease', () => {
+test('extendLease never grants a first lease', () => {
   const { core, shared, quorumAt } = elected([]);
   quorumAt(ELECTED);
   core.extendLease(shared);

@@ -94,7 +94,7 @@ describe('transfer and resign', () => {
     expect(thrownBy(() => cluster.core(others[0] as string).resign(cluster.now)).code).toBe('NOT_LEADER');
   });
 
-  test('the target skips the pre-vote and ignores its promise and startup wait, but only for one election', () => {
+  test('the target skips the pre-vote and ignores both its promise to the leader and its startup wait, but only for one election', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 1);
     node.core.takeOutputs();
@@ -133,7 +133,7 @@ describe('transfer and resign', () => {
     expect(votes.filter(({ peer }) => peer.term !== 2).length).toBeGreaterThan(0);
   });
 
-  test("the transfer flag overrides voters' promises", () => {
+  test('voters grant a vote request with the transfer flag despite their promises to the leader', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 2 * L);
     expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2 * L + 1).granted).toBe(false);

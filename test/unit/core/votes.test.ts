@@ -115,7 +115,7 @@ describe('voting', () => {
     );
   });
 
-  test('a request blocked by a promise does not raise the term', () => {
+  test("a request that the voter denies because of its promise to a leader does not raise the voter's term", () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 2 * L);
     node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1);
@@ -153,7 +153,7 @@ describe('voting', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true, peer: { term: 6 } }]);
   });
 
-  test('a node retries sooner if the promise that blocked its vote expires before the regular retry', () => {
+  test("a node that is denied because of a voter's promise retries when that promise expires, if that is before the regular retry", () => {
     const node = startNode();
     const now = L + 3 * TIMING.staggerMs;
     node.core.tick(now);
@@ -168,7 +168,7 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBe(now + 7);
   });
 
-  test("a candidate retries when a voter's promise expires, unless it has since voted for another node", () => {
+  test("a candidate retries when a voter's promise expires, unless the candidate has since voted for another node", () => {
     const node = startNode();
     const refused = { ...peer(B, { term: 6 }), granted: false, promiseMs: 7 };
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, L);
@@ -179,7 +179,7 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(2 * L);
   });
 
-  test('adopting a term schedules the campaign from now, not from an expired promise', () => {
+  test('a node that adopts a term schedules its campaign from the current time, not from the end of an expired promise', () => {
     const node = startNode({}, { ...IN_USE, term: 5 }, [A, { ip: B, priority: 2 }, C]);
     node.core.receivedPeer(B, peer(B, { term: 6 }), 5 * L);
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(5 * L + TIMING.staggerMs);

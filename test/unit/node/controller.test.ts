@@ -245,7 +245,7 @@ describe('RaftController.receive()', () => {
     expect(await controller.receive({ type: 'state' })).toMatchObject({ code: 'INTERNAL' });
   });
 
-  test('accepts 1,000 writes per request and rejects the rest', async () => {
+  test('accepts the first 1,000 writes of a request, and rejects the rest with BUSY', async () => {
     const outcome = { timestamp: 1, revision: { term: 1, seq: 1 } };
     const write = vi.fn((writes: readonly unknown[]) => writes.map(async () => outcome));
     const controller = new RaftController(() => Promise.reject(), { write } as unknown as LateCalls);

@@ -107,7 +107,7 @@ describe("a follower's DisconnectWatch", () => {
     expect(asked).toHaveLength(2);
   });
 
-  test('does not retry if the leader does not support hold requests', async () => {
+  test('does not retry if the leader does not support `hold` requests (the long poll)', async () => {
     const { watch, asked, answer, world } = setUp();
     watch.follow(B);
     await answer({ code: 'UNSUPPORTED', message: 'not here' });

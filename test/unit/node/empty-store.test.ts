@@ -30,8 +30,8 @@ describe('a node with an empty store', () => {
       type === 'peer' ? { does: 'carry', replyMs: 3.9 * L } : null,
     );
     await cluster.start();
-    // Allow for the startup wait, one round trip to found the cluster, and another to confirm that the peers
-    // have founded it too.
+    // The time limit covers the startup wait and two slow round trips. The first round trip founds the
+    // cluster, and the second confirms that the peers have founded it too.
     await cluster.until(() => cluster.leaders.length === 1, 9.5 * L);
     expect(cluster.leaders).toHaveLength(1);
   });

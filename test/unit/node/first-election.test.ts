@@ -9,7 +9,7 @@ forbidUnhandledRejections();
 
 const THREE = [A, B, C];
 const FIVE = [...THREE, 'd:1', 'e:1'];
-/** Timing in the same proportions to the election timeout as in the presets. */
+/** Timing options that have the same ratios to the election timeout as the presets have. */
 const DEFAULT_TIMING = { heartbeatMs: L / 5, randomMs: L / 5, staggerMs: L / 10, requestTimeoutMs: L / 10 };
 
 describe.each([
@@ -30,7 +30,7 @@ describe.each([
   }
 
   test.each([[THREE], [FIVE]])(
-    'survives the loss of its first leader after random starts and restarts of %j',
+    'survives the loss of its first leader after random starts and restarts (members: %j)',
     async (members) => {
       for (let seed = 1; seed <= 15; seed++) {
         const random = new SimRandom(seed, 'operator');
@@ -64,7 +64,7 @@ describe.each([
   });
 
   test.each([0, 0.03, 0.5, 2])(
-    'elects the node with the highest priority if any node starts %f election timeouts late',
+    'elects the node with the highest priority even if one node starts %f election timeouts late',
     async (delay) => {
       for (const late of THREE) {
         const cluster = deployment({ members: [A, { ip: B, priority: 3 }, { ip: C, priority: 2 }] });
@@ -76,7 +76,7 @@ describe.each([
     },
   );
 
-  test('elects a leader in time, and survives its loss, if the last node to start is a witness', async () => {
+  test('elects a leader promptly, and survives the loss of that leader, if the last node to start is a witness', async () => {
     const cluster = deployment({ members: [A, B, { ip: C, priority: 0 }] });
     await cluster.start([A, B]);
     await cluster.world.advance(10 * L);
@@ -108,7 +108,7 @@ describe.each([
     ['refuses connections', false],
     ['drops packets', true],
   ])(
-    'names a missing node in a warning after about one election timeout if its address %s',
+    "names a missing node in a warning after about one election timeout if that node's address %s",
     async (_name, isSilent) => {
       const cluster = deployment();
       cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
@@ -134,16 +134,19 @@ describe.each([
   });
 
   describe('with bootstrap', () => {
-    test.each([[THREE], [FIVE]])('elects a leader in time with any quorum of %j', async (members) => {
-      for (const first of members.keys()) {
-        const quorum = [...members, ...members].slice(first, first + (members.length + 1) / 2);
-        const cluster = deployment({ members, bootstrap: true });
-        await cluster.start(quorum);
-        expect(quorum).toContain(await firstLeader(cluster));
-      }
-    });
+    test.each([[THREE], [FIVE]])(
+      'elects a leader within 1.5 election timeouts if any quorum is running (members: %j)',
+      async (members) => {
+        for (const first of members.keys()) {
+          const quorum = [...members, ...members].slice(first, first + (members.length + 1) / 2);
+          const cluster = deployment({ members, bootstrap: true });
+          await cluster.start(quorum);
+          expect(quorum).toContain(await firstLeader(cluster));
+        }
+      },
+    );
 
-    test('elects a leader in time if requests to the missing node are dropped', async () => {
+    test('elects a leader promptly even if requests to the missing node are dropped', async () => {
       const cluster = deployment({ bootstrap: true });
       cluster.network.treat((_, to) => (to === C ? LOSE : null));
       await cluster.start([A, B]);
@@ -160,7 +163,7 @@ describe.each([
     });
 
     test.each([0.5, 1.2, 4])(
-      'on only one node, survives the loss of its first leader if the last node starts %f election timeouts late',
+      'set on only one node survives the loss of its first leader if the last node starts %f election timeouts late',
       async (delay) => {
         for (const first of THREE) {
           const cluster = deployment();
@@ -175,7 +178,7 @@ describe.each([
       },
     );
 
-    test('on only one node, names the missing node without suggesting recovery', async () => {
+    test('set on only one node reports which node is missing, and does not suggest recovery', async () => {
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
@@ -197,7 +200,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test('on any minority of five nodes, survives the loss of its first leader and another node', async () => {
+    test('set on at most two of five nodes survives the loss of its first leader and one more node', async () => {
       for (let seed = 1; seed <= 40; seed++) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);
@@ -247,7 +250,7 @@ describe.each([
 describe('the first election with a registry', () => {
   const deployment = () => new Deployment({ members: THREE, registry: true }).keepStores();
 
-  test('counts as voters the learners that version 0.3.0 created before any election', async () => {
+  test('treats a node as a voter if version 0.3.0 made it a learner before any election', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: L });
     for (const ip of [B, C])

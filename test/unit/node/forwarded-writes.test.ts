@@ -50,7 +50,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b'], ['c', 'd']]);
   });
 
-  test('share a request again when one reply resumes several writers', async () => {
+  test('from several sequential writers keep sharing a request, because one reply resumes all the writers', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const writer = async (key: string): Promise<void> => {

@@ -27,9 +27,9 @@ async function addObserver(cluster: Deployment, ip: string) {
 const votersOf = (cluster: Deployment) =>
   cluster.node(A).members.flatMap(({ ip, observer }) => (observer ? [] : ip));
 
-describe('a membership change that cannot commit', () => {
+describe('a membership change that lacks the quorum to commit', () => {
   test.each([A, B])(
-    'is rejected with the reason after one election timeout when it is called on %s',
+    'is rejected after one election timeout with an error that gives the reason (called on node %s)',
     async (caller) => {
       const cluster = await ledByA();
       await cluster.crash(C);
@@ -85,7 +85,7 @@ describe('a membership change that cannot commit', () => {
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('does not block the readmission that it is waiting for', async () => {
+  test('does not block the readmission of the voter that it is waiting for', async () => {
     const cluster = await ledByA();
     await cluster.wipe(C);
     await cluster.start([C]);
@@ -123,16 +123,21 @@ describe('removing a dead node', () => {
 });
 
 describe('a leader that removes itself', () => {
-  test.each([A, B])('keeps its job running if the call on %s is rejected', async (caller) => {
-    const cluster = await ledByA();
-    const { signal } = await cluster.node(A).elect();
-    await cluster.crash(C);
-    await cluster.world.advance(2 * H);
-    await expect(cluster.settle(cluster.node(caller).removePeer(A))).rejects.toMatchObject({ code: 'BUSY' });
-    expect([signal.aborted, cluster.leaders]).toEqual([false, [A]]);
-  });
+  test.each([A, B])(
+    'keeps its job running if removePeer() is rejected (called on node %s)',
+    async (caller) => {
+      const cluster = await ledByA();
+      const { signal } = await cluster.node(A).elect();
+      await cluster.crash(C);
+      await cluster.world.advance(2 * H);
+      await expect(cluster.settle(cluster.node(caller).removePeer(A))).rejects.toMatchObject({
+        code: 'BUSY',
+      });
+      expect([signal.aborted, cluster.leaders]).toEqual([false, [A]]);
+    },
+  );
 
-  test('hands over leadership if a voter failed just before the call and its job was already aborted', async () => {
+  test("hands over leadership if a voter failed just before removePeer() and the leader's job has already been aborted", async () => {
     const cluster = await ledByA();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
@@ -156,7 +161,7 @@ describe('a leader that removes itself', () => {
     expect(votersOf(cluster)).toEqual([B, C]);
   });
 
-  test('does not apply a duplicate of a call that it has rejected', async () => {
+  test('does not apply a duplicate of a removePeer() request that it has rejected', async () => {
     const cluster = await ledByA();
     await cluster.stop(C);
     await cluster.world.advance(2 * H);
@@ -180,7 +185,8 @@ describe('a leader that removes itself', () => {
 describe('a leader that removes itself while its only successor lags behind the witnesses', () => {
   const WITH_WITNESSES = [B, { ip: C, priority: 0 }, { ip: D, priority: 0 }];
   /**
-   * Delays by `ms` the reply to each heartbeat that carries batches to b:1. Other heartbeats are unaffected.
+   * Adds a delay of `ms` to node b:1's reply whenever a heartbeat carries batches. Other heartbeats are
+   * unaffected.
    */
   const delayData = (cluster: Deployment, ms: number) =>
     cluster.network.treat((_, to, request) =>
@@ -248,7 +254,7 @@ describe('a leader that removes itself while its only successor lags behind the 
     expect(outcome).not.toBe('NO_LEADER');
   });
 
-  test('rejects further writes, and remains the leader until the successor has the removal', async () => {
+  test('rejects further writes, and remains the leader until the successor has received the removal', async () => {
     const cluster = await ledByA(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,
@@ -266,7 +272,7 @@ describe('a leader that removes itself while its only successor lags behind the 
 });
 
 describe('promote()', () => {
-  test('waits until the new node has replayed the log up to the entry that added it', async () => {
+  test('waits until the new node has replayed the log up to the membership change that added it', async () => {
     const cluster = await ledByA([], { registry: { maxMessageSize: 100 } });
     for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
     await cluster.start([B], { members: [] });

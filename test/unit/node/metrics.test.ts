@@ -214,23 +214,26 @@ describe('request metrics', () => {
     ['failed', { does: 'throw', cause: new Error('reset') }],
   ];
 
-  test.each(TREATMENTS)('count outbound requests by type as %s', async (outcome, treatment) => {
-    const { cluster, leader, followers } = await electedCluster();
-    const { beat: before = NOTHING_SENT, ...others } = leader.node.metrics().sent;
-    const heal = cluster.network.treat((from, to) =>
-      from === leader.ip && to === followers[0].ip ? treatment : null,
-    );
-    await cluster.advance(H);
-    heal();
-    await cluster.advance(DEADLINE);
-    const { beat: after = NOTHING_SENT, ...othersAfter } = leader.node.metrics().sent;
-    const names = Object.keys(NOTHING_SENT) as (keyof SentMetrics)[];
-    const changed = names.filter((name) => after[name] > before[name]);
-    expect(changed).toEqual([...new Set(['answered', outcome])]);
-    if (outcome !== 'answered') expect(after[outcome] - before[outcome]).toBe(1);
-    expect(othersAfter).toEqual(others);
-    expect(others).toEqual({ vote: { ...NOTHING_SENT, answered: 4 } });
-  });
+  test.each(TREATMENTS)(
+    'count each outbound request by its type and outcome (outcome: %s)',
+    async (outcome, treatment) => {
+      const { cluster, leader, followers } = await electedCluster();
+      const { beat: before = NOTHING_SENT, ...others } = leader.node.metrics().sent;
+      const heal = cluster.network.treat((from, to) =>
+        from === leader.ip && to === followers[0].ip ? treatment : null,
+      );
+      await cluster.advance(H);
+      heal();
+      await cluster.advance(DEADLINE);
+      const { beat: after = NOTHING_SENT, ...othersAfter } = leader.node.metrics().sent;
+      const names = Object.keys(NOTHING_SENT) as (keyof SentMetrics)[];
+      const changed = names.filter((name) => after[name] > before[name]);
+      expect(changed).toEqual([...new Set(['answered', outcome])]);
+      if (outcome !== 'answered') expect(after[outcome] - before[outcome]).toBe(1);
+      expect(othersAfter).toEqual(others);
+      expect(others).toEqual({ vote: { ...NOTHING_SENT, answered: 4 } });
+    },
+  );
 
   test('count inbound requests by type and outcome', async () => {
     const { cluster, followers } = await electedCluster();

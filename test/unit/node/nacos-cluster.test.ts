@@ -214,7 +214,7 @@ describe('with the Nacos rules,', () => {
     ['requests time out', LOSE],
     ['peers reject its requests', { does: 'answer', reply: { code: 'NOT_LEADER', message: 'deposed' } }],
   ] as const)(
-    "a partitioned leader's term grows by at most 100 per 5 s, and its successor's writes survive, when %s",
+    "a partitioned leader's term grows by at most 100 every 5 s, and its successor's writes survive (fault: %s)",
     async (_, fault) => {
       const { cluster, leader, followers } = await newCluster();
       await ask(cluster, leader.ip, publish);
@@ -274,7 +274,7 @@ test.each([publish, remove, get])('a cluster without the Nacos rules rejects $ty
   expect(reply).toMatchObject({ code: 'UNSUPPORTED' });
 });
 
-test('under the Nacos rules, a peer has random timer values until first contact', async () => {
+test('under the Nacos rules, a node shows random timer values for a peer until it first hears from that peer', async () => {
   const { node } = new NodeCluster([A, B, C], { rules: 'nacos', random: () => 0.5 }).peer(A);
   expect(node.peers[1]).toMatchObject({ ip: B, leaderDueMs: 0.5 * L, heartbeatDueMs: 0.5 * H });
   expect(new NodeCluster([A, B, C], { random: () => 0.5 }).peer(A).node.peers[1]).toMatchObject({

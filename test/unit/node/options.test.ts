@@ -306,7 +306,7 @@ describe('timing validation', () => {
     ['heartbeatMs', { leaderTimeoutMs: 1_000, heartbeatMs: 350, clockDrift: 0.2 }],
     ['heartbeatMs', { preset: 'nacos', leaderTimeoutMs: 5_000 }],
     ['clockDrift', { clockDrift: 0.45 }],
-  ] as const)('rejects a value of %s that conflicts with the others', (name, times) => {
+  ] as const)('rejects a value of %s that conflicts with the other timing options', (name, times) => {
     expect(optionError({ ip: IP, ...times }).message).toContain(name);
   });
 

@@ -45,7 +45,7 @@ test.each<[string, Partial<RaftNodeOptions>]>([
   ['from a snapshot', { registry: { maxHistorySize: 1 } }],
   ['with sendBeatOnly', { sendBeatOnly: true }],
 ])(
-  'a wiped node regains its vote and priority within 1.5 election timeouts of catching up %s',
+  'a wiped node regains its vote and priority within 1.5 election timeouts after it catches up %s',
   async (_name, options) => {
     const cluster = await running(options);
     await cluster.start([C], { members: [A, B, C] });
@@ -59,7 +59,7 @@ test.each<[string, Partial<RaftNodeOptions>]>([
   },
 );
 
-test('ten rolling restarts that wipe each store and wait for health.ok lose no acknowledged write', async () => {
+test('no acknowledged write is lost in ten rolling restarts that wipe each store and wait for health.ok', async () => {
   const cluster = await running();
   const keys = ['key'];
   for (let deploy = 0; deploy < 10; deploy++) {
@@ -142,7 +142,7 @@ test.each<[string, Partial<RaftNodeOptions>, readonly string[]]>([
   expect(votes(cluster, C)).toBe(false);
 });
 
-test("a learner's replies do not renew the lease with sendBeatOnly", async () => {
+test("with sendBeatOnly, a learner's replies do not renew the lease", async () => {
   const cluster = await running({ sendBeatOnly: true, readmit: false });
   await cluster.start([C]);
   await cluster.leader();
@@ -164,7 +164,7 @@ test('a node that returns to its old store after it was readmitted with a new on
   await cluster.until(() => votes(cluster, C));
 });
 
-test('a readmitted node saves the member list before dropping its learner id, so a crash in between is harmless', async () => {
+test('a readmitted node saves the member list before it drops its learner id, so a crash between the two steps is harmless', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   const save = vi.spyOn(store, 'save');

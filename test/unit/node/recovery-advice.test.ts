@@ -17,8 +17,8 @@ async function withData(members: readonly (string | { ip: string; priority: numb
 }
 
 /**
- * Runs `recoverCluster` on the node that the health text of `adviser` recommends. Restarts that node alone,
- * and returns its keys.
+ * Reads which node the health text of `adviser` recommends for recovery, and runs `recoverCluster` on that
+ * node. Then restarts the recovered node alone, and returns its keys.
  */
 async function followAdvice(cluster: Deployment, adviser: string) {
   const { text } = cluster.health(adviser);
@@ -69,18 +69,21 @@ test('a removed node advises recovering the member that has newer data', async (
   expect((await followAdvice(cluster, B)).toSorted()).toEqual(['k', 'later']);
 });
 
-test.each([A, D])('%s advises recovering an observer that has the newest data', async (adviser) => {
-  const cluster = await withData([A, B, C]);
-  await cluster.start([D], { members: [] });
-  await cluster.settle(cluster.node(B).addPeer(D));
-  await cluster.world.advance(L);
-  await cluster.stop(A);
-  await publishVia(cluster, B);
-  for (const ip of [B, C]) await cluster.crash(ip);
-  await cluster.start([A]);
-  await cluster.world.advance(6 * L);
-  expect((await followAdvice(cluster, adviser)).toSorted()).toEqual(['k', 'later']);
-});
+test.each([A, D])(
+  'the health text of node %s advises recovering an observer that has the newest data',
+  async (adviser) => {
+    const cluster = await withData([A, B, C]);
+    await cluster.start([D], { members: [] });
+    await cluster.settle(cluster.node(B).addPeer(D));
+    await cluster.world.advance(L);
+    await cluster.stop(A);
+    await publishVia(cluster, B);
+    for (const ip of [B, C]) await cluster.crash(ip);
+    await cluster.start([A]);
+    await cluster.world.advance(6 * L);
+    expect((await followAdvice(cluster, adviser)).toSorted()).toEqual(['k', 'later']);
+  },
+);
 
 test('the recovery advice asks the operator to check for survivors with newer data', async () => {
   const cluster = await withData([A, B, C]);
@@ -91,7 +94,7 @@ test('the recovery advice asks the operator to check for survivors with newer da
   );
 });
 
-test('the last survivor explains how to fix a wiped founder that has become the leader of its own cluster', async () => {
+test('if the node that founded the cluster is wiped and starts a second cluster, the health text of the last survivor explains the fix', async () => {
   const cluster = new Deployment({ members: [], registry: true }).keepStores();
   await cluster.start([A], { members: [A] });
   await cluster.settle(cluster.node(await cluster.leader()).publish('k', 1));
@@ -124,7 +127,7 @@ test('health advises recovery when a quorum restarts with empty stores and an ou
   expect(await followAdvice(cluster, D)).toEqual(['k']);
 });
 
-test('a node that was removed while it was down says so, and does not advise wiping or recovering the members', async () => {
+test('a node that was removed while it was down reports its removal, and does not advise wiping or recovering the members', async () => {
   const cluster = await withData([A, B, C]);
   await cluster.stop(C);
   await cluster.settle(cluster.node(await cluster.leader()).removePeer(C));

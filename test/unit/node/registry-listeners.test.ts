@@ -283,28 +283,31 @@ describe('across restarts, a registry listener', () => {
   test.each([
     ['succeeded', (store: TestStore) => store.release()],
     ['failed', (store: TestStore) => store.fail(new Error('gone'))],
-  ])("receives a snapshot once if the snapshot's save hung during stop() and then %s", async (_, end) => {
-    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
-    const [follower] = followers;
-    const calls = listen(follower.node);
-    await cluster.settle(leader.node.publish('gone', 1));
-    await cluster.advance(H);
-    await cluster.settle(follower.node.stop());
-    await cluster.settle(leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
-    await cluster.settle(follower.node.start());
-    await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
-    follower.store.hangs = true;
-    await cluster.until(() => follower.node.getDatum('k') !== null);
-    expect(calls).toEqual(['gone=1@1']);
-    await cluster.settle(follower.node.stop());
-    end(follower.store);
-    await cluster.settle(follower.node.start());
-    await cluster.advance(2 * L);
-    await cluster.settle(leader.node.publish('k', 20));
-    await cluster.advance(H);
-    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
-  });
+  ])(
+    "receives a snapshot only once if the snapshot's save hung during stop() and later %s",
+    async (_, end) => {
+      const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
+      const [follower] = followers;
+      const calls = listen(follower.node);
+      await cluster.settle(leader.node.publish('gone', 1));
+      await cluster.advance(H);
+      await cluster.settle(follower.node.stop());
+      await cluster.settle(leader.node.remove('gone'));
+      for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
+      await cluster.settle(follower.node.start());
+      await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
+      follower.store.hangs = true;
+      await cluster.until(() => follower.node.getDatum('k') !== null);
+      expect(calls).toEqual(['gone=1@1']);
+      await cluster.settle(follower.node.stop());
+      end(follower.store);
+      await cluster.settle(follower.node.start());
+      await cluster.advance(2 * L);
+      await cluster.settle(leader.node.publish('k', 20));
+      await cluster.advance(H);
+      expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
+    },
+  );
 
   test('receives each change once, even if a change was visible to getDatum() but failed to save', async () => {
     const { cluster, leader, followers } = await registryCluster();
@@ -346,8 +349,9 @@ describe('across restarts, a registry listener', () => {
 
 describe('getDatum() and keys()', () => {
   /**
-   * Stops a follower that has already returned `k` = 2, lets `spoil` modify its store, and restarts it.
-   * Returns every distinct result of `getDatum()` and `keys()` from the stop onward.
+   * Stops a follower whose reads have already returned the value 2 for the key `k`. Then calls `spoil` to
+   * modify the follower's store, and restarts the follower. Returns every distinct result of `getDatum()` and
+   * `keys()` from the stop onward.
    */
   async function readsAcrossRestart(spoil: (store: TestStore) => void) {
     const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });

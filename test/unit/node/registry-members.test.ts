@@ -162,7 +162,7 @@ describe('when the leader rejects a forwarded write', () => {
       reported: 'OUTCOME_UNKNOWN',
     })),
   ])(
-    '$code is reported as $reported, whether it applies to one write or to the whole request',
+    'the code $code reaches the caller as $reported, whether it applies to one write or to the whole request',
     async ({ code, reported }) => {
       for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
         const { cluster, follower } = await newCluster();

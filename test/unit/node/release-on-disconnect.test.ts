@@ -20,7 +20,7 @@ async function newCluster(options: { releaseOnDisconnect?: boolean } = { release
   return { cluster, leader, follower, other, gone, ask };
 }
 
-describe('a hold request, which followers use to detect a disconnect,', () => {
+describe('a `hold` request, which a follower keeps open to detect a disconnect,', () => {
   test('is kept open by the leader, unless it is only a probe', async () => {
     const { leader, follower, ask } = await newCluster();
     expect(await ask(leader.ip, hold(follower.ip, false))).toEqual({ held: true });
@@ -82,7 +82,7 @@ describe('followers with releaseOnDisconnect', () => {
   const isHold = ({ request }: Sent): boolean => request.type === 'hold';
   const held: Treatment = { does: 'answer', reply: { held: true } };
 
-  test('send hold requests only while there is a leader', async () => {
+  test('send `hold` requests, which detect a disconnect, only while there is a leader', async () => {
     const cluster = new NodeCluster([A, B, C], { releaseOnDisconnect: true });
     let isPartitioned = false;
     cluster.network.treat((_from, _to, { type }) => {
@@ -116,7 +116,7 @@ describe('followers with releaseOnDisconnect', () => {
   });
 });
 
-test('followers send no hold requests without releaseOnDisconnect', async () => {
+test('without releaseOnDisconnect, followers send no `hold` requests to detect a disconnect', async () => {
   const { cluster } = await newCluster({});
   await cluster.advance(10 * H);
   expect(cluster.network.sent.filter(({ request }) => request.type === 'hold')).toEqual([]);

@@ -38,8 +38,8 @@ async function grown(cluster = deployment(), stopsFounder = true) {
 }
 
 /**
- * Starts a:1 as a single-node cluster that heartbeats cannot reach, and writes to it. Returns a function that
- * heals the partition.
+ * Starts node a:1 as a single-node cluster, blocks heartbeats to that node, and writes to its registry.
+ * Returns a function that heals the partition.
  */
 async function writeInIsolation(cluster: Deployment) {
   const heal = cluster.network.treat((_, to) => (to === A ? LOSE : null));
@@ -49,7 +49,7 @@ async function writeInIsolation(cluster: Deployment) {
   return heal;
 }
 
-describe('a founder that lost its store and lists only itself', () => {
+describe('a node that founded a cluster alone, then lost its store and restarted with only itself as a member,', () => {
   test.each([false, true])(
     "steps down at the original cluster's next heartbeat, and keeps its own writes (sendBeatOnly: %s)",
     async (sendBeatOnly) => {
@@ -141,7 +141,7 @@ describe('a founder that lost its store and lists only itself', () => {
     expect(cluster.node(A).keys()).toEqual([]);
   });
 
-  test('steps down even after promoting an empty node, and that node does not advise recovery', async () => {
+  test('steps down even after it has promoted an empty node, and the promoted node does not advise recovery', async () => {
     const D = 'd:1';
     const cluster = await grown();
     const [leader] = cluster.leaders;
@@ -316,7 +316,7 @@ describe('an observer whose only voter has lost its store', () => {
   });
 });
 
-describe('a single node that another cluster lists', () => {
+describe('a node that runs alone, although another cluster lists it as a member,', () => {
   async function expectUndisturbed(cluster: Deployment, keys: readonly string[]) {
     await cluster.world.advance(3 * L);
     expect(cluster.node(A).isLeader()).toBe(true);
@@ -325,7 +325,7 @@ describe('a single node that another cluster lists', () => {
     expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
   }
 
-  test('keeps its leadership and data, and warns, if it was one of several founders of that cluster', async () => {
+  test('keeps its leadership and data, and warns, if it founded the other cluster together with other nodes', async () => {
     const cluster = deployment();
     await cluster.start([A, B, C], { members: [A, B, C] });
     await cluster.leader();
@@ -343,7 +343,7 @@ describe('a single node that another cluster lists', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('keeps its leadership and data, and warns, if it founded that cluster but is now only an observer there', async () => {
+  test('keeps its leadership and data, and warns, if it founded the other cluster but is now only an observer in it', async () => {
     const cluster = await grown();
     const leader = cluster.node(cluster.leaders[0]!);
     await cluster.settle(leader.removePeer(A));
@@ -405,7 +405,7 @@ describe('a single node that another cluster lists', () => {
   });
 });
 
-test('a founder that kept its store rejoins its cluster even though it lists only itself', async () => {
+test('a node that founded a cluster alone and kept its store rejoins that cluster, even though it is configured with only itself as a member', async () => {
   const cluster = await grown();
   await startAlone(cluster);
   await cluster.world.advance(2 * L);

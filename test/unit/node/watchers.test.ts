@@ -39,21 +39,27 @@ describe('Watchers.remove()', () => {
     [{ prefix: 'a' }, { prefix: 'b' }],
   ];
 
-  test.each(same)('unsubscribes a listener on %j when given %j', (pattern, given) => {
-    const { listeners, calls, listener } = setUp();
-    listeners.add(pattern, listener);
-    expect([listeners.remove(given, listener), listeners.remove(given, listener)]).toEqual([true, false]);
-    listeners.attach(committed([put('a')]));
-    expect(calls).toEqual([]);
-  });
+  test.each(same)(
+    'unsubscribes a listener that was added for %j when called with the pattern %j',
+    (pattern, given) => {
+      const { listeners, calls, listener } = setUp();
+      listeners.add(pattern, listener);
+      expect([listeners.remove(given, listener), listeners.remove(given, listener)]).toEqual([true, false]);
+      listeners.attach(committed([put('a')]));
+      expect(calls).toEqual([]);
+    },
+  );
 
-  test.each(others)('keeps a listener on %j when given %j', (pattern, given) => {
-    const { listeners, calls, listener } = setUp();
-    listeners.add(pattern, listener);
-    expect(listeners.remove(given, listener)).toBe(false);
-    listeners.attach(committed([put('a')]));
-    expect(calls).toEqual(['a']);
-  });
+  test.each(others)(
+    'keeps a listener that was added for %j when called with the pattern %j',
+    (pattern, given) => {
+      const { listeners, calls, listener } = setUp();
+      listeners.add(pattern, listener);
+      expect(listeners.remove(given, listener)).toBe(false);
+      listeners.attach(committed([put('a')]));
+      expect(calls).toEqual(['a']);
+    },
+  );
 
   test('keeps other listeners on the same key', () => {
     const { listeners, calls, listener } = setUp();
@@ -111,12 +117,15 @@ describe('the key pattern', () => {
     [{ prefix: 'raftbeat:' }, ['raftbeat:members']],
     [{ prefix: 'raftbeat:m' }, ['raftbeat:members']],
     ['raftbeat:members', ['raftbeat:members']],
-  ])('%j matches %j, and includes reserved keys only if it asks for them', (pattern, keys) => {
-    const { listeners, calls, listener } = setUp();
-    listeners.attach(committed(['a', 'ab', 'b', 'raftbeat:members'].map((key) => put(key))));
-    listeners.add(pattern, listener);
-    expect(calls).toEqual(keys);
-  });
+  ])(
+    '%j matches the keys %j (reserved keys match only a pattern that names the reserved prefix)',
+    (pattern, keys) => {
+      const { listeners, calls, listener } = setUp();
+      listeners.attach(committed(['a', 'ab', 'b', 'raftbeat:members'].map((key) => put(key))));
+      listeners.add(pattern, listener);
+      expect(calls).toEqual(keys);
+    },
+  );
 });
 
 test.each(['throws', 'rejects'])('a listener that %s is reported, with the cause', async (how) => {

@@ -11,7 +11,7 @@ export type Command = (cluster: ScenarioCluster, words: readonly string[]) => vo
 
 /** A message in flight. */
 export interface Mail {
-  /** The delivery time, or Infinity if held. */
+  /** The delivery time, or Infinity if the `hold` command has delayed the message. */
   at: number;
   readonly from: string;
   readonly to: string;
@@ -158,7 +158,10 @@ export class ScenarioCluster {
     this.deliverTo(process, sender.ip, request, (answer) => this.#answer(sender, to, request, answer));
   }
 
-  /** Delivers a request. `then` receives the reply once the state that the reply depends on is durable. */
+  /**
+   * Delivers a request. The callback `then` receives the reply after the receiver has saved the state behind
+   * that reply.
+   */
   deliverTo(
     process: Process,
     from: string,
@@ -198,7 +201,7 @@ export class ScenarioCluster {
 
   readonly #answered = new WeakSet<RaftRequest>();
 
-  /** Times out a peer fetch. Other lost requests do not have to be reported to the core. */
+  /** Times out a request for a peer's state. The core does not need to be told about other lost requests. */
   #awaitPeer(sender: Process, to: string, request: RaftRequest): void {
     const ring = (): void => {
       this.#alarms.splice(this.#alarms.indexOf(alarm), 1);
@@ -229,7 +232,7 @@ export class ScenarioCluster {
 
   #checkLeaders(): void {
     for (const process of this.processes.values()) {
-      // A paused process cannot act, so only its first check after resuming matters.
+      // A paused process cannot act as the leader, so it is checked only after it resumes.
       if (process.isStalled) continue;
       const leads = process.core.isLeader(process.now);
       if (leads === process.leads) continue;

@@ -53,14 +53,17 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   ...REGISTRY_COMMANDS,
   /** `run 100`: advances time by 100 ms, firing timers and delivering messages with 1 ms of latency. */
   run: (cluster, [ms]) => cluster.run(Number(ms)),
-  /** `elect [a]`: runs until there is a leader, or until node a is the leader if it is named. */
+  /** `elect [a]`: runs until there is a leader. If a node is named, runs until that node is the leader. */
   elect: (cluster, [ip]) => {
     const isDone = (): boolean =>
       ip === undefined ? cluster.leaders.length > 0 : cluster.leaders.includes(ip);
     cluster.run(10 * L, isDone);
     if (!isDone()) cluster.say('no leader is elected');
   },
-  /** `timeout a`: fires only node a's timers, until that node campaigns. Other timers and messages wait. */
+  /**
+   * `timeout a`: fires only the timers of node `a`, until that node campaigns. Other timers and messages
+   * wait.
+   */
   timeout: (cluster, [ip = '']) => {
     const process = cluster.process(ip);
     const { campaigns } = process;
@@ -68,7 +71,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     for (let rings = 0; rings < 100 && waits(); rings++) ring(cluster, ip);
     if (process.campaigns === campaigns) cluster.say(`${ip} never campaigns`);
   },
-  /** `beat a`: advances time to node a's next timer, and fires only that timer. */
+  /** `beat a`: advances time to the next timer of node `a`, and fires only that timer. */
   beat: (cluster, [ip = '']) => ring(cluster, ip),
   /**
    * `deliver [a->b] [vote] [answer] [newest]`: delivers the matching in-flight messages, or only the newest.
@@ -103,11 +106,11 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   release: (cluster) => {
     cluster.holds.length = 0;
   },
-  /** `cut a->b`: drops all future messages from a to b. */
+  /** `cut a->b`: drops all future messages from node `a` to node `b`. */
   cut: (cluster, words) => {
     for (const line of words) cluster.cuts.add(line);
   },
-  /** `isolate a`: partitions node a from all other nodes. */
+  /** `isolate a`: partitions node `a` from all other nodes. */
   isolate: (cluster, words) => {
     for (const ip of words) {
       for (const other of cluster.ips) {
@@ -120,24 +123,24 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     if (words.length === 0) cluster.cuts.clear();
     for (const line of words) cluster.cuts.delete(line);
   },
-  /** `stall a 600`: pauses node a for 600 ms. On resuming, it handles messages before timers. */
+  /** `stall a 600`: pauses node `a` for 600 ms. On resuming, the node handles messages before timers. */
   stall: (cluster, [ip = '', ms]) => pause(cluster, ip, Number(ms), 0),
-  /** `suspend a 600`: like `stall`, but also stops a's monotonic clock. */
+  /** `suspend a 600`: like `stall`, but also stops the monotonic clock of node `a`. */
   suspend: (cluster, [ip = '', ms]) => pause(cluster, ip, Number(ms), Number(ms)),
-  /** `wallclock a 600`: moves node a's wall clock forward by 600 ms. */
+  /** `wallclock a 600`: moves the wall clock of node `a` forward by 600 ms. */
   wallclock: (cluster, [ip = '', ms]) => cluster.process(ip).core.wallClockGained(Number(ms)),
-  /** `kill a`: terminates a's process. */
+  /** `kill a`: terminates the process of node `a`. */
   kill: (cluster, words) => {
     for (const ip of words) cluster.processes.delete(ip);
   },
-  /** `start a`: starts node a with an empty store. */
+  /** `start a`: starts node `a` with an empty store. */
   start: (cluster, words) => {
     for (const ip of words) {
       cluster.say(`${ip} starts with an empty store`);
       cluster.start(ip, null);
     }
   },
-  /** `restart a [wiped] [term 3] [vote b]`: restarts node a, optionally modifying its store. */
+  /** `restart a [wiped] [term 3] [vote b]`: restarts node `a`, optionally modifying its store. */
   restart: (cluster, [ip = '', ...words]) => {
     const { stored } = cluster.process(ip);
     cluster.processes.delete(ip);
@@ -147,7 +150,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     cluster.say(`${ip} starts ${what}`);
     cluster.start(ip, altered);
   },
-  /** `transfer a [b]`: asks node a to transfer leadership. */
+  /** `transfer a [b]`: asks node `a` to transfer leadership. */
   transfer: (cluster, [ip = '', to]) => {
     const process = cluster.process(ip);
     process.give(
@@ -157,8 +160,8 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     );
   },
   /**
-   * `disk a stall|lag|go`: blocks node a's saves until `go`. With `lag`, the node still handles messages in
-   * the meantime.
+   * `disk a stall|lag|go`: `stall` and `lag` block the saves of node `a`, and `go` unblocks them. With `lag`,
+   * the node still handles messages while its saves are blocked.
    */
   disk: (cluster, [ip = '', what]) => {
     const process = cluster.process(ip);
@@ -166,7 +169,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     process.takesMail = what === 'lag';
     if (!process.isDiskStalled) cluster.step(() => process.pump());
   },
-  /** `forge x->a beat t3 [L 2000] [by-transfer]`: injects a message from x to a. */
+  /** `forge x->a beat t3 [L 2000] [by-transfer]`: injects a message from node `x` to node `a`. */
   forge: (cluster, [line = '', ...words]) => {
     const [from = '', to = ''] = line.split('->');
     const request = forged(from, words);
@@ -185,7 +188,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
       cluster.say(`${process.ip}: ${stateText(core.peers.self)}, ${leader}${rest}`);
     }
   },
-  /** `view a`: prints the state that node a has recorded for each peer. */
+  /** `view a`: prints the state that node `a` has recorded for each peer. */
   view: (cluster, [ip = '']) => {
     for (const other of cluster.process(ip).core.peers.allPeers()) {
       if (other.ip !== ip) cluster.say(`${ip} knows ${other.ip}: ${stateText(other)}`);
@@ -210,7 +213,7 @@ function inFlight(cluster: ScenarioCluster, words: readonly string[]): readonly 
   return words.includes('newest') ? found.slice(-1) : found;
 }
 
-/** The next message that is not held. */
+/** The next message that the `hold` command has not delayed. */
 function arriving(cluster: ScenarioCluster): Mail | undefined {
   return cluster.mail.find((mail) => Number.isFinite(mail.at));
 }

@@ -49,7 +49,8 @@ export class Log {
     this.#isNotable = false;
     happen();
     this.#isOpen = false;
-    // Receiving a heartbeat logs two lines, the request and the reply. The other steps log one.
+    // Receiving a heartbeat logs two lines: the request and the reply. Every other step of a heartbeat logs
+    // one line.
     const expected = this.#beats.reduce((sum, { part }) => sum + (part === 'heard' ? 2 : 1), 0);
     const isSteady = this.countsBeats && !this.#isNotable && expected > 0 && this.#group.length === expected;
     if (isSteady) this.#count();

@@ -121,7 +121,10 @@ export class Process extends CoreWithDisk {
     return this.#lastForward;
   }
 
-  /** Runs the queued steps until a save blocks. If none blocks, it then handles the next queued message. */
+  /**
+   * Runs the queued steps until a save blocks. If no save blocks, this method then handles the next queued
+   * message.
+   */
   pump(): void {
     for (let step = this.#steps[0]; step !== undefined; step = this.#steps[0]) {
       if (step.isSave && this.isDiskStalled) return;

@@ -10,21 +10,22 @@ import type { Process } from './process.js';
 /** The commands for a registry (protocol, section 4). */
 export const REGISTRY_COMMANDS: Readonly<Record<string, Command>> = {
   /**
-   * `publish a k v [if 3]`: writes the key k through node a, which forwards the write if it is a follower.
+   * `publish a k v [if 3]`: writes the key `k` through node `a`, which forwards the write if it is a
+   * follower.
    */
   publish: (cluster, [ip = '', key = '', value, ...words]) => {
     write(cluster, ip, { key, value: JSON.stringify(value), ...condition(words) });
   },
-  /** `remove a k [if 3]`: removes the key k through node a. */
+  /** `remove a k [if 3]`: removes the key `k` through node `a`. */
   remove: (cluster, [ip = '', key = '', ...words]) =>
     write(cluster, ip, { key, value: null, ...condition(words) }),
-  /** `read a k`: performs a linearizable read on the leader a. */
+  /** `read a k`: performs a linearizable read on node `a`, which must be the leader. */
   read: (cluster, [ip = '', key = '']) => {
     const process = cluster.process(ip);
     const id = process.newCall(tell(cluster, process, `read ${key}`));
     give(cluster, process, `read ${key}`, (core, now) => core.read(id, key, now));
   },
-  /** `member a add|promote|remove d`: changes the membership on the leader a. */
+  /** `member a add|promote|remove d`: changes the membership through node `a`, which must be the leader. */
   member: (cluster, [ip = '', action, other = '']) => {
     const process = cluster.process(ip);
     const what = `${action} ${other}`;

@@ -25,8 +25,8 @@ export function kindOf(request: RaftRequest): Kind {
 }
 
 /**
- * Each process numbers its pre-vote rounds from a different multiple of this value. Transcripts show only the
- * remainder.
+ * Each process starts numbering its pre-vote rounds at a different multiple of this value. Transcripts show
+ * round numbers modulo this value.
  */
 export const ROUNDS = 2 ** 10;
 

@@ -59,7 +59,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 10) }, L)).toMatchObject({ granted: true });
   });
 
-  test('delays its queries so that replies cannot overtake a vote request', () => {
+  test('queries its peers only after the startup wait, so that their replies cannot overtake a vote request that is in flight', () => {
     const node = startNode({}, null);
     node.core.tick(L - 1);
     expect(node.core.takeOutputs()).toEqual([]);
@@ -69,7 +69,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
   });
 
-  test('does not finish on a bare quorum, and ignores observers and replies meant for an earlier process', () => {
+  test('does not finish with replies from only two of four other voters, and ignores observers and replies meant for an earlier process', () => {
     const node = startNode({}, null, [...five, { ip: 'f:1', observer: true }]);
     const id = idOf(node);
     for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -100,7 +100,8 @@ describe('recovery from an empty store', () => {
   });
 
   /**
-   * The end of the bootstrap grace period, for a node that queried its peers right after its startup wait.
+   * The time at which the bootstrap grace period ends, for a node that queried its peers right after its
+   * startup wait.
    */
   const ASKED = L + TIMING.requestTimeoutMs;
 
@@ -125,7 +126,7 @@ describe('recovery from an empty store', () => {
     expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('every peer that replies within the grace period is a founder', () => {
+  test('every empty peer that replies within the grace period counts as a founder of the new cluster', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
@@ -146,7 +147,7 @@ describe('recovery from an empty store', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test('a founder reports itself as empty to the other founders until the first election', () => {
+  test('a node that has founded a cluster still reports an empty store to its co-founders until the first election', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
@@ -161,7 +162,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.getPeer(L, 7)).not.toHaveProperty('founder');
   });
 
-  test('founders recover even if they start at different times', () => {
+  test('the founders of a new cluster finish recovery even if they start at different times', () => {
     const cluster = new CoreCluster(five, { bootstrap: true }, null);
     for (const ip of [B, C, D, E]) cluster.kill(ip);
     for (const ip of [B, C]) {
@@ -234,8 +235,8 @@ describe('recovery from an empty store', () => {
   });
 
   test.each([
-    // An empty node only reports a term that it has overheard, so its term does not show which reply is
-    // newer.
+    // A node with an empty store reports a term that it has merely overheard. That term does not show which
+    // of two replies is newer.
     ['both come from an empty store', { term: 3, empty: true }, { term: 7, empty: true }, true],
     [
       'the second has a lower term and an empty store',
@@ -267,17 +268,20 @@ describe('recovery from an empty store', () => {
       { term: 7, empty: true },
       false,
     ],
-  ])('queries a peer again after two replies only if both were empty: %s', (_name, first, second, again) => {
-    const node = startNode({}, null, five);
-    const id = idOf(node);
-    for (const { term, empty } of [first, second])
-      node.core.receivedPeer(B, { ...peer(B, { term }), id, empty }, L);
-    node.core.tick(L + TIMING.requestTimeoutMs);
-    const asked = node.core.takeOutputs().flatMap((it) => (it.type === 'fetchPeer' ? [it.from] : []));
-    expect(asked).toEqual(again ? [B, C, D, E] : [C, D, E]);
-  });
+  ])(
+    'queries a peer again after two replies only if both reported an empty store (in this case, %s)',
+    (_name, first, second, again) => {
+      const node = startNode({}, null, five);
+      const id = idOf(node);
+      for (const { term, empty } of [first, second])
+        node.core.receivedPeer(B, { ...peer(B, { term }), id, empty }, L);
+      node.core.tick(L + TIMING.requestTimeoutMs);
+      const asked = node.core.takeOutputs().flatMap((it) => (it.type === 'fetchPeer' ? [it.from] : []));
+      expect(asked).toEqual(again ? [B, C, D, E] : [C, D, E]);
+    },
+  );
 
-  test('reports the highest term of the requests it rejects, except for pre-votes and unknown peers', () => {
+  test('a recovering node reports the highest term among the requests that it rejected, ignoring pre-votes and unknown peers', () => {
     const { core } = startNode({}, null);
     const termAfter = (request: () => unknown): number => {
       expect(request).toThrow();
@@ -302,7 +306,7 @@ describe('recovery from an empty store', () => {
     expect(node.self.term).toBe(7);
   });
 
-  test('waits for the longest promise that any peer reports', () => {
+  test('does not finish until the longest promise that any peer reports (`promisedMs`) has had time to expire', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 2 }, C]);
     cluster.start(A, IN_USE, { timing: { ...TIMING, leaderTimeoutMs: 10 * L } });
     expect(cluster.elect()).toBe(B);

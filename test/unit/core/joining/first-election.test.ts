@@ -27,7 +27,7 @@ function start(options: Partial<RaftCoreOptions>, members = [A, B, C]) {
 
 const EMPTY = { empty: true, rejoinId: 5 };
 
-describe('a founder', () => {
+describe('a node that is founding a new cluster', () => {
   test('queries each voter twice per round trip until that voter has saved its store', () => {
     const { core, reply, queries } = start({ stored: FOUNDER });
     expect([queries(TRIP / 2 - 1), queries(TRIP / 2)]).toEqual([[], [B, C]]);
@@ -46,7 +46,7 @@ describe('a founder', () => {
     expect([joinPhase(core), queries(L + TRIP)]).toEqual(['member', []]);
   });
 
-  test('starts in the term that the empty nodes have overheard, and stops waiting when a leader of that term appears', () => {
+  test('starts in the term that its empty peers have overheard, and stops waiting for other voters when a leader of that term appears', () => {
     const { core, reply } = start({ stored: null });
     for (const ip of [B, C]) reply(ip, L, { ...EMPTY, term: 4 });
     expect([joinPhase(core), core.self.term]).toEqual(['founding', 4]);
@@ -73,7 +73,7 @@ describe('a founder', () => {
     expect([queries(100 * L + 2 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
   });
 
-  test('delays the first election, but no later one, while a running voter has yet to save', () => {
+  test('denies pre-votes for the first election, but not for later elections, while a running voter has not yet saved its store', () => {
     const { core, reply } = start({ stored: FOUNDER });
     const preVote = (term: number, now: number) =>
       core.receivedVote({ peer: candidate(B, term), preVote: true }, now);
@@ -81,7 +81,7 @@ describe('a founder', () => {
     reply(C, 2 * L, EMPTY);
     expect(preVote(1, 2 * L)).toMatchObject({ granted: false, promiseMs: TRIP / 2 });
     expect(preVote(2, 2 * L).granted).toBe(true);
-    // C has now stopped responding, so the founder no longer waits for it.
+    // Node C has now stopped responding, so the founding node no longer waits for C.
     expect(preVote(1, 2 * L + 2 * TRIP).granted).toBe(true);
   });
 
@@ -91,7 +91,7 @@ describe('a founder', () => {
   });
 });
 
-describe('a node does not wait for other founders', () => {
+describe('a node does not wait for other voters to save their stores', () => {
   test('after a restart in a later term', () => {
     expect(joinPhase(start({ stored: { ...FOUNDER, term: 1 } }).core)).toBe('member');
   });
@@ -110,7 +110,7 @@ describe('a node does not wait for other founders', () => {
   });
 });
 
-describe('an empty node', () => {
+describe('a node with an empty store', () => {
   test('lists unresponsive voters in awaitedVoters only while the cluster may be new', () => {
     const { core, reply } = start({ stored: null }, [A, B, C, D, E]);
     reply(B, L, EMPTY);
@@ -131,13 +131,16 @@ describe('an empty node', () => {
       { term: 1, founder: true, senderRole: 'unlisted' },
       'learner',
     ],
-  ])('with a registry hears from a peer that %s (%j), and its phase is then %s', (_name, fields, phase) => {
-    const { core, reply } = start({ stored: null, registry });
-    reply(B, L, fields);
-    expect(joinPhase(core)).toBe(phase);
-  });
+  ])(
+    'and a registry hears from a peer that %s (reply: %j), and is then in the join phase `%s`',
+    (_name, fields, phase) => {
+      const { core, reply } = start({ stored: null, registry });
+      reply(B, L, fields);
+      expect(joinPhase(core)).toBe(phase);
+    },
+  );
 
-  test('with a registry does not need every peer to reply if enough of them confirm that it is a founder', () => {
+  test('and a registry does not wait for every peer if enough peers confirm that it co-founded the cluster', () => {
     const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
     for (const ip of [B, C, D]) reply(ip, L, { term: 1, founder: true });
     expect(joinPhase(core)).toBe('member');
@@ -151,7 +154,7 @@ test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
   ['an empty node', { stored: null, registry }, {}],
   ['a founder without a registry', { stored: FOUNDER }, {}],
 ])(
-  '%s with no data reports the right blank and founder flags to an empty peer',
+  '%s that holds no data sets the `blank` and `founder` flags correctly in its reply to an empty peer',
   (_name, options, expected) => {
     const { core } = start(options);
     const { blank, founder } = core.getPeer(0, 9, B);

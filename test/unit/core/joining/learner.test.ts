@@ -57,7 +57,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('sends no queries during the start-up wait if it has no registry', () => {
+  test('would send no queries during the startup wait if it had no registry', () => {
     const core = start(null, false);
     expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([]);
@@ -75,7 +75,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
   });
 
-  test('does not treat a co-founder as evidence of lost data', () => {
+  test('does not conclude that it has lost data when a peer confirms that they founded the cluster together', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: false, founder: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
@@ -115,7 +115,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect(saved(core)).toEqual([{ term: 0, voteFor: A, promisedMs: 0 }]);
   });
 
-  test('identifies its co-founders, and appears empty to them until the first election', () => {
+  test('recognizes the peers that founded the cluster with it, and reports an empty store to them until the first election', () => {
     const core = start();
     for (const [ip, rejoinId] of [
       [B, 5],
@@ -184,7 +184,7 @@ describe('a learner', () => {
   });
 
   test.each([undefined, 3])(
-    'remains a learner if its member entry does not name its store (store id %s)',
+    'remains a learner if the member list does not record the id of its store (recorded id: %s)',
     (drawn) => {
       const core = learner();
       const added = [voter(B), voter(C), { ...voter(A), ...(drawn === undefined ? {} : { learner: drawn }) }];

@@ -21,7 +21,7 @@ test.each([
   ['observer', { senderRole: 'observer' }, true],
   ['observer', { senderRole: 'unlisted' }, false],
 ] as const)(
-  'an empty %s counts a reply only if the peer lists it in that role: %j gives %s',
+  'a recovering %s counts a reply only if the peer lists it in that role (reply: %j, counted: %s)',
   (role, reply, counts) => {
     const { rejoin, answer } = recovering({}, role === 'observer');
     answer(B);
@@ -30,7 +30,7 @@ test.each([
   },
 );
 
-test("only a peer's latest reply decides whether that peer lists the recovering node", () => {
+test('a recovering node uses only the latest reply from each peer to decide whether that peer lists it as a member', () => {
   const { rejoin, answer } = recovering();
   answer(B);
   for (const from of [B, C, C]) answer(from, { senderRole: 'unlisted' });
@@ -41,7 +41,7 @@ test("only a peer's latest reply decides whether that peer lists the recovering 
   expect(rejoin.canFinish(L)).toBe(true);
 });
 
-test('a peer that does not list the node vetoes bootstrap', () => {
+test('bootstrap has no effect while a peer does not list the recovering node as a member', () => {
   const { rejoin, answer } = recovering({ bootstrap: true });
   answer(B);
   expect(rejoin.canFinish(L)).toBe(true);
@@ -55,7 +55,7 @@ test('bootstrap has no effect with rejoin: "strict"', () => {
   expect(rejoin.canFinish(L)).toBe(false);
 });
 
-test('a delayed reply does not shorten the promise that a newer reply reported', () => {
+test('a delayed reply does not lower the `promisedMs` that a newer reply reported', () => {
   const { rejoin, answer } = recovering();
   answer(B, { empty: false, term: 1, promisedMs: L });
   answer(B, { empty: false, term: 2, promisedMs: 3 * L });

@@ -71,17 +71,20 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
       false,
     ],
   ],
-)('decides which cluster a founder id for a:1 belongs to when %s', (_name, members, id, ...expected) => {
-  const { founder } = listing(members);
-  const named = { ip: A, id };
-  expect([
-    founder.mustYieldTo(named),
-    founder.isSecondCluster(named),
-    founder.isOriginalCluster(named),
-  ]).toEqual(expected);
-});
+)(
+  'node a:1 tells its own cluster from another by the founder id in a message, when %s',
+  (_name, members, id, ...expected) => {
+    const { founder } = listing(members);
+    const named = { ip: A, id };
+    expect([
+      founder.mustYieldTo(named),
+      founder.isSecondCluster(named),
+      founder.isOriginalCluster(named),
+    ]).toEqual(expected);
+  },
+);
 
-test('a heartbeat may name a founder whose removal is uncommitted, or any founder before the first list', () => {
+test('a heartbeat is not attributed to a second cluster if the removal of its founder is uncommitted, or if the node has no member list yet', () => {
   const { datums, founder } = listing([voter(B, 7), voter(A), voter(C)]);
   datums.fold(datums.last.seq);
   datums.appendMembers([voter(A), voter(C)], 1);
@@ -90,23 +93,24 @@ test('a heartbeat may name a founder whose removal is uncommitted, or any founde
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test("yielding to another leader marks only the founder's entry as superseded", () => {
+test('a founder that yields to another leader sets `supersededBy` only on its own entry in the member list', () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);
   expect([founder.supersededBy, new SoleFounder(datums, B).supersededBy]).toEqual([C, undefined]);
 });
 
-test('a learner that replays a list in which it is the only voter keeps following its leader', () => {
+test('a learner keeps following its leader while it replays an old member list in which it is the only voter', () => {
   const log = listing([voter(A, 7)]).datums.after(0, Infinity);
   const fixture = new RegistryFixture({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
   const data = { prev: rev('1/1'), batches: [], committed: rev('1/1'), membersRevision: rev('1/9') };
-  // The leader's founder id was lost in a change that an older version made.
+  // The heartbeat carries the founder id 0 (unknown), because an older version lost the id in a membership
+  // change.
   const heartbeat = beat(B, 1, { data, founder: { ip: A, id: 0 } });
   expect(fixture.node.core.receivedBeat(heartbeat, fixture.cluster.now).data?.ok).toBe(true);
 });
 
-test('a member says why it rejects the leader of a second cluster', () => {
+test('a member that rejects the leader of a second cluster gives the reason', () => {
   const fixture = new RegistryFixture({
     stored: disk(1, listing([voter(B, 7), voter(A)]).datums.after(0, Infinity)),
   });

@@ -12,7 +12,7 @@ function bindingOfA(...members: ReturnType<typeof voter>[]) {
   return { datums, binding: new StoreBinding(datums, A) };
 }
 
-describe('for a quorum, a reply', () => {
+describe('when a quorum is counted, a reply', () => {
   test.each([
     ['counts from any store if the member entry names no store', {}, { store: 7 }, true],
     ['does not count from a learner', {}, { learner: 7 }, false],
@@ -34,7 +34,7 @@ describe('for a quorum, a reply', () => {
 test.each([
   ['is being readmitted', { readmit: 8 }],
   ['is bound to another store', { learner: 8 }],
-])('a voter becomes a learner when its member entry %s', (_name, entry) => {
+])('a voter becomes a learner when the member list says that the voter %s', (_name, entry) => {
   const { datums, binding } = bindingOfA(voter(A), voter(B));
   datums.appendMembers([voter(A, entry), voter(B)], 1);
   expect(binding.onMembersChanged(undefined)).toBe(ORIGINAL_STORE);

@@ -12,7 +12,7 @@ const WITH_C = { term: 1, seq: 3 };
 const members = (...ips: string[]): string =>
   encodeMembers(ips.map((ip) => ({ ip, priority: 1, observer: ip === 'c' })));
 
-/** Returns node c, which has replayed the log up to a member list that omits it. */
+/** Returns node C, which has replayed the log up to a member list that omits C. */
 function unlistedNode(): RaftCore {
   const value = members('a', 'b');
   const base = {
@@ -41,7 +41,7 @@ function heartbeatTo(core: RaftCore, membersRevision: Revision, data: Partial<Be
   return core.receivedBeat({ peer, datums: [], data: { ...steady, ...data } }, 1_000);
 }
 
-test('an unlisted node accepts a leader with a newer member list', () => {
+test('a node that is missing from its own member list accepts a leader with a newer member list', () => {
   const core = unlistedNode();
   const batch = { revision: MIDWAY, ops: [{ key: 'k', value: '1', timestamp: 1 }] };
   expect(heartbeatTo(core, WITH_C, { batches: [batch] }).data).toMatchObject({ ok: true, match: MIDWAY });
@@ -52,7 +52,7 @@ test('an unlisted node accepts a leader with a newer member list', () => {
   expect(core.peers.allPeers().map(({ ip }) => ip)).toEqual(['a', 'b', 'c']);
 });
 
-test('an unlisted node rejects a leader without a newer member list', () => {
+test('a node that is missing from its own member list rejects a leader without a newer member list', () => {
   expect(() => heartbeatTo(unlistedNode(), WITHOUT_C)).toThrow(
     expect.objectContaining({ code: 'UNKNOWN_PEER' }),
   );

@@ -219,7 +219,7 @@ describe('publish', () => {
     expect(datumsOf(node).get(key)?.value).toEqual(given);
   });
 
-  test('reports the earliest timeout among pending writes, which do not delay a removal', () => {
+  test('sets the next deadline to the earliest timeout of the pending writes, and those writes do not delay a removal', () => {
     const node = leader();
     const datums = datumsOf(node);
     datums.publish(KEY, value, ELECTED);
@@ -234,7 +234,7 @@ describe('publish', () => {
     ]);
   });
 
-  test('resets the election timer, as do a removal and its acknowledgement', () => {
+  test("resets the leader's election timer, and so do a removal and the acknowledgement of a removal", () => {
     const node = leader();
     const dueAfter = (act: () => unknown, now: number) => {
       act();
@@ -280,7 +280,8 @@ describe('a follower', () => {
       return [node.self.term, node.core.peers.leader?.term];
     };
     expect(terms(104)).toEqual([104, 104]);
-    // The follower updates the leader's recorded term only when a full step of 100 would overshoot that term.
+    // Each commit raises the follower's term by 100. The follower updates its record of the leader's term
+    // only if that step would take it past the term in the commit.
     expect(terms(204)).toEqual([204, 104]);
     expect(terms(999)).toEqual([304, 104]);
     expect(types(node.core.takeOutputs())).toEqual(Array(3).fill(['nacosDatum', 'save']).flat());
@@ -350,7 +351,7 @@ describe('a follower', () => {
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
-  test('skips a partial batch if the heartbeat ends with an unknown key, like Nacos', () => {
+  test('skips the last, partial batch of keys to fetch if the heartbeat ends with an unknown key, as Nacos does', () => {
     const asked = (count: number, ...last: readonly string[]): number => {
       const node = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
@@ -422,8 +423,8 @@ describe('a node with missing datums', () => {
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
   /**
-   * Returns a node that lacks a datum listed in a heartbeat, which it accepted or rejected, together with its
-   * election deadline.
+   * Returns a node that lacks a datum, and the node's election deadline. The node learned of the datum from a
+   * heartbeat. `by` says whether the node accepted or rejected that heartbeat.
    */
   const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [CoreNode, number] => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
@@ -438,15 +439,18 @@ describe('a node with missing datums', () => {
     return node.core.takeOutputs().filter(({ type }) => type === 'send');
   };
 
-  test.each(['beat', 'refused beat'] as const)('fetches a datum listed in a %s before campaigning', (by) => {
-    const [node, at] = behind(by);
-    const asked = { type: 'nacosGet', keys: [KEY] } as const;
-    expect(due(node, at)).toEqual([{ type: 'send', to: [B, C], request: asked }]);
-    datumsOf(node).receivedSought(C, asked, { datums: [DATUM] }, at);
-    expect(datumsOf(node).get(KEY)).toEqual(DATUM);
-    node.core.takeOutputs();
-    expect(due(node, node.core.nextDeadline())).toMatchObject([{ request: { type: 'vote' } }]);
-  });
+  test.each(['beat', 'refused beat'] as const)(
+    'fetches a missing datum before it campaigns (the datum was listed in a %s)',
+    (by) => {
+      const [node, at] = behind(by);
+      const asked = { type: 'nacosGet', keys: [KEY] } as const;
+      expect(due(node, at)).toEqual([{ type: 'send', to: [B, C], request: asked }]);
+      datumsOf(node).receivedSought(C, asked, { datums: [DATUM] }, at);
+      expect(datumsOf(node).get(KEY)).toEqual(DATUM);
+      node.core.takeOutputs();
+      expect(due(node, node.core.nextDeadline())).toMatchObject([{ request: { type: 'vote' } }]);
+    },
+  );
 
   test('campaigns if a quorum also lacks the datum', () => {
     const [node, at] = behind('beat');
@@ -491,7 +495,7 @@ describe('a node with missing datums', () => {
     ],
     ['its leader no longer lists the datum', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
     ['all other members have left', true, (node) => node.core.peers.changePeers([A])],
-  ])('campaigns only once nothing is missing: %s (campaigns: %s)', (_, may, happens) => {
+  ])('campaigns only once no datum is missing (situation: %s, campaigns: %s)', (_, may, happens) => {
     const [node] = behind('beat');
     happens(node, 2);
     expect(campaigns(node)).toBe(may);
@@ -527,7 +531,7 @@ describe('a node with missing datums', () => {
           1,
         ),
     ],
-  ])('may campaign after a peer %s: %s', (_, may, happens) => {
+  ])('decides whether to campaign after a peer %s (campaigns: %s)', (_, may, happens) => {
     const node = startNode(
       { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
       { ...IN_USE, term: TERM },
@@ -560,7 +564,7 @@ describe('a node with missing datums', () => {
     expect(terms).toEqual([5, 5_000]);
   });
 
-  test('splits a rejected fetch in half, but not an unanswered one', () => {
+  test('retries a rejected fetch as two halves, but does not retry a fetch that timed out', () => {
     const [node] = behind('beat');
     const failed = (code: 'TOO_LARGE' | 'TIMEOUT', keys: readonly string[]) => {
       node.core.requestFailed(B, { type: 'nacosGet', keys }, new RaftError(code, ''), 2);
@@ -630,7 +634,7 @@ describe('rolling back a failed publish', () => {
   });
 
   test.each(['before', 'after'])(
-    "lets the node fetch its successor's write when the rollback happens %s it steps down",
+    "lets the node fetch its successor's write if the rollback happens %s the node steps down",
     (when) => {
       const { node, datums, rollBack } = publishTwice();
       if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);

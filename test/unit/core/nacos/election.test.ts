@@ -39,7 +39,7 @@ describe('the Nacos rules', () => {
     expect(node.core.nextDeadline()).toBe(10 + L + 0.5 * TIMING.randomMs);
   });
 
-  test('a new node waits one election timeout to campaign, and its heartbeat timer starts at random and sends nothing', () => {
+  test('a new node waits one election timeout before it campaigns, and sends nothing when its randomly initialized heartbeat timer fires', () => {
     const node = startNode(nacos);
     const leaderDueMs = L + 0.5 * TIMING.randomMs;
     expect(node.core.getPeer(0)).toMatchObject({ leaderDueMs, heartbeatDueMs: 0.5 * H });
@@ -67,7 +67,7 @@ describe('the Nacos rules', () => {
     expect(node.events.filter((event) => event.startsWith('makeLeader'))).toEqual(['makeLeader a:1 6']);
   });
 
-  test('a heartbeat makes no promise and saves nothing', () => {
+  test('a follower that accepts a heartbeat neither promises to withhold votes nor saves anything', () => {
     const node = startNode(nacos);
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([]);
@@ -90,7 +90,7 @@ describe('the Nacos rules', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('a same-term vote request is denied and a voter that had not voted then votes for itself', () => {
+  test('a node that has not voted denies a vote request for its current term, and then votes for itself', () => {
     const node = startNode(nacos);
     expect(node.core.receivedVote({ peer: candidate(B, 5) }, 1)).toMatchObject({
       granted: false,
@@ -168,7 +168,7 @@ describe('the Nacos rules', () => {
     expect(thrownBy(() => node.core.tick(2 * L)).code).toBe('INTERNAL');
   });
 
-  test('new members get their timers from freshDues, in member order', () => {
+  test('the initial timer values of new members come from the `freshDues` option, in member order', () => {
     let draws = 0;
     const freshDues = () => ({ leaderDueMs: ++draws, heartbeatDueMs: ++draws });
     const peers = new RaftPeerSet({ local: A, members: [A, B], rules: 'nacos', freshDues });

@@ -60,7 +60,7 @@ describe('the keys in one fetch', () => {
   });
 
   test.each([['a'.repeat(130)], ['名'.repeat(40)], ['#'.repeat(130)], ['😀'.repeat(40)]])(
-    'fit into an 8 KB URL: %s',
+    'fit into an 8 KB URL (key name: %s)',
     (name) => {
       const batches = batchesOf(keys(200, name));
       expect(batches.flat()).toEqual(keys(200, name));

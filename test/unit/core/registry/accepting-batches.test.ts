@@ -44,34 +44,34 @@ describe('the term of incoming batches', () => {
   });
 });
 
-describe('a follower whose snapshot is newer than the prev revision of a message', () => {
+describe('a follower whose snapshot is newer than the `prev` revision of a message', () => {
   test('skips batches that the snapshot covers and appends the rest', () => {
     const fixture = follower();
     expect(formatReply(fixture.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
-  test('reports the snapshot as the match if all batches are older', () => {
+  test("reports the snapshot's revision as its `match` if all batches in the message are older", () => {
     expect(formatReply(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 
-  test('accepts a prev that is no longer in the history', () => {
+  test('accepts a `prev` revision that is no longer in its log', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
     fixture.beat(1, '1/2', '', { committed: '1/2' });
     expect(formatReply(fixture.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
   });
 
-  test("asserts that the batch at the snapshot's position matches it", () => {
+  test("fails an assertion if the message has a batch of another term at the snapshot's position", () => {
     expect(thrownBy(() => follower().beat(3, '0/0', '1/1 2/2 2/3')).code).toBe('INTERNAL');
   });
 });
 
-describe('a follower that checks the prev revision of a message', () => {
+describe('a follower that checks the `prev` revision of a message', () => {
   test.each([
     { what: 'beyond the end of the log', prev: '1/5', batches: '1/6' },
     { what: 'with a higher term than the log has at that position', prev: '2/4', batches: '2/5' },
     { what: 'with a lower term than the log has at that position', prev: '0/4', batches: '2/5' },
     { what: 'with another term at the snapshot position', prev: '2/2', batches: '2/3' },
-  ])('rejects a prev $what without side effects', ({ prev, batches }) => {
+  ])('rejects a revision $what, and changes nothing', ({ prev, batches }) => {
     const fixture = follower();
     expect(formatReply(fixture.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
     expect([fixture.base, fixture.tail, fixture.savedTail]).toEqual(['1/2', '1/3 1/4', '1/3 1/4']);
@@ -115,7 +115,7 @@ describe('appending batches on a follower', () => {
     expect(thrownBy(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
-  test('truncated removals do not raise stampFloor', () => {
+  test('a removal that is truncated from the log no longer raises `stampFloor`, the timestamp above which new keys start', () => {
     const fixture = new RegistryFixture({
       stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
     });
@@ -125,12 +125,12 @@ describe('appending batches on a follower', () => {
   });
 });
 
-describe('the match revision in a reply', () => {
+describe("the `match` revision in a follower's reply", () => {
   test('is the last batch of the message, not the end of the log', () => {
     expect(formatReply(follower().beat(1, '1/2', '1/3'))).toContain('ok 1/3');
   });
 
-  test('is the prev revision when the message has no batches', () => {
+  test('is the `prev` revision if the message has no batches', () => {
     expect(formatReply(follower().beat(1, '1/3'))).toContain('ok 1/3');
   });
 });
@@ -181,7 +181,7 @@ describe('a follower that receives batches', () => {
     expect(fixture.node.changes).toEqual([]);
   });
 
-  test('skips notifications for empty batches and unchanged commit points', () => {
+  test('notifies no listeners of an empty batch or an unchanged commit point', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.node.diskStalls = true;
     for (let number = 0; number < 2; number++) fixture.beat(1, '0/0', '1/1', { committed: '1/1' });
@@ -232,7 +232,7 @@ describe('a restart', () => {
   test.each([
     { written: 0, tail: '' },
     { written: 2, tail: '1/1' },
-  ])('recovers all or none of an interrupted save: $written saves done', ({ written, tail }) => {
+  ])('recovers all or none of an interrupted save (completed saves: $written)', ({ written, tail }) => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.node.diskStalls = true;
     fixture.beat(1, '0/0', '1/1');

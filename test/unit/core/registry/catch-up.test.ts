@@ -72,7 +72,7 @@ function asks(fixture: RegistryFixture): readonly unknown[] {
 }
 
 describe('starting a catch-up', () => {
-  test("a follower behind the leader's history requests the key list", () => {
+  test('a follower requests the key list if the leader no longer has the batches that the follower needs', () => {
     const fixture = follower();
     behind(fixture);
     expect(fixture.cluster.sent).toMatchObject([{ to: B, request: { type: 'keys', from: 0 } }]);
@@ -84,21 +84,21 @@ describe('starting a catch-up', () => {
     expect(asks(fixture)).toEqual([]);
   });
 
-  test('does not duplicate a pending request', () => {
+  test('a follower does not repeat a request that is still pending', () => {
     const fixture = follower();
     behind(fixture);
     behind(fixture);
     expect(asks(fixture)).toHaveLength(1);
   });
 
-  test('restarts with the new leader after a term change', () => {
+  test('a follower starts over with the new leader after a term change', () => {
     const fixture = follower();
     behind(fixture);
     behind(fixture, '2/9', 3);
     expect(asks(fixture)).toHaveLength(2);
   });
 
-  test('retries a failed request on the next heartbeat', () => {
+  test('a follower retries a failed request on the next heartbeat', () => {
     const fixture = follower();
     behind(fixture);
     const [question] = fixture.requests('keys');
@@ -114,7 +114,7 @@ describe('starting a catch-up', () => {
     expect(asks(fixture)).toHaveLength(2);
   });
 
-  test('the leader sends catchUp only to followers behind its history', () => {
+  test('the leader sends `catchUp` only to followers that need batches which the leader has already discarded', () => {
     const fixture = new RegistryFixture({ registry: KEEP_LITTLE });
     fixture.lead();
     for (let number = 0; number < 40; number++) {
@@ -168,7 +168,7 @@ describe('the snapshot that a leader pins for a catch-up', () => {
     expect(before.keys.map(({ revision }) => show(revision))).toEqual(['0/0', '2/2', '2/2', '2/2']);
   });
 
-  test('includes stampFloor', () => {
+  test('includes `stampFloor`, the timestamp above which new keys start', () => {
     const fixture = leader(1);
     fixture.write({ key: 'k0', value: null });
     fixture.ack(B, fixture.last);
@@ -229,7 +229,7 @@ describe('the snapshot that a leader pins for a catch-up', () => {
     expect(thrownBy(() => keys(fixture, '2/2')).code).toBe('GONE');
   });
 
-  test('extends history retention up to a hard limit', () => {
+  test('makes the leader retain more committed batches, up to a hard limit', () => {
     const fixture = leader(1, KEEP_LITTLE);
     const write = (): void => {
       fixture.write({ key: 'k0', value: JSON.stringify('x'.repeat(50)) });
@@ -253,7 +253,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(asks(fixture).slice(1)).toEqual([['new']]);
   });
 
-  test('requests 50 values, doubles the count after a complete reply, and reduces it after a partial reply', () => {
+  test('requests 50 values at first, doubles that number after a complete reply, and reduces it after a partial reply', () => {
     const fixture = follower();
     behind(fixture);
     const keys = Array.from({ length: 5_000 }, (_, at) => ({ key: `k${at}`, revision: rev('2/7') }));
@@ -382,24 +382,27 @@ describe('a follower that downloads a snapshot', () => {
   test.each([
     { what: 'GONE', starts: 1 },
     { what: 'TIMEOUT', starts: 0 },
-  ] as const)('restarts after GONE and retries after other errors: $what', ({ what, starts }) => {
-    const fixture = follower();
-    behind(fixture);
-    list(fixture);
-    const [question] = fixture.requests('datums');
-    fixture.input(() =>
-      fixture.node.core.requestFailed(
-        B,
-        question as RaftRequest,
-        new RaftError(what, 'failed'),
-        fixture.cluster.now,
-      ),
-    );
-    fixture.clearSent();
-    behind(fixture);
-    expect(fixture.requests('keys')).toHaveLength(starts);
-    expect(fixture.requests('datums')).toHaveLength(1 - starts);
-  });
+  ] as const)(
+    'starts over after a GONE error, and retries the request after any other error (error: $what)',
+    ({ what, starts }) => {
+      const fixture = follower();
+      behind(fixture);
+      list(fixture);
+      const [question] = fixture.requests('datums');
+      fixture.input(() =>
+        fixture.node.core.requestFailed(
+          B,
+          question as RaftRequest,
+          new RaftError(what, 'failed'),
+          fixture.cluster.now,
+        ),
+      );
+      fixture.clearSent();
+      behind(fixture);
+      expect(fixture.requests('keys')).toHaveLength(starts);
+      expect(fixture.requests('datums')).toHaveLength(1 - starts);
+    },
+  );
 
   test('reuses fetched values when the download starts over', () => {
     const fixture = follower();
@@ -489,7 +492,7 @@ describe('installing a downloaded snapshot', () => {
     ]);
   });
 
-  test('emits an empty change list, because listeners may have seen newer data before a restart', () => {
+  test('emits a change list even if it is empty, because listeners may have seen newer data before a restart', () => {
     const fixture = follower();
     behind(fixture);
     fixture.node.diskStalls = true;
@@ -517,7 +520,7 @@ describe('installing a downloaded snapshot', () => {
     }
   });
 
-  test('adopts the stampFloor of the snapshot', () => {
+  test("adopts the snapshot's `stampFloor`, the timestamp above which new keys start", () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -529,18 +532,21 @@ describe('installing a downloaded snapshot', () => {
   test.each([
     { history: 'reaches', maxHistorySize: LIMITS.maxHistorySize },
     { history: 'no longer reaches', maxHistorySize: 1 },
-  ])('discards an outdated snapshot when the history $history it', ({ maxHistorySize }) => {
-    const fixture = follower({ ...LIMITS, maxHistorySize });
-    behind(fixture);
-    list(fixture, { at: rev('2/4') });
-    fixture.beat(2, '1/3', [batch('2/4', drop('gone', 1)), batch('2/5')], { committed: '2/5' });
-    const asked = fixture.requests('datums').at(-1)?.keys ?? [];
-    const reply = { at: rev('2/4'), datums: [datum('new', 'n', 1, '2/8')] };
-    fixture.input(() => fixture.node.core.receivedDatums(B, asked, reply, fixture.cluster.now));
-    expect([fixture.base, contents(fixture.node)]).toEqual(['2/5', { old: 'a@1', x: 'c@1' }]);
-  });
+  ])(
+    "is skipped if the follower has committed past the snapshot, and the follower's history $history the snapshot",
+    ({ maxHistorySize }) => {
+      const fixture = follower({ ...LIMITS, maxHistorySize });
+      behind(fixture);
+      list(fixture, { at: rev('2/4') });
+      fixture.beat(2, '1/3', [batch('2/4', drop('gone', 1)), batch('2/5')], { committed: '2/5' });
+      const asked = fixture.requests('datums').at(-1)?.keys ?? [];
+      const reply = { at: rev('2/4'), datums: [datum('new', 'n', 1, '2/8')] };
+      fixture.input(() => fixture.node.core.receivedDatums(B, asked, reply, fixture.cluster.now));
+      expect([fixture.base, contents(fixture.node)]).toEqual(['2/5', { old: 'a@1', x: 'c@1' }]);
+    },
+  );
 
-  test('applies a matching log up to the snapshot and keeps the rest', () => {
+  test('applies the log up to the snapshot if the two match, and keeps the later batches', () => {
     const fixture = follower();
     behind(fixture);
     fixture.beat(2, '1/3', [batch('2/4', put('new', 'n', 7)), batch('2/5')]);

@@ -38,10 +38,10 @@ export class Chaos {
   readonly operations: Operation[] = [];
   readonly #random: () => number;
   /**
-   * The first snapshot seen at each revision. `#terms` likewise holds the first term seen at each sequence
-   * number.
+   * The first snapshot seen at each revision.
    */
   readonly #bases = new Map<string, string>();
+  /** The first term seen at each sequence number. */
   readonly #terms = new Map<number, number>();
   readonly #checkedSeq = new WeakMap<CoreNode, number>();
   readonly #seen = new Set<string>();

@@ -60,7 +60,7 @@ describe('committing a batch', () => {
     expect([fixture.base, contents(fixture.node)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
-  test('brings the next heartbeat forward to a tenth of the interval, but later acknowledgements do not', () => {
+  test('brings the next heartbeat forward to a tenth of the interval from now, but later acknowledgements of the batch change nothing', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const due = fixture.node.core.nextDeadline();
@@ -168,8 +168,8 @@ describe('a full log', () => {
 
 describe('a five-node cluster', () => {
   test('can replace an uncommitted batch from an older term even if a quorum holds it', () => {
-    // This follows Figure 8 of the Raft paper, in which S1 leads term 2, S5 term 3, S1 term 4, and finally S5
-    // wins again.
+    // This test follows Figure 8 of the Raft paper. In that figure, server S1 leads term 2, S5 leads term 3,
+    // and S1 leads term 4. Finally, S5 wins again.
     const data = (term: number, tail: string) => disk(term, tail);
     const cluster = new CoreCluster(FIVE, { registry: LIMITS }, data(3, '1/1'));
     cluster.drops = () => true;
@@ -179,7 +179,8 @@ describe('a five-node cluster', () => {
     };
     for (const ip of [A, B]) restart(ip, 3, '1/1 2/2');
     restart(E, 3, '1/1 3/2');
-    // A wins term 4 with B, C and D, and its old batch 2/2 reaches C: a quorum of A, B and C holds it.
+    // Node A wins term 4 with the votes of nodes B, C and D. Its old batch 2/2 then reaches node C, so a
+    // quorum (A, B and C) holds that batch.
     cluster.drops = (from, to) => [from, to].includes(E);
     cluster.delays = (_from, _to, request) =>
       request.type === 'beat' && request.data?.batches.some(({ revision }) => revision.term === 4) === true
@@ -206,7 +207,8 @@ describe('a five-node cluster', () => {
     }
     expect([A, B, C].map((ip) => tailOf(cluster.node(ip)).startsWith('1/1 2/2'))).toEqual([true, true, true]);
     expect(show(cluster.core(first).datums?.base ?? rev('9/9'))).toBe('0/0');
-    // A and B die. E, whose last batch is from term 3, wins with C and D and safely overwrites 2/2.
+    // Nodes A and B die. Node E has a last batch from term 3, so it wins with the votes of nodes C and D.
+    // Node E then safely overwrites batch 2/2.
     cluster.kill(A);
     cluster.kill(B);
     cluster.drops = () => false;

@@ -27,7 +27,7 @@ describe('takeChanges', () => {
     expect(datums.takeChanges()).toEqual({ cutFrom: 3, append: empties('1/2 2/3') });
   });
 
-  test('merges two truncations into the earlier position', () => {
+  test('reports only the earlier position if the log was truncated twice', () => {
     const datums = holding('1/1 1/2 1/3');
     datums.cut(2);
     for (const added of empties('2/2 2/3')) datums.append(added);
@@ -102,7 +102,7 @@ describe('memberLists', () => {
 });
 
 describe('truncation', () => {
-  test('preserves the values, size and stampFloor of earlier batches', () => {
+  test('preserves the values, the size and the `stampFloor` of the batches before the truncation point', () => {
     const tail = [batch('1/1', put('a', 1, 7)), batch('1/2', drop('a', 7)), batch('1/3', put('b', 1, 8))];
     const before = holding(tail.slice(0, 2));
     before.fold(1);
@@ -113,7 +113,7 @@ describe('truncation', () => {
     expect([datums.tailSize, datums.stampFloor]).toEqual([before.tailSize, 7]);
   });
 
-  test('excludes history from tailSize', () => {
+  test('leaves committed batches out of `tailSize`, the size of the uncommitted data', () => {
     const datums = holding([batch('1/1', put('a', 1, 1)), batch('1/2', put('a', 2, 2)), batch('1/3')]);
     datums.fold(2);
     datums.cut(3);
@@ -192,8 +192,8 @@ describe('the history of committed batches', () => {
   const TEN = '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9 1/10';
 
   /**
-   * Returns a log of ten batches that is applied up to `folded`, and whose history is limited to four
-   * batches.
+   * Returns a log of ten batches, applied up to the sequence number `folded`. The limit on retained committed
+   * batches is four.
    */
   function history(folded: number): Datums {
     const datums = holding(TEN, 4 * SIZE);

@@ -52,7 +52,7 @@ test.each([
   { term: 4, outcome: 'may be a duplicate' },
   { term: 5, outcome: 'is new' },
   { term: 6, outcome: 'may be a duplicate' },
-])('a write for term $term $outcome on the leader of term 5', ({ term, outcome }) => {
+])('on the leader of term 5, a write forwarded for term $term $outcome', ({ term, outcome }) => {
   const { forwards, answers } = leader();
   expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
   expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
@@ -65,7 +65,7 @@ test('a process that never led treats every write as a possible duplicate', () =
   expect(answers).toEqual(['1 OUTCOME_UNKNOWN']);
 });
 
-test('writes from an earlier leadership have an unknown outcome', () => {
+test('a write that was forwarded during an earlier leadership has an unknown outcome', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, 1);
   forwards.begin(6);

@@ -28,7 +28,7 @@ function elected(stampFloor: number, members: string | null) {
 }
 
 test.each([0, 7])(
-  'in a new cluster the first batch holds the members, with a timestamp above %i',
+  'in a new cluster, the first batch stores the member list with a timestamp above `stampFloor` (stampFloor: %i)',
   (stampFloor) => {
     const { core, appended, answers } = elected(stampFloor, null);
     const op = {
@@ -46,7 +46,7 @@ test('the first batch is empty if a member list is already stored', () => {
   expect(elected(0, encodeMembers(MEMBERS)).appended).toEqual([{ revision: rev('1/1'), ops: [] }]);
 });
 
-test('a read with a send time waits until a quorum acknowledges a later heartbeat', () => {
+test('a read that is given a time waits until a quorum acknowledges a heartbeat sent after that time', () => {
   const { registry } = elected(0, null).core;
   registry?.read(7, 'k', 100);
   registry?.answerReads(100);

@@ -134,7 +134,7 @@ describe('changeMembers', () => {
 });
 
 describe('a membership change', () => {
-  test('passes mayChangeMembers only on a leader, with a valid target and no other change pending', () => {
+  test('is allowed by mayChangeMembers only on the leader, for a valid target, and while no other change is pending', () => {
     const fixture = leader();
     const may = (what: MemberChange) => fixture.node.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -370,7 +370,7 @@ describe('a voter whose removal is uncommitted', () => {
 });
 
 describe('an observer that may have been promoted', () => {
-  /** Returns a node that lists itself as an observer, and whose promise has expired. */
+  /** Returns a node that lists itself as an observer. Its promise to withhold votes has expired. */
   function observing(): RegistryFixture {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([observer(A), voter(B), voter(C)])], { committed: '2/1' });
@@ -383,7 +383,7 @@ describe('an observer that may have been promoted', () => {
     { known: '2/1', granted: false },
     { known: undefined, granted: false },
   ])(
-    'votes only for a candidate with a newer member list (revision $known: $granted)',
+    "votes only for a candidate with a newer member list (candidate's list revision: $known, granted: $granted)",
     ({ known, granted }) => {
       const news = known === undefined ? {} : { membersRevision: rev(known) };
       const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
@@ -406,8 +406,8 @@ describe('an observer that may have been promoted', () => {
 
 describe('a candidate known locally as an observer', () => {
   /**
-   * Returns a function that requests A's vote for D, which A lists as an observer. The request carries the
-   * member list revision `known`.
+   * Returns a function in which node D requests a vote from node A. Node A lists node D as an observer. The
+   * request carries the member list revision `known`.
    */
   function asked(known: string | undefined, round: object): () => boolean {
     const fixture = new RegistryFixture({ stored: disk(1) });
@@ -419,19 +419,22 @@ describe('a candidate known locally as an observer', () => {
   }
 
   test.each([[{ preVote: true, round: 1 }], [{}]])(
-    'receives the vote if its member list is newer: %j',
+    'receives the vote if its member list is newer (extra request fields: %j)',
     (round) => {
       expect(asked('2/2', round)()).toBe(true);
     },
   );
 
-  test.each([['2/1'], [undefined]])('is rejected if its member list revision is %s', (known) => {
-    expect(thrownBy(asked(known, {})).code).toBe('NOT_A_VOTER');
-  });
+  test.each([['2/1'], [undefined]])(
+    'is rejected unless its member list is newer (its list revision: %s)',
+    (known) => {
+      expect(thrownBy(asked(known, {})).code).toBe('NOT_A_VOTER');
+    },
+  );
 });
 
 describe('a peer of another cluster', () => {
-  test('cannot make a follower switch leaders, even if it leads and has a newer member list', () => {
+  test('cannot make a follower switch leaders, even if that peer is a leader with a newer member list', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed(ABC.map(voter))], { committed: '2/1' });
     const { core } = fixture.node;
@@ -443,7 +446,7 @@ describe('a peer of another cluster', () => {
     expect(fixture.node.leader).toBe(B);
   });
 
-  test('cannot depose the leader with the term in its rejection', () => {
+  test('cannot depose the leader by rejecting a request with a higher term', () => {
     const fixture = new RegistryFixture();
     const term = fixture.lead();
     const [request] = fixture.requests('beat', B);
@@ -476,17 +479,23 @@ describe('a peer omitted by an uncommitted member list', () => {
     expect(fixture.node.core.peers.ips).toEqual(ABC);
   });
 
-  test.each([[{ preVote: true, round: 1 }], [{}]])('can receive pre-votes and votes: %j', (more) => {
-    const fixture = without(B);
-    fixture.cluster.run(2 * L);
-    expect(ask(fixture, B, more).granted).toBe(true);
-  });
+  test.each([[{ preVote: true, round: 1 }], [{}]])(
+    'can receive pre-votes and votes (extra request fields: %j)',
+    (more) => {
+      const fixture = without(B);
+      fixture.cluster.run(2 * L);
+      expect(ask(fixture, B, more).granted).toBe(true);
+    },
+  );
 
-  test.each([[{ preVote: true, round: 1 }], [{}]])('can grant pre-votes and votes: %j', (more) => {
-    const fixture = without(A);
-    fixture.cluster.run(2 * L);
-    expect(ask(fixture, B, more).granted).toBe(true);
-  });
+  test.each([[{ preVote: true, round: 1 }], [{}]])(
+    'can grant pre-votes and votes (extra fields: %j)',
+    (more) => {
+      const fixture = without(A);
+      fixture.cluster.run(2 * L);
+      expect(ask(fixture, B, more).granted).toBe(true);
+    },
+  );
 
   test('is still rejected if the committed list omits it too', () => {
     expect(thrownBy(() => without(B).beat(3, '0/0', '3/1', { from: D })).code).toBe('UNKNOWN_PEER');
@@ -531,7 +540,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('that was the leader has its state fetched and recorded after a leader change', () => {
+  test('that used to be the leader still has its state fetched and recorded after a leader change', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));

@@ -41,7 +41,7 @@ function recovered(ip: string, stored: Stored | null): Stored {
   return base === undefined ? state : { ...state, data: { base, tail: [] } };
 }
 
-/** Starts a cluster and runs `before` on it, then permanently kills the nodes in `lost`. */
+/** Starts a cluster and passes it to the callback `before`, then permanently kills the nodes in `lost`. */
 function without(
   members: readonly string[],
   lost: readonly string[],

@@ -3,7 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, D, E } from '../../../support/core/cluster.js';
 import { Chaos } from './chaos.js';
 
-/** Set `SEEDS` (count) and `SEED` (first) for a longer search. */
+/**
+ * For a longer search, set the environment variable `SEEDS` to the number of seeds, and `SEED` to the first
+ * seed.
+ */
 const SEEDS = Number(process.env['SEEDS'] ?? 6);
 const FIRST = Number(process.env['SEED'] ?? 1);
 

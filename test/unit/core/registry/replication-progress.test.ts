@@ -55,7 +55,7 @@ describe('replication progress', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test('accepts a committed match that is no longer in the history', () => {
+  test("accepts a follower's `match` revision that is committed but has been trimmed from the log", () => {
     const { datums, replication } = leader(1);
     expect(datums.at(2)).toBeUndefined();
     replication.answered('b', answer('1/2'), false);
@@ -97,7 +97,7 @@ describe('replication progress', () => {
     expect(sent(sender, ['b'], false, 2)).toEqual(['b 1/5: 6']);
   });
 
-  test('lets followers at the same position share a message, and sends only heartbeats to followers behind the history', () => {
+  test('sends one shared message to followers at the same position, and no batches to a follower that needs a snapshot', () => {
     const sender = leader(1);
     sender.replication.answered('b', answer('1/4'), false);
     sender.replication.answered('c', answer('1/4'), false);

@@ -36,7 +36,7 @@ describe('a new leader', () => {
 });
 
 describe('a heartbeat', () => {
-  test("to an up-to-date follower has no batches, and uses that follower's match as its prev revision", () => {
+  test('to an up-to-date follower has no batches, and its `prev` revision is the last revision that the follower acknowledged', () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.ack(C, '2/6');
@@ -52,7 +52,7 @@ describe('a heartbeat', () => {
 });
 
 describe('replication on the leader', () => {
-  test("an acknowledgement advances the follower's match, and a late reply never lowers it", () => {
+  test("an acknowledgement advances the follower's `match` revision, and a late reply never lowers it", () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.ack(B, '1/3');
@@ -62,7 +62,7 @@ describe('replication on the leader', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('2/6: ');
   });
 
-  test('ignores a reply from another term, even for the lease', () => {
+  test('a reply from another term is ignored, and does not renew the lease either', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
     fixture.elect();
     fixture.ack(B, '2/2', { requestTerm: 1 });
@@ -107,7 +107,7 @@ describe('replication on the leader', () => {
     expect([fixture.node.self.state, fixture.node.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
-  test("after a rejection, resumes from the follower's last revision if it matches", () => {
+  test("after a rejection, the leader resumes from the follower's last revision if that revision is in the leader's log", () => {
     const fixture = leader();
     fixture.clearSent();
     fixture.ack(B, '0/0', { ok: false, last: rev('1/3') });
@@ -115,7 +115,7 @@ describe('replication on the leader', () => {
   });
 
   test.each(['9/9', '0/3', '2/5'])(
-    "resumes from the follower's snapshot if its last revision %s does not match",
+    "the leader resumes from the follower's snapshot if the follower's last revision (%s) is not in the leader's log",
     (last) => {
       const fixture = leader();
       fixture.clearSent();
@@ -124,7 +124,7 @@ describe('replication on the leader', () => {
     },
   );
 
-  test("a rejection leaves the follower's match unchanged", () => {
+  test("a rejection leaves the follower's `match` revision unchanged", () => {
     const fixture = leader();
     fixture.ack(B, '1/4');
     fixture.clearSent();
@@ -134,7 +134,7 @@ describe('replication on the leader', () => {
     expect(fixture.base).toBe('2/6');
   });
 
-  test("starts no catch-up while the history covers the follower's snapshot", () => {
+  test("no catch-up starts while the leader still has every batch after the follower's snapshot", () => {
     const fixture = leader();
     fixture.ack(C, '2/6');
     fixture.clearSent();
@@ -143,7 +143,7 @@ describe('replication on the leader', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('0/0: 1/1 1/2 1/3 1/4 1/5 2/6');
   });
 
-  test("ignores a match that is not in the leader's log", () => {
+  test("a `match` revision that is not in the leader's log is ignored", () => {
     const fixture = leader();
     fixture.ack(B, '3/6');
     fixture.ack(C, '2/9');

@@ -50,7 +50,7 @@ describe('sendBeatOnly', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('2/1: 2/2');
   });
 
-  test('a follower that missed a write gets it with the next one', () => {
+  test('a follower that missed a write receives it together with the next write', () => {
     const cluster = quiet();
     const first = cluster.elect();
     const [missing, other] = cluster.ips.filter((ip) => ip !== first) as [string, string];

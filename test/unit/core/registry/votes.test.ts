@@ -22,9 +22,12 @@ describe.each([
     { last: '3/1', granted: true, why: 'is shorter but ends in a higher term' },
     { last: '2/1', granted: false, why: 'is shorter' },
     { last: '1/9', granted: false, why: 'is longer but ends in a lower term' },
-  ])("depends on the candidate's log, which here $why (granted: $granted)", ({ last, granted }) => {
-    expect(asked(last, preVote)).toBe(granted);
-  });
+  ])(
+    "is granted or denied by comparing logs (the candidate's log $why, granted: $granted)",
+    ({ last, granted }) => {
+      expect(asked(last, preVote)).toBe(granted);
+    },
+  );
 
   test('takes uncommitted batches into account', () => {
     expect(asked('1/1', preVote)).toBe(false);

@@ -151,7 +151,7 @@ describe('compare-and-swap', () => {
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['CONFLICT', 'ok 1', 'CONFLICT']);
   });
 
-  test('reports a conflict only after the conflicting data commits', () => {
+  test('reports a conflict only after the write that caused the conflict commits', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     const ids = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
@@ -172,7 +172,7 @@ describe('compare-and-swap', () => {
     expect(fixture.outcome(id)).toBe('CONFLICT');
   });
 
-  test('reports neither a conflict nor success if the conflicting data is lost', () => {
+  test('reports neither a conflict nor success if the write that caused the conflict is lost', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     const ids = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
