@@ -4,7 +4,10 @@ import { fileURLToPath } from 'node:url';
 import { Application, Converter, IndexEvent } from 'typedoc';
 
 const README = fileURLToPath(new URL('../README.md', import.meta.url));
-/** Ranks guides above API members with similar names, such as `heartbeatMs`, which TypeDoc favors heavily. */
+/**
+ * A search boost for the guides. Without it, TypeDoc ranks API members with similar names, such as
+ * `heartbeatMs`, far above the guides.
+ */
 const PAGE_BOOST = 70;
 
 export function load(app) {

@@ -3,9 +3,9 @@
 // Node spends more time resolving and opening a hundred small files than running them, so the main entry is a
 // few chunks. The subpaths share those chunks, so no class is defined twice.
 //
-// `dist/cjs` is for loaders that cannot require an ES module, such as Jest. The conditions that precede
-// `require` in package.json give the ES modules to all others (`module` for bundlers, `module-sync` for
-// Node), so that a process loads only one copy.
+// `dist/cjs` is for loaders that cannot require an ES module, such as Jest. All other loaders get the ES
+// modules, so that a process loads only one copy. package.json arranges this with export conditions that
+// precede `require`: `module` for bundlers, and `module-sync` for Node.
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { build } from 'rolldown';
@@ -23,9 +23,11 @@ await Promise.all([
 
 for (const name of libraries) {
   const esm = `${'../'.repeat(name.split('/').length)}${name}.js`;
-  // Re-exports keep each class a single type in a project that both imports and requires it.
+  // The CommonJS declarations only re-export the ESM declarations. Otherwise a project that both imports and
+  // requires the package would see two distinct types for each class.
   writeFileSync(`dist/cjs/${name}.d.cts`, `export * from '${esm}';\n`);
-  // A bundler with custom conditions arrives here too, and must still get the ES module.
+  // A bundler with custom export conditions also resolves to this `.cjs` file. The file therefore tries the
+  // ES module first, and falls back to the CommonJS build.
   writeFileSync(
     `dist/cjs/${name}.cjs`,
     `try {\n  module.exports = require('${esm}');\n} catch {\n  module.exports = require('./${basename(name)}-build.cjs');\n}\n`,
@@ -42,25 +44,27 @@ function bundle(names, format, dir, suffix) {
     external: (id) => id.startsWith('node:') || packages.includes(id),
     platform: 'neutral',
     preserveEntrySignatures: 'strict',
-    // package.json declares no side effects, but `before-debug.ts` and `before-ws.ts` have internal ones that
-    // must be kept.
+    // package.json declares no side effects, but `before-debug.ts` and `before-ws.ts` have side effects that
+    // the bundle must keep.
     treeshake: { moduleSideEffects: (file) => file.endsWith('.ts') },
     plugins: [{ name: 'status-page', load }],
     output: {
       format,
       strict: true,
       dir,
-      // The declarations carry the docstrings. Here they would make up a third of the code to load.
+      // Strip the docstrings, which would make up a third of the bundle. The declaration files still have
+      // them.
       comments: { jsdoc: false },
       entryFileNames: `[name]${suffix}`,
       chunkFileNames: `shared/[name]${suffix}`,
       minifyInternalExports: false,
       codeSplitting: {
         groups: [
-          // Separate chunks, because they must run before the dependency is imported.
+          // These modules get their own chunks, because they must run before `ws` or `debug` is imported.
           { name: 'before-ws', test: /before-ws/, priority: 3 },
           { name: 'before-debug', test: /before-debug|lend-require/, priority: 4 },
-          // Separate from RaftNode, so that a bundle that uses only the core stays small.
+          // The core gets a chunk without RaftNode, so that an application that uses only the core has a
+          // small bundle.
           { name: 'core', test: /core[\\/](?:core|peer-set)\.ts/, priority: 2 },
           { name: 'node', test: /src[\\/]index\.ts/, priority: 1 },
         ],

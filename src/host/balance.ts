@@ -37,8 +37,8 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
   const shareOf = (at: number): number => Math.floor(total / equals) + (at < total % equals ? 1 : 0);
   const surplus = hosts.map(({ count }, at) => count - (at < equals ? shareOf(at) : 0));
 
-  // Each host gets one slot for each group that it is short of. The hosts that lead too many groups fill
-  // consecutive ranges of these slots.
+  // Build a list of receivers, in which a host appears once for each group that it should gain. Each host
+  // that leads too many groups takes its own consecutive range of this list.
   const lacking = hosts.flatMap((host, at) => Array<string>(Math.max(0, -(surplus[at] ?? 0))).fill(host.ip));
   const own = hosts.findIndex((host) => host.ip === ip);
   const from = surplus.slice(0, own).reduce((sum, above) => sum + Math.max(0, above), 0);
@@ -61,7 +61,8 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
 
 function canReceive(host: RemoteFollower | undefined, groupDriver: GroupDriver): boolean {
   if (host === undefined || groupDriver.isSaving) return false;
-  // Skip a group whose job has failed on both hosts. Moving it would begin another round of handovers.
+  // Skip a group whose job has failed on both this host and the receiver. Moving it would begin another round
+  // of handovers.
   if (groupDriver.hasFailedJob && host.hasFailedJob(groupDriver.name)) return false;
   return !host.unconfirmed.has(groupDriver) && !host.hasJobFault(groupDriver.name);
 }

@@ -41,7 +41,7 @@ export class DeadlineHeap<Item extends HeapItem> {
     return first;
   }
 
-  /** Moves the gap at `from` up or down to where `due` belongs, and fills it with `item`. */
+  /** Sifts the empty slot at index `from` up or down to where `due` belongs, and puts `item` in the slot. */
   #settle(item: Item, due: number, from: number): void {
     let gap = from;
     for (let next = this.#towards(due, gap); next !== gap; next = this.#towards(due, gap)) {
@@ -52,8 +52,9 @@ export class DeadlineHeap<Item extends HeapItem> {
   }
 
   /**
-   * Returns the gap's next index: its parent if that is due later than `due`, else its earliest child if that
-   * is due sooner, else its own.
+   * Returns the index to which the empty slot moves next. The slot moves up if its parent is due later than
+   * `due`. Otherwise it moves down if its earliest child is due sooner than `due`. If neither applies, the
+   * index is unchanged.
    */
   #towards(due: number, heapIndex: number): number {
     const dues = this.#dues;

@@ -4,8 +4,8 @@ import type { BeatsReply } from '../wire/replies.js';
 import type { HostedGroup } from './hosted-group.js';
 
 /**
- * The groups of a host that have a job fault, tracked so that no heartbeat has to scan thousands of healthy
- * groups.
+ * The groups of a host that have a job fault. They are kept in a separate set, so that no heartbeat has to
+ * scan thousands of healthy groups.
  */
 export class FaultyGroups {
   readonly #groups = new Set<HostedGroup>();
@@ -36,7 +36,7 @@ export class FaultyGroups {
     return { ...(faulty.length > 0 && { faulty }), ...(failed.length > 0 && { failed }) };
   }
 
-  /** Returns the first `MAX_FAULTY_GROUPS` groups that match, and forgets those that have recovered. */
+  /** Returns the first `MAX_FAULTY_GROUPS` groups that match. Also removes recovered groups from the set. */
   #select(matches: (group: HostedGroup) => boolean): readonly HostedGroup[] {
     const selected: HostedGroup[] = [];
     for (const group of this.#groups) {

@@ -25,8 +25,8 @@ export class GroupPeers extends RaftPeerSet {
   }
 
   /**
-   * Does not query a former leader that is known to be down. Otherwise thousands of groups would query it
-   * after a crash.
+   * Drops a state request to a former leader that is known to be down. Otherwise, after a host crashes,
+   * thousands of groups would each send it a request.
    */
   override output(output: Output): void {
     const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
@@ -92,7 +92,10 @@ export class GroupDriver extends Mailbox implements HeapItem {
   isIdle = false;
   /** The host whose coalesced heartbeats cover this group, if any. */
   follows: RemoteLeader | null = null;
-  /** The version of the led list that added this group, or 0 if this host does not lead it. */
+  /**
+   * The version at which this group was added to the list of groups that this host leads
+   * (`CoalescedHeartbeats.led`). It is 0 if this host does not lead the group.
+   */
   ledVersion = 0;
   pendingRequests = 0;
   /** The sequence number of the latest heartbeat or reply applied to the core. */
@@ -139,10 +142,10 @@ export class GroupDriver extends Mailbox implements HeapItem {
     this.#group.rebalanceTo(to);
   }
 
-  /** Passes an event of the core to the group, once everything that it depends on is saved and sent. */
+  /** Passes a core event to the group, after the saves and sends that the event depends on. */
   queueEvent(name: keyof RaftEvents, event: unknown): void {
     if (name === 'leaderLost') this.#group.onLeaderLost();
-    // The successor's election proves that it accepted the transfer, even if its reply is lost.
+    // If the successor is elected, it must have accepted the transfer, even if its reply was lost.
     if (name === 'makeLeader' && (event as MakeLeaderEvent).leader.ip === this.transfer?.to)
       this.transfer.wasElected = true;
     this.deferEvent(() => this.#group.dispatch(name, event), name === 'leaderLost');

@@ -1,7 +1,7 @@
 import type { RaftError } from '../core/errors.js';
 import type { StoredState } from '../core/outputs.js';
 
-/** Persists the terms, votes and promises of one host's groups. Hosts must never share a store. */
+/** Persists the term, vote and `promisedMs` of each group on one host. Hosts must never share a store. */
 export interface GroupStore {
   /** Whether the contents survive a process restart. */
   readonly durable: boolean;

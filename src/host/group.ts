@@ -81,16 +81,17 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   }
 
   /**
-   * Transfers leadership to another voter: `to`, or the one that acknowledged the latest heartbeat. The jobs'
-   * signals are aborted at once, and the transfer begins when the jobs have ended, or after `handoverMs`.
+   * Transfers leadership to `to`, or by default to the voter that acknowledged the latest heartbeat. The
+   * jobs' signals are aborted at once, and the transfer begins when the jobs have ended, or after
+   * `handoverMs`.
    *
    * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
    * step.
    *
    * @returns the id of the host that accepted
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, or `BAD_TARGET` if the target is not another voter with
-   *   priority > 0: nothing has changed. After any other code, such as `UNREACHABLE`, this host has stepped
-   *   down and an election follows
+   *   priority > 0. After these errors, nothing has changed. After any other error, such as `UNREACHABLE`,
+   *   this host has stepped down and an election follows
    */
   async resign(to?: string): Promise<string> {
     return this.#backend.resign(to);
@@ -99,8 +100,8 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   /**
    * Hands over leadership and leaves the group on this host. The store keeps the group's state, so
    * `RaftHost.group` can rejoin it. If you call `RaftHost.group` while the host is still leaving, the host
-   * rejoins as soon as it has left. That does not apply when the group's own jobs or listeners call it only
-   * to look up the group. Idempotent.
+   * rejoins as soon as it has left. The host does not rejoin if the group's own jobs or listeners call
+   * `RaftHost.group` only to look up the group. Idempotent.
    *
    * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
    * step.

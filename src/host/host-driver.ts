@@ -53,7 +53,7 @@ export class HostDriver implements RunningHost {
   readonly faultyGroups: FaultyGroups = new FaultyGroups();
   isRunning = true;
   readonly monitor: HealthMonitor;
-  /** When this host last went from leading no group to leading one. */
+  /** When the number of groups that this host leads last rose above zero. */
   leadingSince = 0;
   readonly #counters: Counters;
   readonly #metrics: () => HostMetrics;
@@ -140,7 +140,8 @@ export class HostDriver implements RunningHost {
     const groupDriver = this.groupDrivers.get(group);
     if (groupDriver === undefined) return null;
     groupDriver.deliver(resignTo());
-    // Wait for pending saves. Queued inputs depend on them, and a reopened group starts from the saved state.
+    // Wait for pending saves. Queued inputs cannot run until the saves finish, and a reopened group starts
+    // from the saved state.
     do await groupDriver.post(nothing).catch(nothing);
     while (groupDriver.isSaving && groupDriver.isRunning);
     this.#close(groupDriver);
@@ -275,8 +276,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * How many more groups may campaign, given the outbox capacity towards a quorum of hosts. Zero during
-   * shutdown.
+   * How many more groups may start an election. The number is limited by the free capacity of the outboxes to
+   * the peers that are needed for a quorum. It is zero during shutdown.
    */
   #electionCapacity(now: number): number {
     if (this.#isStopping) return 0;
@@ -290,8 +291,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Sends a core's requests. A new leader's first heartbeat is not sent by itself, but adds the group to the
-   * led list.
+   * Sends a core's requests. A new leader's first heartbeat is not sent as a separate message. Instead, the
+   * group is added to the host's coalesced heartbeats.
    */
   send(groupDriver: GroupDriver, output: Output): void {
     if (output.type === 'fetchPeer') {
@@ -322,8 +323,8 @@ export class HostDriver implements RunningHost {
   }
 
   changed(groupDriver: GroupDriver): void {
-    // A group normally joins the led list with its first heartbeat. A lone host sends none, so add the group
-    // here.
+    // A group is normally added to `heartbeats.led` when its core sends the first heartbeat. A host without
+    // peers sends no heartbeats, so add the group here.
     if (this.heartbeats.followers.length === 0) this.heartbeats.addLed(groupDriver);
     this.heartbeats.changed(groupDriver);
     this.#schedule(groupDriver);
@@ -404,7 +405,7 @@ export class HostDriver implements RunningHost {
 
   // ---- Balance
 
-  /** Hands over the groups that this host leads beyond its share. */
+  /** Transfers groups to other hosts if this host leads more than its fair share. */
   #balance(now: number): void {
     const { balance, ip, timing } = this.options;
     this.#balanceDue = now + timing.leaderTimeoutMs;
@@ -435,8 +436,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Whether the number of groups with a leader is unchanged since the last check. While it changes, elections
-   * are in progress.
+   * Whether the number of groups with a leader is unchanged since the last check. A changing number means
+   * that elections are in progress.
    */
   #isSettled(counts: ReadonlyMap<string, number>): boolean {
     const before = this.#ledBefore;

@@ -46,8 +46,8 @@ export interface RaftHostEvents {
 interface Departure {
   readonly left: Waiters<void>;
   /**
-   * Set if the group was opened again meanwhile. Calls on the group then wait here until the host has
-   * rejoined.
+   * Set if the group was opened again while the host was leaving it. Calls on the group use these waiters to
+   * wait until the host has rejoined.
    */
   rejoined: Waiters<void> | null;
   /** Whether `group()` has returned the group since the last `leave()`. */
@@ -139,7 +139,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     if (known !== undefined) {
       const departure = this.#departures.get(known);
       if (departure !== undefined) departure.wasLookedUp = true;
-      // A job that loops on `host.group(name).isLeader()` must not undo the `leave()` that ends it.
+      // A lookup from the group's own job or listener does not rejoin the group. Otherwise a job that polls
+      // `host.group(name).isLeader()` would undo a `leave()` in progress.
       if (!known.includesCaller) this.#rejoinIfLookedUp(known);
       return known.facade;
     }
@@ -238,7 +239,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     await left;
   }
 
-  /** Schedules the rejoin of a leaving group that was opened again, and returns the waiters for it. */
+  /**
+   * If `group()` has returned this group since `leave()` was called, schedules a rejoin and returns the
+   * waiters for the rejoin. Otherwise returns null.
+   */
   #rejoinIfLookedUp(group: HostedGroup): Waiters<void> | null {
     const departure = this.#departures.get(group);
     if (departure?.wasLookedUp !== true) return null;
@@ -248,8 +252,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #depart(group: HostedGroup, departure: Departure): Promise<void> {
     this.#departures.set(group, departure);
-    // Check after each wait that the departure is still pending, because a shutdown completes all departures
-    // itself.
+    // Check after each `await` that this `leave()` is still pending, because a shutdown completes every
+    // pending `leave()` itself.
     const isPending = (): boolean => this.#departures.get(group) === departure;
     await group.beginStop();
     if (!isPending()) return;
@@ -267,8 +271,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#driver?.faultyGroups.delete(group);
     if (rejoined === null) this.#groups.delete(group.name);
     else if (this.#driver !== null) this.#open(this.#driver, group);
-    // A graceful stop rejects the calls that wait for the rejoin. After a failure they continue, and then get
-    // the error that stopped the host.
+    // A graceful stop rejects the calls that wait for the rejoin. If a failure stopped the host, those calls
+    // resume instead, and then reject with that failure.
     if (this.#isStopping) rejoined?.rejectAll(notRunning('host'));
     else rejoined?.resolveAll();
     left.resolveAll();
@@ -337,7 +341,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     // called.
     void this.#stopJobs();
     await started?.catch(() => {});
-    // Stop the jobs again, because the start that has just finished may have started some.
+    // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#stopJobs();
     await this.#driver?.resignAll();
     await this.#shutDown();
@@ -345,8 +349,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #stopJobs(): Promise<void> {
     this.#isStopping = true;
-    // If any group waits for its jobs, all groups do. During that wait, the host could win a group whose job
-    // from an earlier term is still running.
+    // If any group has to wait for its jobs to end, make every group wait for its own jobs. During the wait,
+    // the host could be elected in another group whose job from an earlier term is still running.
     const groups = [...this.#groups.values()];
     const drains = groups.some((group) => group.drainsOnStop);
     await Promise.all(groups.map((group) => group.beginStop(drains)));
@@ -378,8 +382,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain
-   * (protocol rule D4).
+   * Stops after a failed save or assertion. Continuing without a saved vote, or without a saved promise not
+   * to vote, could cause split brain (protocol rule D4).
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));

@@ -17,7 +17,7 @@ export interface GroupHost {
   readonly options: JobRunnerOptions;
   /** Whether the host is shutting down and handing over its groups. */
   readonly isStopping: () => boolean;
-  /** The failure that stopped the host, until the next start. */
+  /** Returns the failure that stopped the host, or null. The next start clears the failure. */
   readonly failure: () => RaftError | null;
   readonly schedules: ScheduleHost;
   readonly scheduleLog: Scheduling['log'];
@@ -43,7 +43,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
   readonly view: LeaderView;
   readonly #host: GroupHost;
   #driver: GroupDriver | null = null;
-  /** Null until the group has a job or a waiter, because most groups of a large host never do. */
+  /**
+   * The job runner. It is created only when the group gets a job or a call that waits for a leader, because
+   * most groups of a large host never need a runner.
+   */
   #jobs: JobRunner | null = null;
   #listenerDepth = 0;
 
@@ -67,7 +70,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
     this.view.jobs = this.#jobs;
     const failure = this.#host.failure();
     if (failure !== null) this.#jobs.onStopped(failure);
-    // The group may have been elected before the runner existed.
+    // This host may have become the group's leader before the runner was created.
     const { leader } = this.view;
     if (leader?.ip === this.#host.ip) this.#jobs.onLeader(leader);
     return this.#jobs;

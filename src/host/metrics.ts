@@ -70,8 +70,8 @@ export function hostStateReplyOf({
 }
 
 /**
- * Finds the group that has been without a leader for longest, and returns the voters that its first election
- * is waiting for.
+ * Finds the group that has been without a leader the longest. Returns the voters that this group needs to
+ * hear from before its first election.
  */
 export function awaitedVotersOf({ groupDrivers, monitor }: DriverState): readonly AwaitedVoter[] {
   return groupDrivers.get(monitor.leaderlessGroups[0] ?? '')?.core.awaitedVoters ?? [];
@@ -110,7 +110,7 @@ function viewOf(driver: DriverState, state: HostState): ClusterView {
   };
 }
 
-/** Returns why a peer cannot vote, if it cannot vote in at least one of the groups that this host leads. */
+/** Returns the reason why a peer cannot vote in one or more of the groups that this host leads, or null. */
 function noVoteOf(ip: string, { heartbeats }: DriverState): NoVoteReason | null {
   if (heartbeats.led.size === 0) return null;
   const rejections = heartbeats.followers.find((follower) => follower.ip === ip)?.rejections ?? [];

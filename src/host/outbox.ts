@@ -21,8 +21,9 @@ interface QueuedRequest {
 /** The maximum number of requests per message. A larger message would have to be parsed incrementally. */
 const MAX_BATCH_SIZE = 200;
 
-/** Bounds of the flow-control window: the number of requests in flight to one host. */
+/** The upper bound of the flow-control window, which limits the number of requests in flight to one host. */
 const MAX_WINDOW = 1_000;
+/** The lower bound of the flow-control window. */
 const MIN_WINDOW = 50;
 /**
  * The window during a failover. It is larger so that this host can campaign within one election timeout in
@@ -31,9 +32,9 @@ const MIN_WINDOW = 50;
 const FAILOVER_WINDOW = 2_500;
 
 /**
- * With this many messages in flight, requests are held until a reply or the next heartbeat. Over HTTP each
- * message needs its own connection, and a busy Node.js process accepts only one new connection per event-loop
- * turn.
+ * While this many messages are in flight, new requests stay queued until a reply or the next heartbeat. Over
+ * HTTP each message needs its own connection, and a busy Node.js process accepts only one new connection per
+ * event-loop turn.
  */
 const MAX_MESSAGES = 2;
 
@@ -52,18 +53,23 @@ export class Outbox {
   readonly #to: string;
   readonly #host: RunningHost;
   #waiting: QueuedRequest[] = [];
-  /** When the oldest queued request was held back, or null if none was. */
+  /**
+   * When `MAX_MESSAGES` first delayed a request that is still queued, or null if no queued request was
+   * delayed.
+   */
   #heldSince: number | null = null;
   /** Requests from groups recovering from an empty store. They are not urgent and use only spare capacity. */
   readonly #rejoinRequests = new Map<GroupDriver, QueuedRequest>();
   #isFlushing = false;
   /**
-   * How many messages sent since the last heartbeat are in flight, and whether the host was unreachable.
-   * Older messages are not counted, so that they cannot block new ones.
+   * Covers only the messages sent since the last heartbeat, so that older messages cannot block new ones.
+   * `messages` counts the messages that are still in flight. `isUnreachable` is true if the last message to
+   * complete failed with `UNREACHABLE`.
    */
   #recent = { messages: 0, isUnreachable: false };
-  /** Requests in flight, and their current limit. */
+  /** The number of requests in flight. */
   #inFlight = 0;
+  /** The current limit on requests in flight. */
   #window = MAX_WINDOW / 4;
   /** The end of the backoff after a failed message. */
   #pausedUntil = -Infinity;
@@ -82,8 +88,8 @@ export class Outbox {
   }
 
   /**
-   * Whether nothing is queued or in flight. Recovery requests waiting for capacity do not count, because they
-   * may wait forever.
+   * Whether nothing is queued or in flight. The requests in `#rejoinRequests` do not count, because they may
+   * wait for capacity forever.
    */
   get isEmpty(): boolean {
     return this.#inFlight === 0 && this.#waiting.length === 0;
@@ -96,15 +102,18 @@ export class Outbox {
     return now < this.#pausedUntil ? 0 : Math.max(0, window - this.#inFlight - this.#waiting.length);
   }
 
-  /** Queues a group's request for the end of this turn, or for the next message allowed. */
+  /**
+   * Queues a group's request. The request is sent in a microtask, or later if `MAX_MESSAGES` messages are in
+   * flight.
+   */
   put(groupDriver: GroupDriver, request: GroupRequest, onSettled?: QueuedRequest['onSettled']): void {
-    // Silently drop a vote request to a host that is down. The candidate times out anyway, and reporting
-    // failures would cost thousands of inputs after a crash.
+    // Silently drop a vote request to a host that is down. The candidate times out anyway, and after a crash,
+    // thousands of cores would each have to process the failure.
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
     const isQuery = request.type === 'peer' && request.id !== undefined;
-    // With `bootstrap`, do not wait for a host that has never replied. The group can start without it, and
-    // the query could take a whole timeout to fail.
+    // With `bootstrap`, do not wait for a peer that has never replied. The group can start without that peer,
+    // and the request could take a whole timeout to fail.
     const isAwaited = !(isQuery && groupDriver.bootstrap && !this.#hasReplied);
     const entry = { groupDriver, request, isAwaited, onSettled };
     if (isQuery) {
@@ -125,7 +134,7 @@ export class Outbox {
     for (const { onSettled } of this.#waiting.splice(0)) onSettled?.(error);
   }
 
-  /** Stops waiting for older messages, and flushes queued requests. */
+  /** Stops counting the messages in flight toward `MAX_MESSAGES`, and flushes the queued requests. */
   onHeartbeat(): void {
     this.#recent = { messages: 0, isUnreachable: false };
     if (this.#rejoinRequests.size > 0 || this.#waiting.length > 0) this.#flushLater();
@@ -138,7 +147,8 @@ export class Outbox {
       this.#isFlushing = false;
       if (this.#host.isRunning) this.#flush();
     };
-    // Read incoming messages first, since they may make held requests obsolete.
+    // If requests were delayed, read incoming messages before the flush. Those messages may make the delayed
+    // requests obsolete.
     if (this.#heldSince === null) queueMicrotask(flush);
     else this.#host.options.clock.afterMail(flush);
   }
@@ -149,8 +159,8 @@ export class Outbox {
     this.#waiting = [];
     const opening = entries.filter(isOpening);
     const now = this.#host.now();
-    // Time in the queue counts toward the deadline. A node with an empty store assumes that no vote request
-    // is older than one election timeout.
+    // Time in the queue counts toward the request's deadline, because a node with an empty store assumes that
+    // no vote request is older than one election timeout.
     const leftMs = Math.floor(leaseMs(this.#host.options.timing) - (now - (this.#heldSince ?? now)));
     this.#heldSince = null;
     const capacity = Math.floor(this.capacityAt(now));
@@ -226,12 +236,15 @@ export class Outbox {
   }
 }
 
-/** Whether this request starts an exchange, and so can be postponed. A follow-up request cannot. */
+/**
+ * Whether this is a state request or a pre-vote. Those start an exchange and can be postponed, unlike a vote
+ * or a transfer.
+ */
 function isOpening({ request }: QueuedRequest): boolean {
   return request.type === 'peer' || (request.type === 'vote' && request.preVote === true);
 }
 
-/** Whether the request's round or term ended while it was queued. */
+/** Whether the election round or term that the request belongs to ended while the request was queued. */
 function isOutdated({ groupDriver, request }: QueuedRequest): boolean {
   if (request.type === 'peer') return false;
   const { self, state } = groupDriver.core;

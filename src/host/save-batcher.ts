@@ -9,8 +9,8 @@ interface Write {
 }
 
 /**
- * Batches the saves of many groups. One write runs at a time, and states that arrive during it share the next
- * one.
+ * Batches the saves of many groups. One write runs at a time, and all states that arrive in the meantime are
+ * combined into the next write.
  */
 export class SaveBatcher {
   readonly #store: Pick<GroupStore, 'save'>;
@@ -23,7 +23,7 @@ export class SaveBatcher {
   }
 
   /**
-   * Saves the state of `group`. Wait for its last save before you call this again.
+   * Saves the state of `group`. Wait for the group's previous save to finish before you call this again.
    *
    * @throws RaftError `STORE_FAILED`, or the RaftError of the store
    */

@@ -37,7 +37,10 @@ export interface LateCalls {
   readonly changeMembers: (asked: Omit<MembersWrite, 'id'>) => Promise<WriteReply>;
   readonly hold: (request: HoldRequest, gone: AbortSignal | undefined) => Promise<HoldReply>;
   readonly resign: (to?: string) => Promise<string>;
-  /** Throws if the founder id in a forwarded call shows that the call was meant for another cluster. */
+  /**
+   * Throws if a forwarded call was meant for another cluster. `founder` identifies a cluster by the node that
+   * created it.
+   */
   readonly checkFounder?: (founder: Founder) => void;
 }
 
@@ -49,7 +52,7 @@ export interface Watch {
   readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
   /** The remaining startup wait. */
   readonly startupWaitMs?: () => number;
-  /** Whether a job with `retry` has failed on this node, and has not run successfully since. */
+  /** Whether this node has a failed `retry` job that has not succeeded since. */
   readonly hasFailedJob?: () => boolean;
   /** Called with the id and sender of each `peer` request. */
   readonly asked?: (id: number | undefined, sender?: string) => void;
@@ -67,7 +70,7 @@ export class RaftController {
   readonly #changes: MemberChanges | null;
 
   /**
-   * Requests that need an omitted handler are rejected with `UNSUPPORTED`.
+   * The handlers are optional. A request whose handler is missing is rejected with `UNSUPPORTED`.
    *
    * @param late handles reads, writes, `hold` and `resign`
    * @param nacos handles writes under the Nacos rules
@@ -256,9 +259,9 @@ export class RaftController {
 }
 
 /**
- * Wraps `receive` to reject admin commands. This is a wrapper and not a flag, because an application's own
- * wrapper could drop a flag and so allow the commands. Requests without a valid type pass through, and
- * `receive` rejects them.
+ * Wraps `receive` to reject admin commands. A flag argument to `receive` would be unsafe: an application that
+ * wraps `receive` could forget to pass the flag on, which would allow the commands. Requests without a valid
+ * type pass through, and `receive` rejects them.
  */
 export function withoutAdminCommands(receive: Receive): Receive {
   return (raw, from, gone) =>

@@ -29,7 +29,8 @@ export async function createCore(
   opened: Stored | null,
 ): Promise<{ readonly core: RaftCore; readonly stored: StoredState | null }> {
   const { clock, rules, registry, readmit, requireElectable } = options;
-  // Split off the data, or the core would retain a second copy along with the stored state.
+  // Separate the registry data from the stored state. The core keeps the stored state, and would otherwise
+  // retain a second copy of the data.
   const { data, ...state } = opened ?? ({} as Stored);
   const stored = opened === null ? null : state;
   const own = data && (await copyIncrementally(data, () => new Promise<void>((run) => clock.afterMail(run))));

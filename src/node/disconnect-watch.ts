@@ -100,7 +100,7 @@ export class DisconnectWatch {
   }
 }
 
-/** Any reply other than `NOT_RUNNING` proves that the leader is alive. */
+/** Whether the reply is a `NOT_RUNNING` error. Any other reply proves that the leader is alive. */
 function isShutdownReply(reply: unknown): boolean {
   try {
     decodeHoldReply(reply);

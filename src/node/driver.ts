@@ -29,7 +29,7 @@ import { PendingCalls } from './registry/pending-calls.js';
 const debug = createDebug('raftbeat:node');
 
 export interface DriverHooks {
-  /** Emits a core event, after the outputs that it depends on are saved and sent. */
+  /** Emits a core event, after the saves and sends that the event depends on. */
   readonly emit: <Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]) => void;
   readonly changed: (changes: readonly DatumChange[]) => void;
   /** Like `changed`, for Nacos data. */
@@ -93,8 +93,8 @@ export class NodeDriver extends Mailbox {
         this.deliver((core, now) => core.disconnected(ip, now));
       },
     });
-    // Do not queue a tick behind a save: after a pause it would run ahead of unread heartbeats. The timer is
-    // re-armed when the save completes.
+    // Skip the tick while a save is in progress. After a process pause, a queued tick would run before the
+    // heartbeats that are still unread. The timer is re-armed when the save completes.
     this.#timer = new DeadlineTimer(clock, this.now, () => {
       if (!this.isSaving) this.deliver(tick);
     });
@@ -120,8 +120,8 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * Returns the field that a call forwarded to `leader` must carry, so that a leader of another cluster
-   * rejects it.
+   * Returns the `founder` field for a call that is forwarded to `leader`. The field identifies this cluster,
+   * so that a leader of another cluster rejects the call.
    */
   founderField(leader: string): { readonly founder?: Founder } {
     const founder = this.core.registry?.founder.expectedOf(leader);
@@ -138,8 +138,8 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * Whether a peer has reported a failed job. Nacos servers cannot report that, so under the Nacos rules this
-   * is always true, and each peer gets only one turn.
+   * Whether a peer has reported a failed job. Nacos servers cannot report job failures, so under the Nacos
+   * rules this is always true. As a result, a failing job is handed to each peer only once.
    */
   peerHasFailedJob(ip: string): boolean {
     return this.core.peers.isNacos || this.#dispatcher.peersWithFailedJob.has(ip);
@@ -161,7 +161,7 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * Changes the membership. This node must be the leader in the requested term. If it removes itself, it
+   * Changes the membership. This node must be the leader in the requested term. A leader that removes itself
    * waits for its jobs first and then transfers leadership.
    *
    * @throws RaftError like `PendingCalls.changeMembers`
@@ -178,8 +178,8 @@ export class NodeDriver extends Mailbox {
     if (asked.term !== core.peers.self.term || !core.mayChangeMembers(asked.change))
       await this.calls.changeMembers({ ...asked, isDryRun: true });
     return new Promise((resolve, reject) => {
-      // The caller is answered at the commit. The handover lasts until the transfer has settled, so that
-      // `stop()` waits for it.
+      // Resolve the caller's promise as soon as the removal is committed. The handover continues until the
+      // leadership transfer has settled, so that `stop()` waits for the transfer.
       const transfer = async (): Promise<void> => {
         resolve(await this.calls.changeMembers(asked));
         await this.transferSettled();
@@ -218,8 +218,8 @@ export class NodeDriver extends Mailbox {
   /**
    * Waits for the jobs to end, transfers leadership, and resolves with the successor's id.
    *
-   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, in which case the node
-   *   has still stepped down
+   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request. The node steps down even
+   *   if the transfer request fails
    */
   async resign(to?: string): Promise<string> {
     this.core.successor(to);
@@ -301,7 +301,8 @@ export class NodeDriver extends Mailbox {
       peers.on(name, (event: unknown) =>
         this.deferEvent(() => this.#hooks.emit(name, event as never), name === 'leaderLost'),
       );
-    // Abort the jobs at once, not after the save like other events. A slow save must not delay it.
+    // Abort the jobs immediately. Events are normally deferred until after the save, but a slow save must not
+    // delay the abort.
     peers.on('leaderLost', () => this.#hooks.jobs.onLeadershipLost());
   }
 

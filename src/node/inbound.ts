@@ -13,7 +13,7 @@ import type { NodeWarnings } from './warnings.js';
 
 const debug = createDebug('raftbeat:node');
 
-/** The parts of a running node that inbound requests reach. */
+/** The parts of a running node that are needed to handle inbound requests. */
 export interface InboundParts {
   readonly driver: NodeDriver;
   readonly registry: RegistryClient | null;

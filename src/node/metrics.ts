@@ -47,7 +47,8 @@ export function metricsOf(node: NodeState): RaftMetrics {
     leaderSinceMs,
     health: view && monitor ? monitor.assess(view) : stoppedHealth(ip),
     leaseLeftMs: leaseLeftMs === Infinity ? null : leaseLeftMs,
-    // Observers never vote, so being a learner is not a problem for them.
+    // A learner is a node that lost its store and cannot vote. An observer never votes anyway, so it is not
+    // reported as `learning`.
     learning: driver?.inspect((core) => core.isLearner && peers.isVoter(ip)) ?? false,
     queueLength: driver?.queueLength ?? 0,
     callsWaiting: driver?.calls.size ?? 0,

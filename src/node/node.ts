@@ -205,8 +205,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    *
    * @returns the id of the successor, which becomes the leader about two round trips later
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED` (Nacos rules), or `BAD_TARGET` if the target
-   *   is not another voter with priority > 0: nothing has changed. After any other code, this node has
-   *   stepped down and an election follows
+   *   is not another voter with priority > 0. After these errors, nothing has changed. After any other error,
+   *   this node has stepped down and an election follows
    */
   async resign(to?: string): Promise<string> {
     if (this.#driver === null) throw notRunning('node');
@@ -310,7 +310,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /**
    * Removes the member `ip`, and resolves once the change is committed. A leader that is removed waits for
    * its jobs and transfers leadership. Removing the last voter with a priority above 0 leaves the cluster
-   * without a leader, and emits a `NO_LEADER` warning; set `requireElectable` to have it rejected instead.
+   * without a leader, and emits a `NO_LEADER` warning; set `requireElectable` to reject such a removal
+   * instead.
    *
    * @throws RaftError `BAD_TARGET` (not a member, or the last voter), `BUSY` (another change is in progress,
    *   or a quorum of the remaining voters did not respond within one election timeout), or the same errors as
@@ -381,8 +382,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Makes `core` the node's core. This precedes the transport's start, so that listeners get the stored data
-   * before any change.
+   * Makes `core` the node's core. This runs before the transport starts, so that listeners get the stored
+   * data before any change.
    */
   #attach(core: RaftCore, stored: StoredState | null): NodeDriver {
     core.sendBeatOnly = this.#sendBeatOnly;
@@ -418,7 +419,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#view.attach(driver);
     this.#registry = registry;
     driver.start();
-    // This node may already be the leader, because a transport can carry a whole election before its `start`
+    // This node may already be the leader, because a whole election can finish before `transport.start()`
     // resolves.
     const { leader } = this;
     if (leader?.ip === ip) this.#jobs.onLeader(leader);
@@ -432,7 +433,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     // called.
     void this.#jobs.beginStop();
     await started?.catch(() => {});
-    // Stop the jobs again, because the start that has just finished may have started some.
+    // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#jobs.beginStop();
     if (this.#driver?.isLeader() === true) await this.#driver.transferLeadership().catch(() => {});
     await this.#shutDown();
@@ -460,8 +461,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Stops after a failed save or assertion. Continuing with a lost vote or promise could cause split brain
-   * (protocol rule D4).
+   * Stops after a failed save or assertion. Continuing without a saved vote, or without a saved promise not
+   * to vote, could cause split brain (protocol rule D4).
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));

@@ -47,15 +47,16 @@ export interface RaftNodeOptions extends RuntimeOptions {
    */
   readonly registry?: boolean | Partial<RegistryLimits>;
   /**
-   * With a registry, lets the leader restore the vote of a voter that lost its store, once it has caught up
-   * and while a quorum remains. With `false`, remove, add and promote the node yourself. The leader's setting
-   * applies, so use the same on all nodes.
+   * With a registry, lets the leader restore the voting rights of a voter that lost its store. The voter must
+   * have caught up, and the cluster must still have a quorum. With `false`, remove, add and promote the node
+   * yourself. The leader's setting applies, so use the same value on all nodes.
    * @default true
    */
   readonly readmit?: boolean;
   /**
-   * With a registry, makes `removePeer` reject with `BAD_TARGET` for the last voter with a priority above 0,
-   * without which no leader can be elected. The leader's setting applies, so use the same on all nodes.
+   * With a registry, makes `removePeer` reject with `BAD_TARGET` for the last voter with a priority above 0.
+   * Without such a voter, no leader can be elected. The leader's setting applies, so use the same value on
+   * all nodes.
    * @default false
    */
   readonly requireElectable?: boolean;

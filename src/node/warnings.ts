@@ -16,7 +16,8 @@ import type { ResolvedOptions } from './options.js';
 import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warnings.js';
 
 /**
- * A registry of this many characters needs over 1 GiB of memory, which deserves a warning whatever the limit.
+ * A registry of this many characters needs over 1 GiB of memory, which deserves a warning regardless of
+ * `maxDataSize`.
  */
 const LARGE_DATA_SIZE = 2 ** 29;
 
@@ -66,13 +67,14 @@ export class NodeWarnings {
   onDataChanged(): void {
     this.#checkSize();
     this.#checkSuperseded();
-    // Skip the comparison until the node votes. A node that started empty first sees outdated member lists.
+    // Do not compare the member lists until the node can vote. A node that started with an empty store sees
+    // outdated member lists while it catches up.
     if (this.#node.core()?.votes) this.#compareMembers();
   }
 
   /**
-   * Warns that a voter cannot vote. Joining nodes and observers are not expected to vote, so they do not
-   * warn.
+   * Warns that this node is configured as a voter, but lost its store and cannot vote. Joining nodes and
+   * observers are not expected to vote, so they get no warning.
    */
   onLearner(): void {
     const { ip, members, readmit } = this.#options;
@@ -88,8 +90,8 @@ export class NodeWarnings {
   }
 
   /**
-   * Compares the `members` option with the stored list once per start. A learner waits, because it replays
-   * outdated lists.
+   * Compares the `members` option with the stored list once per start. The comparison is postponed on a
+   * learner (a node that lost its store), because a learner replays outdated lists while it catches up.
    */
   #compareMembers(): void {
     const core = this.#node.core();
@@ -109,7 +111,11 @@ export class NodeWarnings {
     this.#warn('LARGE_REGISTRY', largeRegistryText(size, maxDataSize));
   }
 
-  /** This warns only once per start, because the data of a superseded node never changes again. */
+  /**
+   * Warns if this node founded a second cluster and has yielded to the original leader. The check runs at
+   * startup and on data changes. It warns only once per start, because such a node's data never changes
+   * again.
+   */
   #checkSuperseded(): void {
     const leader = this.#node.core()?.supersededBy;
     if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.#options.ip, leader));

@@ -37,8 +37,8 @@ function captureContext(): AsyncResource | undefined {
 }
 
 /**
- * A context without values. It is cleared because a lazy `import()` can load this module inside a request,
- * and every heartbeat would then join that request's trace.
+ * An async context without values. It must be cleared explicitly, because a lazy `import()` can load this
+ * module inside a request. Every heartbeat would otherwise join that request's trace.
  */
 const emptyContext = captureContext();
 if (emptyContext !== undefined) clearAsyncContext(emptyContext);
@@ -48,8 +48,8 @@ if (emptyContext !== undefined) clearAsyncContext(emptyContext);
  * belong neither to the caller's trace nor to the caller's job.
  */
 export function detached<T>(work: () => T): T {
-  // Each call gets a copy: before Node 24, a listener's `run()` or `enterWith()` writes to the current
-  // resource.
+  // Give each call its own copy of the empty context. Before Node 24, a listener's `run()` or `enterWith()`
+  // writes to the current resource.
   const context = emptyContext?.runInAsyncScope(captureContext);
   return context === undefined ? work() : context.runInAsyncScope(work);
 }

@@ -6,7 +6,8 @@ interface BuiltIns {
 }
 
 /**
- * Like `instanceof`, but also true for a value from another realm, such as one that Node creates under Jest.
+ * Like `instanceof`, but also true for a value from another realm, such as an object that a Node.js built-in
+ * returns to code running under Jest.
  */
 export function isBuiltIn<Name extends keyof BuiltIns>(value: unknown, name: Name): value is BuiltIns[Name] {
   return Object.prototype.toString.call(value) === `[object ${name}]`;

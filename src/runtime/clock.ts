@@ -18,8 +18,8 @@ export const systemClock: Clock = {
   wallNow: () => Date.now(),
   setTimer(run, ms) {
     let timer: ReturnType<typeof setTimeout>;
-    // Split long delays, because `setTimeout` fires at once above MAX_MS. A multiple of a valid option can be
-    // that long.
+    // Split long delays, because `setTimeout` fires immediately if the delay exceeds MAX_MS. Some delays are
+    // a multiple of an option, so they can exceed MAX_MS even if the option is valid.
     const wait = (leftMs: number): void => {
       timer = leftMs > MAX_MS ? setTimeout(() => wait(leftMs - MAX_MS), MAX_MS) : setTimeout(run, leftMs);
     };
@@ -38,17 +38,18 @@ const JITTER_MS = 2;
 
 /**
  * Returns a monotonic time function that detects system suspend. The monotonic clock may stop during a
- * suspend, which would stretch a lease (section 3, lease). Whenever the wall clock has advanced further,
- * `onJump` receives the difference in ms.
+ * suspend, which would stretch a lease (section 3, lease). Whenever the wall clock has advanced further than
+ * the monotonic clock, `onJump` receives the difference in ms.
  */
 export function suspendAwareNow(clock: Clock, onJump: (ms: number) => void): () => number {
   let offsetMs = -clock.now() + clock.wallNow();
-  // A GC pause between two reads must not look like a jump. Backward jumps are therefore measured against the
-  // monotonic read before the wall clock read, and forward jumps against the one after it.
+  // A GC pause between two clock reads must not look like a jump. The monotonic clock is therefore read both
+  // before and after the wall clock. Backward jumps are measured against the first read, and forward jumps
+  // against the second.
   return () => {
     const before = clock.now();
     const wall = clock.wallNow();
-    // Reset the offset after a backward jump, so that it cannot mask a later suspend.
+    // Reset the offset after a backward jump, so that the jump cannot mask a later suspend.
     offsetMs = Math.min(offsetMs, wall - before);
     if (wall - before - offsetMs <= JITTER_MS) return before;
     const now = clock.now();

@@ -1,7 +1,9 @@
 import type { Election } from './jobs/types.js';
 import type { Mailbox } from './mailbox.js';
 
-/** Presents a running core to the job runner, and hides the differences of the Nacos rules from it. */
+/**
+ * Adapts a running core for the job runner, so that the runner needs no special cases for the Nacos rules.
+ */
 export class CoreElection implements Election {
   readonly #mailbox: Mailbox;
 

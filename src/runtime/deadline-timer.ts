@@ -26,8 +26,8 @@ export class DeadlineTimer {
   }
 
   /**
-   * Fires at `due` or earlier. An earlier timer is kept, because a spurious wakeup is cheaper than a new
-   * timer.
+   * Makes the timer fire at `due` or earlier. A timer that is already set for an earlier time is kept,
+   * because a spurious wakeup is cheaper than a new timer.
    */
   set(due: number): void {
     if (due >= this.#at) return;

@@ -18,11 +18,11 @@ type OnSettled = (error: RaftError | null) => void;
 export class Dispatcher {
   readonly #mailbox: Mailbox;
   readonly #rpc: RpcClient;
-  /** The peers to which a joining node has a query in flight. */
+  /** The peers that have not yet answered a state request that this node sent while joining. */
   readonly #pendingStateRequests = new Set<string>();
-  /** The process id in each member's latest query. */
+  /** The process id in the latest state request from each member. */
   readonly #queryIds = new Map<string, number>();
-  /** Nacos changes waiting for the previous one to be acknowledged, by peer. */
+  /** For each peer, the Nacos changes that are queued until the peer acknowledges the previous change. */
   readonly #nacosQueues = new Map<string, RaftRequest[]>();
   /** The peers whose latest heartbeat reply reported a failed job. */
   readonly peersWithFailedJob: Set<string> = new Set();
@@ -49,9 +49,9 @@ export class Dispatcher {
   }
 
   /**
-   * Fetches a peer's state. A joining core repeats this request, so only one per peer is sent at a time. It
-   * also gets a longer deadline, because processes that start together on a slow machine can take seconds to
-   * reply.
+   * Fetches a peer's state. A joining core repeats this request, so at most one such request per peer is in
+   * flight. A joining core's request also gets a longer deadline, because processes that start together on a
+   * slow machine can take seconds to reply.
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
     if (id === undefined) {
@@ -72,9 +72,10 @@ export class Dispatcher {
   }
 
   /**
-   * Handles a peer's query. If `id` shows that the peer has just started, our next query to it goes out at
-   * once. A broker or firewall may have dropped our previous query, and waiting for its deadline would delay
-   * the first election by several timeouts.
+   * Handles a state request from a peer. If `id` shows that the peer has just started, this node stops
+   * waiting for the reply to its own earlier state request, so that the next request goes out at once. A
+   * broker or firewall may have dropped the earlier request, and waiting for its deadline would delay the
+   * first election by several timeouts.
    */
   onQuery(sender: string, id: number): void {
     const { peers } = this.#mailbox.core;
@@ -85,8 +86,8 @@ export class Dispatcher {
   }
 
   /**
-   * Sends Nacos changes one at a time, in term order. A Nacos server rejects a change that arrives after a
-   * later one. Its term then lags permanently, which lets a stale leader win an election and delete
+   * Sends Nacos changes one at a time, in term order. A Nacos server rejects a change that arrives out of
+   * order. The server's term then lags permanently, which lets a stale leader win an election and delete
    * acknowledged data.
    */
   #sendInOrder(to: string, change: RaftRequest): void {
@@ -101,8 +102,8 @@ export class Dispatcher {
 
   #sendChange(to: string, change: RaftRequest): void {
     this.#dispatch([to], change, (error) => {
-      // Drop the queue of an unresponsive peer, or each entry would take a full timeout. The next heartbeat
-      // syncs it.
+      // Drop the queue of an unresponsive peer. Otherwise each queued change would take a full timeout. The
+      // next heartbeat brings the peer up to date.
       const isSilent = error?.code === 'TIMEOUT' || error?.code === 'NOT_RUNNING';
       const next = isSilent ? undefined : this.#nacosQueues.get(to)?.shift();
       if (next === undefined) this.#nacosQueues.delete(to);

@@ -47,7 +47,7 @@ export interface Elector {
   isLeader(): boolean;
 
   /**
-   * Resolves with the leader as soon as one is known.
+   * Resolves with the leader as soon as a leader is known.
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, or `NOT_RUNNING` if the elector stops or the host
    *   leaves the group first
@@ -56,8 +56,8 @@ export interface Elector {
 
   /**
    * Resolves once this process is the leader: `const { signal, fencingToken } = await raft.elect()`. The
-   * returned signal is aborted when that leadership ends; call `elect` again to wait for the next one. A node
-   * or a replica is started first if necessary.
+   * returned signal is aborted when that leadership ends; call `elect` again to wait until this process is
+   * re-elected. A node or a replica is started first if necessary.
    *
    * @throws RaftError like `waitForLeader`, or an error from `start`
    */
@@ -69,8 +69,8 @@ export interface Elector {
    * the group, or `options.signal` is aborted.
    *
    * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits
-   * `error` instead and runs the job again. An error thrown after the signal was aborted is only emitted, and
-   * abort errors are ignored.
+   * `error` instead and runs the job again. If the job throws after its signal was aborted, the error is only
+   * emitted as an event, and an abort error is ignored.
    *
    * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector
    */
@@ -82,8 +82,9 @@ export interface Elector {
    * so make it the job's last step.
    *
    * @returns the id of the successor for a node or a group, and nothing for a replica
-   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `BAD_TARGET` (no successor) or `UNSUPPORTED` (Nacos rules)
-   *   if nothing has changed. After any other code, leadership has ended and an election follows
+   * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `BAD_TARGET` (no successor) or `UNSUPPORTED` (Nacos
+   *   rules). After these errors, nothing has changed. After any other error, leadership has ended and an
+   *   election follows
    */
   resign(): Promise<unknown>;
 

@@ -4,7 +4,10 @@ export function notRunning(what: 'node' | 'host' | 'group'): RaftError {
   return new RaftError('NOT_RUNNING', `this ${what} is not running`);
 }
 
-/** Wraps anything but a RaftError as `INTERNAL`, since only a bug can throw it. */
+/**
+ * Returns a RaftError unchanged. Any other thrown value indicates a bug, and is wrapped in an `INTERNAL`
+ * error.
+ */
 export function toRaftError(cause: unknown): RaftError {
   return cause instanceof RaftError
     ? cause

@@ -95,8 +95,8 @@ class SignalHandler {
 
   delete(stop: Stop): void {
     this.#stops.delete(stop);
-    // Keep listening after a signal: many programs re-raise it after cleanup, and PID 1 ignores unhandled
-    // signals.
+    // Keep the listener once a signal has arrived. Many programs re-raise the signal after their cleanup, and
+    // a process with PID 1 would ignore the signal if it had no listener.
     if (this.#stops.size === 0 && !this.#wasSignaled) this.#unlisten();
   }
 
@@ -106,8 +106,8 @@ class SignalHandler {
   }
 
   /**
-   * Detects `process.once` handlers, which may already have been removed when `#onSignal` counts the
-   * listeners.
+   * Detects an application handler that was added with `process.once`. Node may already have removed such a
+   * handler by the time `#onSignal` counts the listeners.
    */
   readonly #onListenerRemoved = (event: string): void => {
     if (event !== this.#name) return;
@@ -139,8 +139,8 @@ class SignalHandler {
     // The kernel discards unhandled signals for PID 1.
     if (pid === 1) exit();
     else this.#process.kill(pid, this.#name);
-    // Any remaining listeners belong to signal-exit. Force the exit after a second, because two of its
-    // versions can each wait for the other.
+    // Any remaining listeners belong to the signal-exit package. Force the exit after a second, because two
+    // loaded versions of signal-exit can each wait for the other to exit.
     if (this.#process.listeners(this.#name).length > 0) setTimeout(exit, 1_000);
   }
 }

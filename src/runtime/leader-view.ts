@@ -3,7 +3,7 @@ import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { PeerSnapshot } from '../core/peer.js';
 import type { JobRunner } from './jobs/job-runner.js';
 
-/** A running core, whose lease is read from the clock at each call. */
+/** A running core. Each method call checks the lease against the current time. */
 export interface LeaseSource {
   readonly core: RaftCore;
   isLeader(): boolean;
@@ -11,11 +11,11 @@ export interface LeaseSource {
 }
 
 /**
- * The leader as a node or group presents it to the application: the last one announced, checked against the
- * local lease.
+ * Tracks the leader that a node or group reports to the application. This is the leader from the latest
+ * `makeLeader` event, except that the local node is reported only while it holds the lease.
  */
 export class LeaderView {
-  /** Null for a group until it has a job or a waiter. */
+  /** The job runner. For a group, it is null until the group has a job or a call that waits for a leader. */
   jobs: JobRunner | null = null;
   readonly #ip: string;
   readonly #isStopping: () => boolean;
@@ -41,7 +41,10 @@ export class LeaderView {
     return this.#announced?.ip === this.#ip && !this.isLeader() ? null : this.#announced;
   }
 
-  /** Aborts the jobs' signals when it returns false, so that the two never disagree after a pause. */
+  /**
+   * Whether this node may act as the leader. If not, this method also aborts the jobs' signals, so that
+   * `isLeader()` and the signals never disagree after a process pause.
+   */
   isLeader(): boolean {
     const isHandingOver = this.#isStopping() || this.jobs?.isHandingOver === true;
     // A leader that is being removed starts no more work, because it hands over once its removal is

@@ -16,7 +16,10 @@ export class Lifecycle {
     this.#signals = signals;
   }
 
-  /** Set from a call of `start` until its work begins, which may have to wait for a stop. */
+  /**
+   * The waiters for a start that was requested but has not begun, for example because a stop is still in
+   * progress. Otherwise null.
+   */
   get pendingStart(): Waiters<void> | null {
     return this.#pendingStart;
   }
@@ -50,7 +53,10 @@ export class Lifecycle {
     return starting;
   }
 
-  /** Runs `work` with the start that it must await, if any. Concurrent stops share one promise. */
+  /**
+   * Runs `work` to stop. `work` receives the promise of the latest start, if any, and must await that
+   * promise. Concurrent stops share one promise.
+   */
   stop(work: (started: Promise<void> | null) => Promise<void>): Promise<void> {
     const started = this.#starting;
     if (this.#stopping !== null && started === null) return this.#stopping;
@@ -71,8 +77,8 @@ export class Lifecycle {
   }
 
   /**
-   * Runs `work` to stop after a failure. Does nothing during a stop, so that a start queued behind that stop
-   * is not cancelled by the previous run's failure.
+   * Runs `work` to stop after a failure. Does nothing if a stop is already in progress. A new start may be
+   * queued behind that stop, and a failure from before the stop must not cancel the new start.
    */
   fail(work: () => Promise<void>): void {
     if (this.#stopping !== null) return;

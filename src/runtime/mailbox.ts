@@ -10,17 +10,20 @@ const MAX_QUEUED = 1_000;
 /** An operation on a core. */
 export type Input<T> = (core: RaftCore, now: number) => T;
 
-/** Queues an input for the core. Resolves with its result once the state that it depends on is durable. */
+/**
+ * Queues an input for the core. Resolves with the input's result once the state that the result depends on is
+ * durable.
+ */
 export type Submit = <T>(input: Input<T>) => Promise<T>;
 
-/** Output that must be durable before anything that depends on it leaves this process. */
+/** A core output that must be saved before any dependent request or reply is sent. */
 export type DurableOutput = SaveOutput | NacosDatumOutput;
 
 interface QueuedInput {
   readonly input: Input<unknown>;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
-  /** The input's return value, unless it threw `rejection`. */
+  /** The input's return value. It is unset if the input threw, in which case `rejection` holds the error. */
   result: unknown;
   rejection: RaftError | null;
 }
@@ -35,8 +38,8 @@ interface DeferredEvent {
  * Serializes the inputs of one core, for a node or a group. Each input goes through the same steps: run it,
  * save the changes, send requests, reply to the caller, emit events.
  *
- * Other inputs wait during a save. Otherwise node a could reveal its vote for b, crash before the vote is on
- * disk, restart, and vote for c in the same term (D4).
+ * Other inputs wait during a save. Otherwise node A could reveal its vote for node B, crash before the vote
+ * is on disk, restart, and vote for node C in the same term (protocol rule D4).
  */
 export abstract class Mailbox {
   readonly core: RaftCore;
@@ -101,7 +104,8 @@ export abstract class Mailbox {
   }
 
   /**
-   * Like `submit`, without the queue limit. It is for local inputs, whose number the callers already limit.
+   * Like `submit`, without the queue limit. Use it for local inputs, because their callers already limit how
+   * many are pending.
    */
   post<T>(input: Input<T>): Promise<T> {
     return this.submit(input, Infinity);
@@ -133,8 +137,8 @@ export abstract class Mailbox {
   /**
    * Transfers leadership without waiting for jobs. Resolves with the successor once it has accepted.
    *
-   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request, after which the core no
-   *   longer leads
+   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request. The core steps down even
+   *   if the transfer request fails
    */
   async transferLeadership(to?: string): Promise<string> {
     const successor = await this.post((core, now) => core.resign(now, to));
@@ -150,7 +154,8 @@ export abstract class Mailbox {
   }
 
   /**
-   * Calls `emit` when the current input completes. An earlier stop cancels it, unless `survivesStop` is set.
+   * Calls `emit` when the current input completes. If the mailbox stops first, `emit` is called only if
+   * `survivesStop` is set.
    */
   protected deferEvent(emit: () => void, survivesStop = false): void {
     // Allocate the array lazily, because a host has thousands of mostly idle mailboxes.

@@ -29,8 +29,8 @@ export interface RuntimeOptions extends Partial<Timing> {
   readonly transport?: Transport;
   /**
    * Declares that the cluster is new, so a quorum of nodes with empty stores can elect a leader without
-   * waiting for the rest. Turn it off afterwards, or a quorum that loses its disks while the rest is
-   * unreachable starts a new cluster.
+   * waiting for the rest. Turn it off after the first start. Otherwise, if a quorum of nodes lose their disks
+   * while the other nodes are unreachable, they start a new cluster.
    * @default false
    */
   readonly bootstrap?: boolean;

@@ -1,6 +1,6 @@
 import { textOf } from '../core/errors.js';
 
-/** How many errors to include. The limit also ends a circular chain of causes. */
+/** How many errors to include. The limit also prevents endless recursion if the causes form a cycle. */
 const MAX_ERRORS = 10;
 
 /**

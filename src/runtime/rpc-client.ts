@@ -7,8 +7,8 @@ import { reasonOf } from './reason.js';
 import type { Transport } from './transport.js';
 
 /**
- * How many peers share a signal. Node warns when a signal has more than ten listeners, and a transport may
- * add two for each request.
+ * How many peers of one request share an abort signal. Node.js warns when a signal has more than ten
+ * listeners, and a transport may add two for each request.
  */
 const MAX_PEERS_PER_SIGNAL = 5;
 
@@ -20,8 +20,8 @@ export class RpcClient {
   readonly #rpcStats: RpcStats;
   readonly #members: () => readonly string[];
   /**
-   * The peers that do not list this node. They are sent its member list, so that they can report the
-   * mismatch.
+   * The peers that do not list this node. Requests to these peers include this node's member list, so that
+   * the peers can report the mismatch.
    */
   readonly #unlistedBy = new Set<string>();
   readonly #open = new Set<OpenRequest>();
@@ -164,7 +164,7 @@ function withFormat(request: RaftRequest): RaftRequest & { readonly v: number } 
   return { v: MESSAGE_FORMAT, ...request };
 }
 
-/** The reply has not been validated. */
+/** Receives a reply that has not been validated yet. */
 type ReplyCallback = (reply: unknown, from: string) => void;
 
 type FailureCallback = (error: RaftError, to: string) => void;
@@ -207,8 +207,8 @@ class OpenRequest {
 }
 
 /**
- * Whether a reply, not yet decoded, says that the peer does not list this node. A host gives the same answer
- * for all groups.
+ * Whether a reply, not yet decoded, says that the peer does not list this node. For a batch from a host, only
+ * the first reply is checked, because a host gives the same answer for all groups.
  */
 function saysUnlisted(reply: unknown): boolean {
   const first = (reply as { readonly replies?: readonly unknown[] } | null)?.replies?.[0] ?? reply;

@@ -8,13 +8,13 @@ const MAX_REPORTED = 100;
 const reported = new Set<string>();
 
 /**
- * Reports ignored fields once, as a process warning: a constructor has no listeners yet. Values are never
- * shown.
+ * Reports ignored fields once. It uses a process warning, because an object has no listeners while it is
+ * being constructed. The fields' values are never shown.
  *
- * @param owner the API that received them
+ * @param owner the API that received the fields
  * @param unknown the fields that remain after the known options are removed
- * @param protective the options, with their values, that would leave something unprotected if a typo made
- *   them go missing
+ * @param protective the names and values of the options that are dangerous to omit by accident, such as
+ *   `ifTimestamp`
  * @throws RaftError `BAD_OPTION` for a likely misspelling of a protective option that is not set
  */
 export function checkUnknownOptions(owner: string, unknown: object, protective: object = {}): void {
@@ -48,19 +48,26 @@ function describe(owner: string, names: readonly string[]): string {
   return `${owner}: ignoring unknown ${names.length === 1 ? 'field' : 'fields'} ${list}`;
 }
 
-/** Whether `name` is within a typo of `intended` (two, for a long name), ignoring case and separators. */
+/**
+ * Whether `name` differs from `intended` by at most one typo, or two typos if `intended` is long. Case and
+ * separators are ignored.
+ */
 export function isMisspelling(name: string, intended: string): boolean {
   const fold = (text: string): string => text.toLowerCase().replace(/[\s_-]/g, '');
   const [given, wanted] = [fold(name), fold(intended)];
-  // A very short name is one letter away from unrelated words (`tls`, `tld`, `ts`), so all its letters must
-  // be present.
+  // A very short option name such as `tls` is one letter away from unrelated words (`tld`, `ts`). A
+  // misspelling of a short name must therefore contain all of its letters.
   if (wanted.length <= 3 && ![...wanted].every((letter) => given.includes(letter))) return false;
-  // A name without the prefix is a different word, not a typo: `timestamp` does not mean `ifTimestamp`.
+  // A name that lacks the option's first two letters is a different word, not a typo: `timestamp` does not
+  // mean `ifTimestamp`.
   if (given === wanted.slice(2)) return false;
   return isWithinEdits(given, wanted, wanted.length > 8 ? 2 : 1);
 }
 
-/** An edit inserts, deletes or replaces a letter, or swaps two adjacent ones. */
+/**
+ * Whether `a` can be turned into `b` with at most `edits` edits. An edit inserts, deletes or replaces a
+ * letter, or swaps two adjacent letters.
+ */
 function isWithinEdits(a: string, b: string, edits: number): boolean {
   if (a === b) return true;
   if (edits === 0) return false;

@@ -3,8 +3,8 @@
  * `proper-lockfile`. Those listeners exit only if there is no other listener, so they do not count as
  * application handlers.
  *
- * This reads private counters: one of versions 2 and 3, and one of version 4. If they change, a process may
- * stay alive after a signal.
+ * This reads two private counters of signal-exit: versions 2 and 3 share one counter, and version 4 has its
+ * own. If signal-exit changes these counters, a process may stay alive after a signal.
  */
 export function signalExitListeners(): number {
   const { process, [Symbol.for('signal-exit emitter')]: v4Emitter } = globalThis as {

@@ -8,7 +8,7 @@ import type { WebSocket } from 'ws';
  * not enough: older versions ignore it, and packages such as global-agent patch `node:http` to force their
  * own agent. So `http.request` and `http.get` are replaced for the duration of the synchronous constructor.
  *
- * @param create calls the `WebSocket` constructor, with its argument as the `createConnection` option
+ * @param create must call the `WebSocket` constructor, and pass `connect` as the `createConnection` option
  * @returns null if `ws` did not use the connection. Both the WebSocket and the connection are then closed
  */
 export function overConnection(
@@ -28,7 +28,8 @@ export function overConnection(
     () => create(connect),
   );
   if (isUsed) return socket;
-  // Give up, because the handshake would go to a placeholder host, without TLS.
+  // `ws` did not use our connection. Abort, because the handshake would otherwise go to a placeholder host,
+  // without TLS.
   socket.on('error', () => {}).terminate();
   connection.destroy();
   return null;

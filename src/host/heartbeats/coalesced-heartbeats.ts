@@ -7,23 +7,26 @@ import { RemoteFollower } from './remote-follower.js';
 import { RemoteLeader } from './remote-leader.js';
 
 /**
- * How many groups handle a heartbeat before yielding to I/O. Smaller batches make the reply miss its
- * deadline.
+ * How many groups receive a heartbeat before the host yields to I/O. With smaller batches, the host's reply
+ * would miss its deadline.
  */
 const MAX_AT_ONCE = 2_000;
 
-/** An unresponsive host's backlog of list changes may grow to the number of led groups plus this many. */
+/**
+ * Limits the backlog of changes to the `led` list that is kept for an unresponsive peer. If the backlog
+ * exceeds the length of the list by more than this number, the whole list is sent instead.
+ */
 const SPARE_CHANGES = 100_000;
 
 /**
- * A heartbeat with more list changes than this counts as large. Waiting for its reply is cheaper than
- * resending them.
+ * A heartbeat counts as large if it announces more than this many newly led groups. Waiting for the reply to
+ * a large heartbeat is cheaper than announcing those groups again.
  */
 const MANY_CHANGES = 50;
 
 /**
- * A host counts as down after this many consecutive failed heartbeats. One is not enough: an election may
- * still need that host.
+ * A host counts as down after this many consecutive failed heartbeats. A single failure is not enough,
+ * because an election may still need that host.
  */
 const DOWN_AFTER_FAILURES = 3;
 
@@ -33,8 +36,9 @@ const DOWN_AFTER_FAILURES = 3;
  * heartbeat or replies, just before its next input or deadline.
  *
  * Skipping the earlier messages is safe: within a term they only move deadlines, and the latest one moves
- * them furthest. This holds only if the core has accepted a heartbeat from that sender and still follows it.
- * Any other group is "unconfirmed", and receives each heartbeat individually until it accepts one.
+ * them furthest. This is true only for a group whose core has accepted a heartbeat from the sender and still
+ * follows the sender. Every other group is called "unconfirmed". An unconfirmed group receives each heartbeat
+ * individually until it accepts a heartbeat.
  */
 export class CoalescedHeartbeats {
   /** The "led list": the groups that this host leads, in the order of their `ledVersion`. */
@@ -42,9 +46,9 @@ export class CoalescedHeartbeats {
   readonly followers: readonly RemoteFollower[];
   readonly #leaders: ReadonlyMap<string, RemoteLeader>;
   readonly #host: RunningHost;
-  /** Distinguishes this process from others with the same ip. */
+  /** A random number that distinguishes this process from other processes with the same node id. */
   readonly #process: number;
-  /** The version of the led list, incremented on each change. */
+  /** The version of the `led` list, incremented on each change. */
   #version = 0;
   #sequence = 0;
   #isFlushing = false;
@@ -75,8 +79,8 @@ export class CoalescedHeartbeats {
       if (follows.sequence > syncedSequence)
         core.receivedBeat(follows.heartbeatFor(groupDriver.name), follows.receivedAt);
     } else if (groupDriver.ledVersion > 0) {
-      // Bring an idle leader's lease up to date first. It may have skipped replies for longer than a lease,
-      // and would step down if it got only the latest ones.
+      // Update the lease of an idle group first. The group may have skipped replies for longer than a lease
+      // lasts, so with only the latest replies it would step down.
       if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
         if (follower.sequence <= syncedSequence || follower.unconfirmed.has(groupDriver)) continue;
@@ -87,8 +91,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Whether several heartbeats to `ip` have failed. Always false while this host leads no group, since it
-   * then sends none.
+   * Whether several heartbeats to `ip` have failed. Always false while this host leads no group, because such
+   * a host sends no heartbeats.
    */
   isDown(ip: string): boolean {
     return (
@@ -112,14 +116,14 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Adds a newly elected group to the led list, and sends an extra heartbeat at the end of this turn. That
-   * heartbeat skips hosts that are failing or still processing a large heartbeat, because every heartbeat
-   * repeats all unacknowledged changes, and there can be thousands after a crash.
+   * Adds a group that this host has just won to the `led` list, and sends an extra heartbeat in a microtask.
+   * The extra heartbeat skips peers that are failing or still processing a large heartbeat. The reason is
+   * that every heartbeat repeats all unacknowledged list changes, and a crash can cause thousands of changes.
    */
   addLed(groupDriver: GroupDriver): void {
     if (groupDriver.ledVersion > 0 || groupDriver.core.peers.self.state !== 'LEADER') return;
-    // Reset the failure counts if this host led no group. It sent no heartbeats then, so they are out of
-    // date.
+    // A host that leads no group sends no heartbeats, so its failure counts are out of date. Reset them when
+    // it wins its first group.
     if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;
     this.led.add(groupDriver);
     groupDriver.ledVersion = this.#changeList(groupDriver);
@@ -169,11 +173,12 @@ export class CoalescedHeartbeats {
    */
   async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
-    // Read the clock before this heartbeat gets a sequence number. If the read detects a clock jump, it
-    // applies every numbered heartbeat to the cores.
+    // Read the clock before this heartbeat gets a sequence number. Reading the clock may detect a clock jump,
+    // and the jump handler applies every heartbeat that already has a sequence number to the cores.
     const now = this.#host.now();
     const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
-    // The list may change while groups save, but the reply must describe this heartbeat's version.
+    // Read the version of the leader's group list now. Another heartbeat may change the list while groups are
+    // saving, but the reply must report the version as of this heartbeat.
     const { version } = leader;
     let refused: readonly RefusedBeat[] = [];
     if (isCurrent) {
@@ -193,7 +198,9 @@ export class CoalescedHeartbeats {
     throw new RaftError('UNKNOWN_PEER', `can not find peer: ${ip}`, { ip });
   }
 
-  /** Applies the heartbeats received so far to `group`, and excludes it from later ones. */
+  /**
+   * Applies the heartbeats received so far to `group`. Later coalesced heartbeats no longer cover the group.
+   */
   #detach(leader: RemoteLeader, group: string): void {
     const groupDriver = this.#host.groupDrivers.get(group);
     if (groupDriver?.follows !== leader) return;
@@ -202,11 +209,12 @@ export class CoalescedHeartbeats {
     groupDriver.follows = null;
   }
 
-  /** Delivers the heartbeat to each unconfirmed group, and returns the rejections. */
+  /** Delivers the heartbeat to each group that has not yet accepted `leader`, and returns the rejections. */
   async #deliverToUnconfirmed(leader: RemoteLeader): Promise<readonly RefusedBeat[]> {
     const refused: RefusedBeat[] = [];
     const deliveries: (Promise<void> | null)[] = [];
-    // Iterate over the set itself and not a copy, so that list changes during the loop take effect.
+    // Iterate over the set itself and not a copy, so that the loop sees groups that are added or removed
+    // while it yields.
     for (const group of leader.unconfirmed) {
       deliveries.push(this.#deliver(leader, group, refused));
       if (deliveries.length % MAX_AT_ONCE === 0)
@@ -216,10 +224,10 @@ export class CoalescedHeartbeats {
     return refused;
   }
 
-  /** Delivers the heartbeat to one unconfirmed group. */
+  /** Delivers the heartbeat to one group that has not yet accepted `leader`. */
   #deliver(leader: RemoteLeader, group: string, refused: RefusedBeat[]): Promise<void> | null {
     const groupDriver = this.#host.groupDrivers.get(group);
-    // Avoid creating errors here: a list can name thousands of unknown groups.
+    // Avoid creating error objects here, because a heartbeat can name thousands of unknown groups.
     if (groupDriver === undefined || groupDriver.isSaving) {
       refused.push({ group, code: groupDriver === undefined ? 'UNKNOWN_GROUP' : 'BUSY' });
       return null;
@@ -235,8 +243,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Marks a group as confirmed after its core has accepted a heartbeat. Later heartbeats then cover it
-   * without being delivered.
+   * Marks a group as confirmed after its core has accepted a heartbeat. From now on, the leader's coalesced
+   * heartbeats count for the group without being delivered to it one by one.
    */
   #attach(leader: RemoteLeader, groupDriver: GroupDriver): void {
     // The host may have left the group during the save.
@@ -254,7 +262,8 @@ export class CoalescedHeartbeats {
     const { listResets } = follower;
     const newest = this.#version;
     const changes = follower.changes(newest, this.#termOf);
-    // A new process number after each reset makes the receiver discard its copy of the list.
+    // Change the `process` field after each reset of the `led` list. The receiver then discards its copy of
+    // the list, as if this host had restarted.
     const beats: Beats = { ip, process: this.#process + listResets, leaderTimeoutMs, sentAt, ...changes };
     follower.inFlight = beats;
     const onFailure = (): void => {
@@ -277,7 +286,7 @@ export class CoalescedHeartbeats {
     return groupDriver !== undefined && groupDriver.ledVersion > 0 ? groupDriver.core.peers.self.term : null;
   };
 
-  /** @param isPart whether more of the list will follow */
+  /** @param isPart whether the heartbeat carried only a part of the pending changes to the `led` list */
   #onReply(follower: RemoteFollower, sent: Beats, reply: BeatsReply, isPart: boolean): void {
     const now = this.#host.now();
     this.#host.expireLeases(now);
@@ -286,7 +295,8 @@ export class CoalescedHeartbeats {
     if (follower.version < version) this.#resendList(follower);
     else if (counts) {
       this.#applyReply(follower, sent, reply, now);
-      // A part may be sent several times. Only its first reply triggers the next part.
+      // A long `led` list is sent in parts, and a part may be sent several times. Send the next part only
+      // after the first reply to the current part.
       const hasMore = isPart && follower.version > version;
       const heldUp = isLarge(sent) && follower.inFlight === null && follower.pendingChanges > 0;
       if (hasMore || heldUp) this.#sendTo(follower, now);
@@ -298,8 +308,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Resends the whole led list to a follower. Its replies acknowledge a group again only once it has received
-   * that group's entry.
+   * Resends the whole `led` list to a follower. The follower's replies do not count for a group until the
+   * follower has received the part of the list that names the group.
    */
   #resendList(follower: RemoteFollower): void {
     follower.resetList();
@@ -332,12 +342,15 @@ export class CoalescedHeartbeats {
     for (const refusal of reply.refused) this.#onRejection(follower.ip, sent, refusal);
   }
 
-  /** Excludes a group from this host's future acknowledgements. */
+  /**
+   * Stops counting the follower's acknowledgements for this group, until the follower confirms the group
+   * again.
+   */
   #markUnconfirmed({ unconfirmed }: RemoteFollower, groupDriver: GroupDriver): void {
     if (unconfirmed.has(groupDriver)) return;
     this.sync(groupDriver);
-    // Wake the group. While idle it uses the shared lease, which even a reply that rejects this group would
-    // renew.
+    // Wake the group, because an idle group uses the host's shared lease. Every reply renews the shared
+    // lease, even a reply that rejects this group's heartbeat.
     this.#host.wake(groupDriver);
     unconfirmed.add(groupDriver);
   }
@@ -355,19 +368,21 @@ function isLarge(beats: Beats | null): boolean {
   return beats !== null && beats.led.length > MANY_CHANGES;
 }
 
-/** Whether the group was on the list when this heartbeat was sent. */
+/** Whether the group is on the `led` list, and was already on it when this heartbeat was sent. */
 function isListed({ version }: Beats, { ledVersion }: GroupDriver): boolean {
   return ledVersion > 0 && ledVersion <= version;
 }
 
-/** Whether the group's core follows `leader`, in the term that the leader has listed for the group. */
+/** Whether the group's core follows `host`, in the term that `host` has announced for the group. */
 function isFollowing({ name, core }: GroupDriver, host: RemoteLeader): boolean {
   const { self, leader } = core.peers;
   const isLeader = leader?.ip === host.ip && leader.term === self.term;
   return isLeader && self.state === 'FOLLOWER' && self.term === host.termOf(name);
 }
 
-/** Decodes the reply to this heartbeat. Returns null if it is invalid or belongs to another one. */
+/**
+ * Decodes the reply to this heartbeat. Returns null if the reply is invalid or answers a different heartbeat.
+ */
 function matchingReply({ sentAt }: Beats, raw: unknown): BeatsReply | null {
   try {
     const reply = decodeBeatsReply(raw);

@@ -4,9 +4,10 @@ import type { RemoteFollower } from './remote-follower.js';
 import type { RemoteLeader } from './remote-leader.js';
 
 /**
- * Tracks the idle groups, which share a deadline instead of having their own in a heap. A group is idle if it
- * follows another host, or if this host leads it and every other host has confirmed its heartbeats. Without
- * this, each group would be processed once per election timeout just to move its deadline.
+ * Tracks the idle groups, which share a deadline instead of having their own in a heap. A group can be idle
+ * in two cases: it follows another host, or this host leads it and every peer has accepted its heartbeat.
+ * Without the shared deadline, each group would be processed once per election timeout just to move its
+ * deadline.
  */
 export class IdleGroups {
   readonly #host: RunningHost;
@@ -25,8 +26,8 @@ export class IdleGroups {
   }
 
   /**
-   * Marks a group as idle until its next input, if it qualifies. Apply any skipped heartbeats to its core
-   * first.
+   * Marks a group as idle until its next input, if it qualifies. The caller must first apply any skipped
+   * heartbeats to the group's core.
    */
   tryAdd(groupDriver: GroupDriver, now: number): boolean {
     const isConfirmed =

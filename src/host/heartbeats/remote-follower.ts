@@ -4,45 +4,56 @@ import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
 
 /**
- * The maximum size of the list changes in one heartbeat, in UTF-16 code units. It keeps a heartbeat below the
- * 1 MiB message limit, whatever characters the group names contain.
+ * The maximum size of the changes to the led-group list that one heartbeat carries, in UTF-16 code units.
+ * This limit keeps a heartbeat below the 1 MiB message limit, whatever characters the group names contain.
  */
 const MAX_TEXT = 2 ** 18;
-/** The size of an entry without its group name. */
+/** The size that one change to the led-group list takes in a heartbeat, excluding the group name. */
 const ENTRY_TEXT = 32;
 
-/** A leader's view of another host: its copy of the led list, and its latest acknowledgement. */
+/**
+ * What this host, as a leader, knows about one follower: the follower's latest acknowledgement, and which
+ * version of the led-group list (`CoalescedHeartbeats.led`) the follower has.
+ */
 export class RemoteFollower {
   readonly ip: string;
   /** The groups that this host leads, but that the follower's acknowledgements do not cover yet. */
   readonly unconfirmed: Set<GroupDriver> = new Set();
-  /** The version of the led list that the follower holds, or 0 for none. */
+  /** The version of this host's led-group list that the follower has, or 0 if it has none. */
   version = 0;
-  /** How often the follower's copy of the list was reset. */
+  /** How many times the follower's copy of the led-group list has been reset. */
   listResets = 0;
-  /** When the latest acknowledged heartbeat was sent (in lease time), and when the reply arrived. */
+  /** When the latest acknowledged heartbeat was sent, in lease time (the time base of `SharedLease`). */
   sentAt: number = -Infinity;
+  /** When the reply to the latest acknowledged heartbeat arrived. */
   repliedAt: number = -Infinity;
   /**
-   * The sequence number of the follower's latest reply, among all heartbeats and replies that this host has
-   * received.
+   * The sequence number of the follower's latest reply. This host numbers all incoming heartbeats and replies
+   * with one counter.
    */
   sequence = 0;
-  /** Since when every heartbeat to the follower has succeeded, or Infinity if the last one failed. */
+  /**
+   * When the current streak of successful heartbeats to the follower began, or Infinity if the last heartbeat
+   * failed.
+   */
   upSince: number = Infinity;
   /** Consecutive failed heartbeats. */
   failures = 0;
-  /** The groups that rejected the latest acknowledged heartbeat. */
+  /** The groups that rejected the heartbeat, according to the follower's latest reply. */
   rejections: readonly RefusedBeat[] = [];
-  /** The latest heartbeat, until it completes. */
+  /** The latest heartbeat sent to the follower, or null once it has been answered or has failed. */
   inFlight: Beats | null = null;
-  /** Whether the heartbeat was already resent because of a list version mismatch. */
+  /**
+   * Whether the heartbeat was already resent because the follower reported a different version of the
+   * led-group list.
+   */
   isRetried = false;
   #process = -1;
   #faultyGroups: readonly string[] = [];
   #failedGroups: readonly string[] = [];
   /**
-   * The list changes that the follower lacks, oldest first. Maps each group to the version that changed it.
+   * The changes to the led-group list that the follower lacks, oldest first. Maps each group name to the list
+   * version in which the group was last added or removed.
    */
   readonly #changed = new Map<string, number>();
 
@@ -54,15 +65,16 @@ export class RemoteFollower {
     return this.#changed.size;
   }
 
-  /** Notes that `version` of the list changed `group`. */
+  /** Records that `group` was added to or removed from the led-group list in `version`. */
   changed(group: string, version: number): void {
     this.#changed.delete(group);
     this.#changed.set(group, version);
   }
 
   /**
-   * Returns the list changes that the follower lacks. If they exceed one message, returns the oldest ones as
-   * an intermediate version, so a long list arrives in parts.
+   * Returns the changes to the led-group list that the follower lacks. If they do not fit in one message,
+   * only the oldest changes are returned, with an intermediate version number. A long list therefore arrives
+   * in parts.
    *
    * @param version the newest version of the list
    * @param termOf the term in which this host leads a group, or null
@@ -87,7 +99,7 @@ export class RemoteFollower {
     return { since, version, led, unled };
   }
 
-  /** Restarts the list from version 0, because the follower's copy is lost or too old. */
+  /** Prepares to resend the led-group list from version 0, because the follower's copy is lost or too old. */
   resetList(): void {
     this.listResets++;
     this.version = 0;
@@ -95,8 +107,8 @@ export class RemoteFollower {
   }
 
   /**
-   * Handles a reply, and returns whether it counts. A reply counts if it matches the list version that was
-   * sent, and is not older than the previous reply.
+   * Handles a reply, and returns whether it counts as an acknowledgement. A reply counts if it reports the
+   * version of the led-group list that was sent, and is not older than the previous reply.
    */
   onReply(
     { process, sentAt, version, faulty = [], failed = [] }: BeatsReply,
@@ -117,7 +129,7 @@ export class RemoteFollower {
     return version === sentVersion && sentAt >= this.sentAt;
   }
 
-  /** Records an acknowledgement for all confirmed groups. */
+  /** Records an acknowledgement, which applies to every led group that is not in `unconfirmed`. */
   record(sentAt: number, at: number, sequence: number): void {
     this.sentAt = sentAt;
     this.repliedAt = at;
@@ -125,7 +137,7 @@ export class RemoteFollower {
   }
 
   /**
-   * Whether all heartbeats of the last two election timeouts have succeeded, and the latest one is at most
+   * Whether all heartbeats of the last two election timeouts have succeeded, and the latest reply is at most
    * one timeout old.
    */
   isStable(now: number, leaderTimeoutMs: number): boolean {
@@ -138,8 +150,7 @@ export class RemoteFollower {
   }
 
   /**
-   * Whether the follower has reported that a `retry` job in `group` has failed, and has not run successfully
-   * since.
+   * Whether the follower has reported a failed `retry` job in `group` that has not succeeded since.
    */
   hasFailedJob(group: string): boolean {
     return this.#failedGroups.length === MAX_FAULTY_GROUPS || this.#failedGroups.includes(group);

@@ -1,21 +1,24 @@
 import type { Beat, Beats } from '../../core/messages.js';
 import { MAX_GROUPS } from '../../wire/groups.js';
 
-/** A follower's view of another host: the groups it leads, and its latest heartbeat. */
+/**
+ * What this host, as a follower, knows about a remote host: which groups the remote host leads, and its
+ * latest heartbeat.
+ */
 export class RemoteLeader {
   readonly ip: string;
   /**
-   * The groups that the remote host claims to lead, but whose local cores have not accepted it as their
-   * leader. They receive each heartbeat individually.
+   * The groups that the remote host claims to lead, but in which this host has not yet accepted it as the
+   * leader. These groups receive each heartbeat individually.
    */
   readonly unconfirmed: Set<string> = new Set();
-  /** The version of the remote host's led list that this host holds, or 0 for none. */
+  /** The version of the local copy of the remote host's led-group list, or 0 if there is no copy. */
   version = 0;
   /** When the leader's latest heartbeat arrived, on the local clock. */
   receivedAt: number = -Infinity;
   /**
-   * The sequence number of the latest heartbeat, among all heartbeats and replies that this host has
-   * received.
+   * The sequence number of the leader's latest heartbeat. This host numbers all incoming heartbeats and
+   * replies with one counter.
    */
   sequence = 0;
   /** The election timeout that the leader's heartbeats carry. */
@@ -28,9 +31,9 @@ export class RemoteLeader {
   }
 
   /**
-   * Applies the list changes in a heartbeat.
+   * Updates the local copy of the remote host's led-group list with the changes that a heartbeat carries.
    *
-   * @param detach called for each group before its entry changes
+   * @param detach called for each group before it is added, removed or given a new term
    * @returns whether the local list now has the heartbeat's version
    */
   applyChanges({ process, since, version, led, unled }: Beats, detach: (group: string) => void): boolean {
@@ -47,14 +50,14 @@ export class RemoteLeader {
     return version === this.version;
   }
 
-  /** Records a heartbeat for all confirmed groups. */
+  /** Records a heartbeat, which applies to every group of this leader that is not in `unconfirmed`. */
   record({ leaderTimeoutMs }: Beats, at: number, sequence: number): void {
     this.leaderTimeoutMs = leaderTimeoutMs;
     this.receivedAt = at;
     this.sequence = sequence;
   }
 
-  /** The term listed for `group`, or null. */
+  /** The term in which the remote host claims to lead `group`, or null. */
   termOf(group: string): number | null {
     return this.#terms.get(group) ?? null;
   }

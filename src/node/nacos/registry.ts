@@ -84,8 +84,8 @@ export class NacosRegistry {
   }
 
   /**
-   * Queues `change`. If it returns the leader's id, forwards `request` there, unless it has been forwarded
-   * already.
+   * Queues `change`. If `change` returns a leader's id, forwards `request` to that leader. A request is never
+   * forwarded twice.
    */
   async #writeOrForward(
     change: () => Promise<string | null>,
@@ -100,9 +100,9 @@ export class NacosRegistry {
   }
 
   /**
-   * Runs writes one at a time, as Nacos does. Every publish raises the term, so a partitioned leader that
-   * published concurrently would return with a higher term than its successor, and delete the successor's
-   * writes.
+   * Runs writes one at a time, as Nacos does. Every publish raises the term. With concurrent publishes, a
+   * partitioned leader could reach a higher term than its successor. When the partition healed, the old
+   * leader would delete the successor's writes.
    */
   #enqueue(change: () => Promise<string | null>): Promise<string | null> {
     if (this.#queued >= MAX_QUEUED) return Promise.reject(new RaftError('BUSY', 'write queue is full'));
@@ -123,8 +123,8 @@ export class NacosRegistry {
       const datums = nacosDatums(core);
       const previous = datums.get(key);
       const write = datums.publish(key, value, now);
-      // The promise is wrapped in an object. Otherwise it would be awaited before the output that resolves it
-      // is processed.
+      // Wrap the `written` promise in an object. If it were returned directly, `submit` would wait for it
+      // before the core output that resolves it had been processed.
       return 'write' in write
         ? { previous, datum: datums.get(key) as NacosDatum, written: this.#written(write.write) }
         : write;
@@ -135,8 +135,8 @@ export class NacosRegistry {
       return null;
     } catch (error) {
       if (isUnanswered(error)) this.#unanswered = error;
-      // Roll the value back, or a value that the peers reject would stay in every heartbeat. The rollback
-      // fails only if the node has stopped.
+      // Roll the value back. Otherwise a value that the peers reject would stay in every heartbeat. The
+      // rollback fails only if the node has stopped.
       await this.#submit((core, now) =>
         nacosDatums(core).rollBack(outcome.datum, outcome.previous, now),
       ).catch(() => {});
@@ -146,7 +146,8 @@ export class NacosRegistry {
 
   #written(write: number): Promise<void> {
     const written = new Promise<void>((resolve, reject) => this.#pending.set(write, { resolve, reject }));
-    // If the preceding save fails, the caller gets that error and never awaits this promise.
+    // Prevent an unhandled rejection. If the preceding save fails, the caller gets the save's error and never
+    // awaits this promise.
     written.catch(() => {});
     return written;
   }

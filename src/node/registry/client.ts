@@ -79,8 +79,8 @@ export class RegistryClient {
   }
 
   /**
-   * Asks the new node for its store id and records it in the change, so that another process at the same
-   * address cannot take its place.
+   * Asks the new node for its store id, and records the id in the membership change. Another process at the
+   * same address then cannot take the new node's place.
    */
   async addPeer(ip: string, { priority = 1, ...unknown }: AddPeerOptions = {}): Promise<void> {
     checkUnknownOptions('addPeer', unknown);
@@ -139,8 +139,8 @@ export class RegistryClient {
     if (text.length > maxValueLength)
       throw tooLarge(`value is ${text.length} characters long as JSON; the limit is ${maxValueLength}`);
     this.#checkBytes(key + text);
-    // Apply the limits for forwarded writes everywhere, so that the result does not depend on which node is
-    // the leader.
+    // Apply the JSON complexity limits of forwarded writes to local writes too, so that the result does not
+    // depend on which node is the leader.
     if (isShort(text) || tryParseJson(text) !== null) return text;
     throw tooLarge(
       'value is too complex: it is nested too deeply, or has too many property names, arrays, objects or short strings',

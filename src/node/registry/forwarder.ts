@@ -10,7 +10,7 @@ import { decodeWriteReply, decodeWritesReply } from '../../wire/data.js';
 import { MAX_FORWARDED } from '../../wire/limits.js';
 import type { NodeDriver } from '../driver.js';
 
-/** Two requests are pipelined, so one can be sent while the other's reply is in transit. */
+/** Up to two requests are pipelined, so the second can be sent while the reply to the first is in transit. */
 const MAX_IN_FLIGHT = 2;
 const MAX_WAITING = 10_000;
 /** The target size of a request, unless the transport's limit is lower. A larger write is sent on its own. */
@@ -50,8 +50,8 @@ export function otherLeader({ self, leader }: RaftPeerSet): Leader | null {
 }
 
 /**
- * Forwards writes to the leader (section 4, writes). Writes are batched while the pipeline is full. Each is
- * sent at most once, to whichever node is the leader when it leaves the queue.
+ * Forwards writes to the leader (section 4, writes). Writes are batched while the pipeline is full. Each
+ * write is sent at most once, to the node that is the leader when the write leaves the queue.
  */
 export class Forwarder {
   readonly #driver: NodeDriver;
@@ -77,7 +77,8 @@ export class Forwarder {
       );
     return new Promise((resolve, reject) => {
       this.#waiting.push({ write, resolve, reject });
-      // Defer to a microtask, so that callers resumed by the same commit share the next batch.
+      // Flush in a microtask. One commit can resume many callers, and their next writes should go into one
+      // batch.
       if (this.#waiting.length === 1) queueMicrotask(() => this.#flush());
     });
   }

@@ -43,7 +43,8 @@ export class PendingCalls {
     const outcomes = writes.map((write) =>
       this.#register<WriteReply>(true, (id) => this.#writes.push({ ...write, id })),
     );
-    // Defer to a microtask, so that callers resumed by the same commit share the next batch.
+    // Flush in a microtask. One commit can resume many callers, and their next writes should go into one
+    // batch.
     if (!isFlushScheduled && this.#writes.length > 0) queueMicrotask(() => this.#postWrites());
     return outcomes;
   }

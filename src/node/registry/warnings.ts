@@ -39,14 +39,16 @@ export function ignoredMembersWarning(
   return { code: 'MEMBERS_IGNORED', message };
 }
 
-/** Warns if no voter can lead now that `removed` is gone. `members` may still list it. */
+/**
+ * Warns if no voter can lead after the removal of `removed`. `members` may still include the removed node.
+ */
 export function unelectableWarning(
   members: readonly Required<Member>[],
   removed: string,
 ): RaftWarning | null {
   const gone = findMember(members, removed);
   const voters = members.filter((member) => member !== gone && !member.observer);
-  // Do not warn if there are no voters at all: a node that is still joining does not know them yet.
+  // Do not warn if there are no voters at all: a node that is still joining does not know the voters yet.
   if (voters.length === 0 || voters.some(canLead)) return null;
   const message =
     `${removed} was the last voter with a priority above 0, so no leader can be elected. To keep using the cluster, run ` +

@@ -26,7 +26,10 @@ interface Watcher {
   /** The watched prefix, or the exact key. */
   readonly prefix: string;
   readonly listener: DatumListener;
-  /** The sequence number of the initial data that the listener received; Infinity after removal. */
+  /**
+   * The sequence number of the initial data that the listener received. It is Infinity once the listener has
+   * been removed.
+   */
   since: number;
 }
 
@@ -35,7 +38,10 @@ export function toDatum({ key, value, timestamp, revision }: StoredDatum): Datum
   return { key, value: JSON.parse(value), timestamp, revision };
 }
 
-/** Whether `key` starts with `prefix`. Reserved keys match only a reserved prefix. */
+/**
+ * Whether `key` starts with `prefix`. A reserved key matches only if `prefix` itself starts with
+ * `RESERVED_PREFIX`.
+ */
 export function matches(prefix: string, key: string): boolean {
   const isHidden = key.startsWith(RESERVED_PREFIX) && !prefix.startsWith(RESERVED_PREFIX);
   return key.startsWith(prefix) && !isHidden;
@@ -53,8 +59,8 @@ function checkPattern(pattern: KeyPattern): void {
  * Serves local reads and registry listeners. A listener receives the current data, then each change exactly
  * once and in order.
  *
- * Reads are monotonic. After a restart the store may be behind the data that the node has already exposed, so
- * that data stays visible until the node catches up.
+ * Reads are monotonic. After a restart, the store may hold older data than the node has already returned to
+ * the application. In that case the newer data stays visible until the node catches up.
  */
 export class Watchers {
   readonly #failed: (error: RaftError) => void;
@@ -64,7 +70,10 @@ export class Watchers {
   /** Changes up to this sequence number have been delivered. */
   #notifiedSeq = -1;
   #datums: Datums | null = null;
-  /** The data that was visible before the start; null once this run has caught up with it. */
+  /**
+   * The data that was visible before the node restarted. It is null once the restarted node has caught up
+   * with that data.
+   */
   #previous: Base | null = null;
   #isNewCluster: () => boolean = () => false;
 
@@ -90,7 +99,7 @@ export class Watchers {
     this.#isNewCluster = isNewCluster;
     if (datums === null) return;
     // Apply the log up to the revision that was visible before the restart. That revision is committed, even
-    // if the store has not recorded it.
+    // if the store has not recorded the commit.
     if (datums.holds(previous.revision)) datums.fold(previous.revision.seq);
     this.#previous = previous;
     if (this.#isBehind) return;
@@ -140,7 +149,7 @@ export class Watchers {
     return this.#isBehind ? (this.#previous ?? present) : present;
   }
 
-  /** Whether this run has less data than was visible before it. */
+  /** Whether the node's data is older than the data that was visible before the node restarted. */
   get #isBehind(): boolean {
     const seq = this.#datums?.base.seq ?? 0;
     return seq < (this.#previous?.revision.seq ?? 0) && (seq === 0 || !this.#isNewCluster());
@@ -154,8 +163,8 @@ export class Watchers {
     this.#notifyAll(
       differences(this.#watched(previous.datums), { ...visible, datums: this.#watched(visible.datums) }),
     );
-    // Mark the whole revision as delivered. The diff covers only watched keys, so its last change may be
-    // older.
+    // Mark the whole revision as delivered. The diff covers only watched keys, so the last change in the diff
+    // may belong to an older revision.
     this.#notifiedSeq = visible.revision.seq;
   }
 

@@ -4,7 +4,10 @@ import type { MemberStatus } from './member-status.js';
 
 /** The cluster as one node or host sees it. */
 export interface ClusterView {
-  /** A host is `leaderless` if any of its groups is, and otherwise a `leader` if it leads any. */
+  /**
+   * A host is `leaderless` if any of its groups has no leader. Otherwise it is a `leader` if it leads at
+   * least one group.
+   */
   readonly role: 'leader' | 'follower' | 'leaderless';
   /** The first sentence of the health text, which says who the leader is. */
   readonly headline: string;
@@ -14,16 +17,16 @@ export interface ClusterView {
   /** How long this process has been sending heartbeats, as a leader. */
   readonly leadingMs: number;
   readonly jobFaults: readonly JobFault[];
-  /** The voters that hold up the first election, if the cluster may be new. */
+  /** If the cluster may be new, the voters that the first election is waiting for. */
   readonly awaited?: readonly AwaitedVoter[];
   /**
-   * Set if this node lost its store and founded a second cluster. It names the leader of the original
+   * The id of the original cluster's leader. It is set only if this node lost its store and founded a second
    * cluster.
    */
   readonly supersededBy?: string | undefined;
   /**
-   * Set if this observer no longer takes data from its leader, a sole voter that lost its store. It names
-   * that leader.
+   * The id of a leader whose data this observer no longer accepts. It is set only if that leader is the sole
+   * voter and has lost its store.
    */
   readonly followsWithoutData?: string | undefined;
 }

@@ -10,8 +10,8 @@ interface Diagnosis {
 }
 
 /**
- * Finds the reason why there is no leader. Recovery can lose writes, so it is never suggested while a peer
- * has a leader.
+ * Finds the reason why there is no leader. The advice never suggests recovery while any peer reports a
+ * leader, because recovery can lose writes.
  */
 export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   const { self, peers, isHost, supersededBy } = view;
@@ -56,8 +56,8 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
 }
 
 /**
- * Whether a voter could win an election. It cannot if too many voters have newer data, because they would
- * deny their votes.
+ * Whether a voter could win an election. A voter cannot win if too many other voters have newer data, because
+ * they would deny it their votes.
  */
 function canWin({ priority, revision }: MemberStatus, { available, quorum }: Votes): boolean {
   const supporters = available.filter(
@@ -109,11 +109,12 @@ function adviseStart(voters: readonly MemberStatus[]): readonly string[] {
 
 function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
   const { voters } = votes;
-  // Requests time out on a slow event loop even though every peer is running.
+  // Do not advise a restart if this node's event loop is slow, because requests can then time out even though
+  // every peer is running.
   if (view.self.eventLoopDelay && voters.some(({ problem }) => problem?.code === 'TIMEOUT')) return [];
   const start = adviseStart(voters);
-  // Suggest `bootstrap` only if the cluster may be new. If it already exists, `bootstrap` could create a
-  // second cluster.
+  // Suggest `bootstrap` only if the cluster may be new. If the cluster already exists, `bootstrap` could
+  // create a second cluster.
   const mayBeNew = voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
   if (mayBeNew) return [...start, describeFirstStart(view.isHost)];
   return start.length === 0

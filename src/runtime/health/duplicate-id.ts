@@ -13,8 +13,8 @@ type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock'
 const DEADLINE_MS = 10_000;
 
 /**
- * Detects another process with this node's id. The node sends a probe to its own id. If it gets a reply
- * without having received the probe, another process has replied.
+ * Detects another process with this node's id. The node sends a probe to its own id. If the node gets a reply
+ * but never received the probe itself, the reply came from another process.
  */
 export class DuplicateIdDetector {
   readonly #ip: string;
@@ -42,7 +42,10 @@ export class DuplicateIdDetector {
     this.#probe = isHost ? { type: 'groups', requests: [{ group: 'raftbeat:probe', request }] } : request;
   }
 
-  /** Must be called with the id of every inbound `peer` request. The Nacos wire format drops the id. */
+  /**
+   * Must be called with the id of every inbound `peer` request. The Nacos wire format has no id, so a request
+   * without an id is assumed to be the probe.
+   */
   onPeerRequest(id: number = this.#id): void {
     if (id === this.#id) this.#hasProbeArrived = true;
   }

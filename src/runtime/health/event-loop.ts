@@ -10,14 +10,14 @@ const TURNS_PER_RENEWAL = 8;
 /** Shorter delays are timer jitter: Windows timers have a resolution of 16 ms. */
 const JITTER_MS = 20;
 
-/** The minimum time between two similar warnings, and how long health remembers a delay. */
+/** The minimum time between two similar warnings. The health report also includes a delay for this long. */
 const QUIET_MS = 60_000;
 
 /**
  * Detects event loop delay that threatens a lease: one long block, or many slow turns.
  *
- * A timer samples the loop five times per election timeout. When it runs late, the following turns are timed
- * as well, because the two kinds of delay need very different timeouts.
+ * A timer samples the loop five times per election timeout. When the timer fires late, the following turns
+ * are timed as well, because the two kinds of delay need very different timeouts.
  */
 export class EventLoopMonitor {
   readonly #clock: Clock;
@@ -38,7 +38,10 @@ export class EventLoopMonitor {
     this.#schedule();
   }
 
-  /** The worst delay of the current episode, which ends after a minute without one. */
+  /**
+   * The worst event loop delay of the current episode, or null. An episode ends after a minute without a
+   * delay.
+   */
   get delay(): EventLoopDelay | null {
     return this.#clock.now() - this.#seenAt < QUIET_MS ? this.#worst : null;
   }
@@ -75,8 +78,8 @@ export class EventLoopMonitor {
     const { leaderTimeoutMs, heartbeatMs } = this.#timing;
     const longestMs = Math.max(...turns);
     const typicalMs = (sum(turns) - longestMs) / Math.max(1, turns.length - 1);
-    // Assume the worst case: the block began a whole sampling interval before the timer was due, and just
-    // before a heartbeat.
+    // Assume the worst case: the event loop became blocked a whole sampling interval before the timer was
+    // due, and just before a heartbeat.
     const blockMs = longestMs + this.#intervalMs;
     const isBlocked = longestMs > JITTER_MS && blockMs >= leaseMs(this.#timing) - heartbeatMs;
     const renewalMs = TURNS_PER_RENEWAL * typicalMs;

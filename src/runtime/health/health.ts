@@ -35,7 +35,10 @@ export function redactJobErrors<Reply extends { readonly health: Health }>(reply
   return { ...reply, health: { ...reply.health, jobFaults } };
 }
 
-/** Counts the votes that are available, and explains the ones that are not. */
+/**
+ * Builds the health report. It counts the available voters, and explains why the other voters are
+ * unavailable.
+ */
 export function healthOf(input: HealthInput): Health {
   const { role, headline, self, peers, jobFaults, followsWithoutData } = input;
   const assess = { leader: assessAsLeader, follower: assessAsFollower, leaderless: assessWithoutLeader }[
@@ -64,7 +67,8 @@ function assessAsLeader(input: HealthInput): Assessment {
   const { peers, leadingMs } = input;
   const missing = peers.filter((peer) => isMissingForLeader(peer, input));
   const { voters, available, nonVoting, quorum } = countVotes(input, missing);
-  // A quorum is not enough: one of the survivors must also be allowed to lead.
+  // To tolerate a failure, a remaining quorum is not enough. One of the surviving voters must also have a
+  // priority above 0.
   const candidates = available.filter(({ priority }) => priority > 0);
   const failuresTolerated = Math.max(0, Math.min(available.length - quorum, candidates.length - 1));
   const failures = failuresTolerated === 1 ? '1 more failure' : `${failuresTolerated || 'no'} more failures`;
@@ -89,7 +93,7 @@ function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: 
   return Math.max(silentMs ?? leadingMs, problem?.sinceMs ?? 0) > leaderTimeoutMs;
 }
 
-/** Followers do not talk to each other, so a follower can judge only itself. */
+/** Followers do not talk to each other, so a follower can report only on its own health. */
 function assessAsFollower({ self }: HealthInput): Assessment {
   const nonVoting = !self.observer && self.noVote !== null ? [self] : [];
   const sentences = [...describeNonVoting(nonVoting), ...adviseReadmission(nonVoting)];

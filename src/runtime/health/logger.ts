@@ -41,7 +41,10 @@ export type WithAnyLogger<Options> = Omit<Options, 'logger'> & {
   readonly logger?: Logger | MessageLogger | undefined;
 };
 
-/** Adapts a `MessageLogger`. It gets no fields, because NestJS would print them as a second entry. */
+/**
+ * Adapts a `MessageLogger`. The structured fields are dropped, because NestJS would print them as a second
+ * log entry.
+ */
 export function withFields(logger: MessageLogger): Logger {
   const text = ({ code }: LogFields, message: string): string => (code ? `${message} (${code})` : message);
   return {
@@ -74,7 +77,8 @@ export class LogWriter {
   }
 
   /**
-   * Like `write`, with a rate limit for each event and code, so that a burst of one kind cannot hide another.
+   * Like `write`, with a rate limit for each event and code, so that a burst of one kind of entry cannot
+   * suppress other kinds.
    */
   writeLimited(level: keyof Logger, fields: LogFields, message: string, onFailure?: () => void): void {
     const kind = `${fields.event} ${fields.code}`;

@@ -9,15 +9,17 @@ import { REJOIN_STEPS } from './warnings.js';
 /** Why a member that responds cannot vote. */
 export type NoVoteReason = 'emptyStore' | 'lostData' | 'groupNotOpen';
 
-/** What this process knows about one member, which may be itself. */
+/** What this process knows about one member. The member may be this process. */
 export interface MemberStatus extends Required<Member> {
-  /** The time since its last reply; null if it has never replied. */
+  /** The time since the member's last reply; null if it has never replied. */
   readonly silentMs: number | null;
   readonly problem: PeerProblem | null;
   readonly noVote: NoVoteReason | null;
-  /** Its newest registry revision, the leader it follows and its event loop delay, where known. */
+  /** The member's newest registry revision, if known. */
   readonly revision?: Revision | null;
+  /** The leader that the member follows, if known. */
   readonly leader?: string | null;
+  /** The member's event loop delay, if known. */
   readonly eventLoopDelay?: EventLoopDelay | null;
 }
 
@@ -30,8 +32,8 @@ export function withPollResult(
   const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
   if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
   const difference = findMismatch(status, peer, self);
-  // Ignore the member list of a peer that restarted with an empty store. It gets the current list only from a
-  // leader.
+  // Ignore the member list of a peer that restarted with an empty store. Such a peer does not have the
+  // current list until a leader sends it.
   const isWiped = hasData(self) && status.revision?.seq === 0 && noVoteReason(status) !== null;
   const hasLostList = isWiped && difference?.code === 'UNKNOWN_PEER';
   const mismatch = hasLostList ? null : difference;
@@ -47,14 +49,14 @@ export function withPollResult(
 }
 
 /**
- * Whether a peer lists itself as the only voter. It may have founded a second cluster, whose revisions cannot
- * be compared with ours.
+ * Whether a peer lists itself as the only voter. Such a peer may have founded a second cluster, whose
+ * revisions cannot be compared with this cluster's revisions.
  */
 function isSoleVoter({ members }: VotingStatus): boolean {
   return members?.filter(({ observer }) => !observer).length === 1;
 }
 
-/** Whether the member's registry holds any data, which includes the member list. */
+/** Whether the member's registry holds any data. A stored member list counts as data. */
 export function hasData({ revision }: MemberStatus): boolean {
   return (revision?.seq ?? 0) > 0;
 }
@@ -77,8 +79,8 @@ function findMismatch(
     ({ ip, observer }) => observer && voters.some((voter) => isSameNodeId(voter.ip, ip)),
   );
   if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
-  // This is not a configuration mismatch: a node that has left its second cluster rejects even the nodes that
-  // it lists.
+  // Keep reporting `UNKNOWN_PEER` from a peer that cannot vote, although its configuration matches. A node
+  // that founded a second cluster and then left it rejects requests even from the nodes in its member list.
   if (votes === false && peer.problem?.code === 'UNKNOWN_PEER') return peer.problem;
   // Keep reporting these rejections, because a peer can reply to a poll and still reject election requests.
   return peer.problem?.code === 'UNSUPPORTED' || peer.problem?.code === 'DUPLICATE_PEER'
@@ -132,8 +134,8 @@ export function describeMissing(peer: MemberStatus, viewpoint: Viewpoint): strin
 }
 
 /**
- * Explains that a peer does not list this node. The advice depends on the data: once the registry holds any,
- * the `members` option no longer changes the list.
+ * Explains that a peer does not list this node. The advice depends on whether the registry holds data. Once
+ * it does, the `members` option no longer changes the member list.
  */
 function describeUnlisted({ ip, revision }: MemberStatus, detail: string, { self, role }: Viewpoint): string {
   const cause = `${ip} does not list this node as a member`;

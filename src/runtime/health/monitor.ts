@@ -24,7 +24,7 @@ export interface Monitored {
   readonly kind: 'node' | 'nacos' | 'host';
   readonly members: () => readonly Required<Member>[];
   readonly hasRegistry?: boolean;
-  /** The voters that hold up the first election, if the cluster may be new. */
+  /** If the cluster may be new, the voters that the first election is waiting for. */
   readonly awaited: () => readonly AwaitedVoter[];
   readonly health: () => Health;
   readonly warn: (warning: RaftWarning) => void;
@@ -66,7 +66,8 @@ export class HealthMonitor {
   /**
    * Call this once the transport is running.
    *
-   * @param promisedMs the longest promise in the store, which extends the startup wait
+   * @param promisedMs the longest stored duration for which this node promised a leader not to vote for
+   *   another node. The startup wait lasts at least this long
    */
   start(promisedMs: number): void {
     const { clock, timing } = this.#options;
@@ -74,7 +75,7 @@ export class HealthMonitor {
     this.#startupWaitEnd =
       clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
     // Monitor the event loop only on the real clock. With a fake clock, a test that skips ahead would look
-    // like a block.
+    // like a blocked event loop.
     if (clock === systemClock)
       this.#eventLoop = new EventLoopMonitor(clock, timing, (message) => {
         if (this.#usesLeases) this.#owner.warn({ code: 'EVENT_LOOP_DELAY', message });
@@ -90,7 +91,10 @@ export class HealthMonitor {
     this.#eventLoop?.stop();
   }
 
-  /** The time until every promise that an earlier process may have made has expired. */
+  /**
+   * The remaining startup wait. Before a restart, this node may have promised a leader not to vote for
+   * another node, so it waits until any such promise has expired.
+   */
   get startupWaitMs(): number {
     const { clock, timing } = this.#options;
     const leftMs =
@@ -114,14 +118,13 @@ export class HealthMonitor {
   }
 
   /**
-   * Warns if requests keep coming from a sender that is not a member; `raw` is the same request before
-   * decoding.
+   * Warns if requests keep coming from a sender that is not a member. `raw` is `request` before decoding.
    */
   checkSender(request: RaftRequest, raw: unknown): void {
     const sender = senderOf(request);
     const members = this.#owner.members();
     const { hasRegistry } = this.#owner;
-    // A node that was removed rejects every sender.
+    // Do not warn if this node was removed from the cluster, because a removed node rejects every sender.
     if (sender === undefined || findMember(members, this.#options.ip) === undefined) return;
     const entry = findMember(members, sender);
     if (entry === undefined) this.#unknownPeers.onRejected(sender, raw, idsOf(members), hasRegistry);

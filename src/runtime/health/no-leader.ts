@@ -6,8 +6,8 @@ const DIAGNOSE_AFTER = 2;
 const WARN_AFTER = 5;
 
 /**
- * How long to wait for replies after a node with an empty store has queried its peers, which it does after
- * one timeout.
+ * How long a node with an empty store waits for its peers' replies before it warns, in election timeouts. The
+ * node queries its peers one election timeout after it starts.
  */
 const FIRST_START_GRACE = 0.25;
 
@@ -18,16 +18,16 @@ export interface NoLeaderHooks {
   /** Called once per election timeout while an election is overdue. */
   readonly diagnose?: () => void;
   /**
-   * Whether a new cluster is waiting for a node that does not respond. That is reported without the usual
-   * delay.
+   * Whether a new cluster is waiting for a node that does not respond. If so, the warning is emitted without
+   * the usual delay.
    */
   readonly isFirstStartBlocked?: () => boolean;
   readonly warn: () => void;
 }
 
 /**
- * Tracks how long groups have had no leader, with one timer and one warning for all of them. A node is a
- * single group.
+ * Tracks how long groups have had no leader, with one timer and one warning for all of them. A `RaftNode` is
+ * treated as a single group.
  */
 export class NoLeaderWatch {
   readonly #clock: Clock;

@@ -4,10 +4,10 @@ import { hasData, type MemberStatus } from './member-status.js';
 
 /**
  * Describes the whole recovery procedure. Without registry data, `recover` cannot change the member list, so
- * every member has to run.
+ * the operator has to start every member afterwards.
  *
- * With data, this node's member list may be outdated and omit the best survivor, so the operator has to
- * confirm the choice.
+ * With registry data, this node's member list may be outdated and omit the best surviving node. The operator
+ * therefore has to confirm which node to recover from.
  */
 export function describeRecovery(view: ClusterView, votes: Votes): string {
   const { self } = view;
@@ -26,8 +26,8 @@ export function describeRecovery(view: ClusterView, votes: Votes): string {
 }
 
 /**
- * The voters that have a store, and any other node that holds data, such as an observer or a peer with
- * another member list.
+ * Returns the nodes that a recovery could start from. These are the voters that have a store, and any other
+ * node that holds data, such as an observer or a peer with another member list.
  */
 function findSurvivors(
   { self, peers }: ClusterView,
@@ -37,12 +37,18 @@ function findSurvivors(
   return [self, ...peers].filter((member) => voters.includes(member) || hasData(member));
 }
 
-/** Whether `recover` can tell from the member's store that it has a registry. */
+/**
+ * Whether the member's store shows that the cluster uses a registry, so that `recover` can detect the
+ * registry.
+ */
 export function hasRegistryState(member: MemberStatus): boolean {
   return hasData(member) || member.noVote === 'lostData';
 }
 
-/** Puts the best node to recover first. Every node must name the same one, so the id breaks ties. */
+/**
+ * Sorts the surviving nodes so that the best node to recover from comes first. The id breaks ties, because
+ * every node must recommend the same survivor.
+ */
 function compareSurvivors(a: MemberStatus, b: MemberStatus): number {
   return (
     compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||

@@ -34,8 +34,8 @@ export class Reporter {
   }
 
   /**
-   * Logs a line about a schedule. It is undefined without a logger, so that callers can skip composing the
-   * message.
+   * A function that logs a line about a schedule. It is undefined if there is no logger, so that callers can
+   * skip composing the message.
    */
   get scheduleLog(): ScheduleLog | undefined {
     const log = this.#log;
@@ -77,8 +77,8 @@ export class Reporter {
     if (this.#log === null) return;
     const fields = { ...this.#fields(event, group), leader: leader.ip, term };
     const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
-    // Rate-limit only the entries of groups. One host failure changes the leader of thousands of groups,
-    // whereas a node has few changes.
+    // Rate-limit these log entries only for the groups of a host. One host failure changes the leader of
+    // thousands of groups, whereas a node has few changes.
     if (group === undefined) this.#log.write('info', fields, message);
     else this.#log.writeLimited('info', fields, `${message} of group ${group}`);
   }
@@ -89,7 +89,8 @@ export class Reporter {
 }
 
 /**
- * Only the stack of a cause is logged: database and broker clients attach credentials to their error objects.
+ * Returns the stack trace of the problem's cause. The cause itself is never logged, because database and
+ * broker clients attach credentials to their error objects.
  */
 function stackOf(problem: RaftWarning | RaftError): Pick<LogFields, 'stack'> {
   const stack = errorField((problem as RaftError).cause, 'stack');

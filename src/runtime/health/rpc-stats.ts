@@ -9,7 +9,10 @@ interface Link {
   roundTripMs: number | null;
   smoothedMs: number | null;
   answeredAt: number | null;
-  /** The latest error and when the failures began. Cleared by a successful reply. */
+  /**
+   * The latest error, together with the time at which the failures began. It is cleared by a successful
+   * reply.
+   */
   problem: (Failure & { readonly since: number }) | null;
 }
 

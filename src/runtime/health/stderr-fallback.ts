@@ -20,7 +20,10 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
   'SLOW_JOB',
 ]);
 
-/** The limit is per code, so that many failing jobs cannot hide a failed store. */
+/**
+ * The maximum number of messages printed for each code. With one overall limit, many job failures could
+ * suppress the message about a failed store.
+ */
 const MAX_PRINTED_PER_CODE = 100;
 
 /** Prints errors and warnings that have no listener, once per cause. */
@@ -32,7 +35,7 @@ export class StderrFallback {
     this.#ip = ip;
   }
 
-  /** @param event the event that would have reported it */
+  /** @param event the event that has no listener */
   print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning): void {
     if (event === 'warning' && NOT_PRINTED.has(code)) return;
     // Ignore numbers, because messages with the same cause differ in their terms and times.

@@ -15,7 +15,10 @@ const WARN_AT_REJECTION = 3;
 
 const IF_WIPED = `If this node belonged to that cluster and has lost its store, ${REJOIN_STEPS}`;
 
-/** Warns once about each sender that is not a member, with both member lists. */
+/**
+ * Warns once about each sender that is not a member. The warning shows the sender's member list and this
+ * node's member list.
+ */
 export class UnknownPeerDetector {
   readonly #warn: (message: string) => void;
   readonly #rejections = new Map<string, number>();
@@ -53,7 +56,10 @@ export class UnknownPeerDetector {
   }
 }
 
-/** A sender attaches its member list after its first rejection, unless it runs an older version. */
+/**
+ * Describes the member list in a request. A sender includes its list once one of its requests has been
+ * rejected. Older versions of raftbeat never include the list.
+ */
 function describeMembers(request: unknown): string {
   try {
     const members = new Fields(request, 'request', 'BAD_REQUEST').texts('members', 1_000, MAX_IP_LENGTH);

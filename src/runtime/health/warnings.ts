@@ -6,13 +6,13 @@ export interface RaftWarning {
    * - `EMPTY_STORE`: a durable store was empty at startup.
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer
    *   election timeout.
-   * - `JOB_NOT_AWAITED`: a handover skipped the job from whose async context it was requested, and that job
-   *   kept running.
+   * - `JOB_NOT_AWAITED`: a handover was requested from a job's async context, so it did not wait for that
+   *   job. The job then kept running.
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
    *   aborted signal. A follower warns too if that job is a scheduled run.
-   * - `LARGE_RECORD`: too many schedules share one record, all of which every run rewrites.
+   * - `LARGE_RECORD`: too many schedules share one record, and every run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
-   * - `LEARNING`: this node joined a cluster that holds data with an empty store, so it cannot vote until it
+   * - `LEARNING`: this node has an empty store but the cluster holds data, so the node cannot vote until it
    *   is readmitted.
    * - `MEMBERS_IGNORED`: the `members` option differs from the registry's stored member list, which takes
    *   precedence.
@@ -115,7 +115,10 @@ export function learningText(ip: string, readmit: boolean): string {
   return `${ip} cannot vote, because its store was empty or replaced in a cluster that holds data. ${remedy}`;
 }
 
-/** How a node that lists only itself gets back into a cluster that has grown. */
+/**
+ * The operator's steps for returning a node to its cluster, if the node's member list contains only itself
+ * and the cluster has since grown.
+ */
 export const REJOIN_STEPS: string = "stop it, move its store's files aside, and start it with `members: []`";
 
 export function supersededText(ip: string, leader: string): string {

@@ -8,13 +8,15 @@ export interface FailedJob {
   readonly signal: AbortSignal | undefined;
   readonly cause: unknown;
   readonly fault: JobFault;
-  /** Whether different work has been registered since the failure. */
+  /**
+   * Whether the application has registered other work (a job, a schedule or `elect`) since this job failed.
+   */
   mayBeReplaced: boolean;
 }
 
 /**
- * The jobs that threw without `retry`. Each is a fault until the application registers it again or aborts its
- * signal.
+ * The jobs that threw without `retry`. Each job is reported as a fault until the application registers the
+ * job again or aborts the job's signal.
  */
 export class FailedJobs {
   #jobs: FailedJob[] = [];
@@ -58,12 +60,12 @@ export class FailedJobs {
 
 /**
  * Compares two job functions by their source, because an inline function or a bound method is a new object
- * each time. All bound functions have the same source, so those are compared by name.
+ * each time. All bound functions have the same source, so bound functions are compared by name.
  */
 function isSameCode(a: JobFunction, b: JobFunction): boolean {
   const source = String(a);
   return source === String(b) && (a.name === b.name || !source.includes('[native code]'));
 }
 
-/** A node's `JobRunner.hasFailedJob`, for the replica that wraps it. */
+/** Exposes a node's `JobRunner.hasFailedJob` to the replica that wraps the node. */
 export const HAS_FAILED_JOB: HiddenGetter<boolean> = new HiddenGetter('has failed job');

@@ -6,8 +6,8 @@ import type { JobOwner, JobRunnerOptions } from './types.js';
 type HandoverOwner = Pick<JobOwner, 'label' | 'warn'>;
 
 /**
- * One planned handover. Concurrent `resign()`, `removePeer()` and `stop()` calls share it, and with it one
- * `handoverMs` deadline.
+ * One planned handover. Concurrent `resign()`, `removePeer()` and `stop()` calls share one handover, and
+ * therefore one `handoverMs` deadline.
  */
 export class Handover {
   /** Resolves when all jobs have ended, or after `handoverMs`. */
@@ -21,7 +21,10 @@ export class Handover {
     this.drained = this.#drain(running, owner);
   }
 
-  /** The number of calls that are transferring leadership, or will once the jobs have ended. */
+  /**
+   * The number of calls that are transferring leadership, including calls that are still waiting for the jobs
+   * to end.
+   */
   get transfers(): number {
     return this.#transfers;
   }
@@ -35,8 +38,8 @@ export class Handover {
   }
 
   /**
-   * Waits for the jobs, and then for pending transfers. The transfers get one election timeout, so that a
-   * stalled disk cannot block a stop.
+   * Waits for the jobs, and then for pending transfers. The wait for transfers is limited to one election
+   * timeout, so that a stalled disk cannot block a stop.
    */
   async finished(): Promise<void> {
     const { clock, timing } = this.#options;
@@ -52,8 +55,8 @@ export class Handover {
   }
 
   /**
-   * Waits for the jobs. However short `handoverMs` is, a schedule gets one heartbeat interval to record the
-   * handover. Otherwise its interrupted run would count as a crash.
+   * Waits for the jobs. Even if `handoverMs` is very short, a schedule gets one heartbeat interval to record
+   * that a handover interrupted its run. Otherwise the interrupted run would count as a crash.
    */
   async #drain(running: RunningJobs, owner: HandoverOwner): Promise<void> {
     const { handoverMs, timing } = this.#options;

@@ -6,7 +6,10 @@ import type { JobOwner, JobRunnerOptions } from './types.js';
 /** How often the warning about a hung job is repeated. Nothing else would remind an operator of it. */
 export const REPEAT_MS: number = 60_000;
 
-/** Warns about the jobs that are not running during one leadership. */
+/**
+ * Warns about jobs that are not running although this node is the leader. Each period of leadership gets a
+ * new instance.
+ */
 export class IdleWarnings {
   readonly #owner: JobOwner;
   readonly #options: JobRunnerOptions;

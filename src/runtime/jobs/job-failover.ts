@@ -2,7 +2,8 @@ import { Turns } from './turns.js';
 import type { Election, JobOwner, JobRunnerOptions } from './types.js';
 
 /**
- * The cooldown after a failover, as a multiple of the time for which the failover interrupted the other jobs.
+ * Sets the cooldown between failovers. The cooldown is this factor times the duration of the last failover,
+ * during which the other jobs were interrupted.
  */
 const COOLDOWN_FACTOR = 40;
 
@@ -10,8 +11,8 @@ const COOLDOWN_FACTOR = 40;
 const MAX_COOLDOWN = 60;
 
 /**
- * The first interval between failovers for a job that is not retried, in election timeouts. It doubles each
- * time.
+ * The initial interval between failovers for a failed job without `retry`, in election timeouts. The interval
+ * doubles after each failover.
  */
 const FIRST_REPEAT = 20;
 
@@ -19,15 +20,15 @@ const FIRST_REPEAT = 20;
 const MAX_RECENT_LEADERS = 32;
 
 /**
- * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether a failure is
- * local, so every node gets a turn. Once a job with `retry` has failed everywhere, leadership stays put, so
- * that the other jobs can finish their work.
+ * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether the cause of a
+ * failure is local, so every node gets a turn at running the job. Once a job with `retry` has failed
+ * everywhere, leadership stays put, so that the other jobs can finish their work.
  */
 export class JobFailover {
   readonly turns: Turns;
   readonly #owner: JobOwner;
   readonly #options: JobRunnerOptions;
-  /** The nodes that have led or were asked to, most recent last. */
+  /** The nodes that were recently the leader or the target of a leadership transfer, most recent last. */
   #recentLeaders: readonly string[] = [];
   #leaderSince = -Infinity;
   /** When the failover in progress began. */
@@ -55,18 +56,19 @@ export class JobFailover {
   }
 
   /**
-   * Decides whether to hand over now, because a job with `retry` has just failed. If it returns true, the
+   * Decides whether to hand over leadership after a job with `retry` has failed. If this returns true, the
    * caller must hand over.
    */
   tryBegin(election: Election): boolean {
     return election.liveSuccessors().some((ip) => this.#deservesTurn(ip)) && this.#begin();
   }
 
-  /** Like `tryBegin`, when leadership has returned to a node whose job is not retried. */
+  /** Like `tryBegin`, but for a node that is the leader again after its job failed without `retry`. */
   tryRepeat(election: Election): boolean {
     const { clock, timing } = this.#options;
     const now = clock.now();
-    // The delay lets the application register the job again, and every live peer acknowledge a heartbeat.
+    // Wait at least one election timeout after the election. This gives the application time to register the
+    // job again, and gives every live peer time to acknowledge a heartbeat.
     const dueAt = Math.max(this.#leaderSince + timing.leaderTimeoutMs, this.#nextRepeatAt);
     if (now < dueAt || election.liveSuccessors().length === 0 || !this.#begin()) return false;
     this.#nextRepeatAt = now + FIRST_REPEAT * 2 ** this.#repeats++ * timing.leaderTimeoutMs;
@@ -78,7 +80,7 @@ export class JobFailover {
     this.#nextRepeatAt = -Infinity;
   }
 
-  /** Transfers leadership to the peer that is next in turn. */
+  /** Transfers leadership to the peer that should try the failed job next. */
   transfer(election: Election): Promise<unknown> {
     const successor = this.#successor(election);
     if (successor !== undefined) this.#noteTurn(successor);
@@ -93,16 +95,17 @@ export class JobFailover {
   }
 
   /**
-   * Whether a peer should get the job: either it has not had its turn, or it no longer reports a failure
-   * because it has restarted or run the job successfully.
+   * Whether a peer should try the failed job. This is true if the peer has not tried the job in this round.
+   * It is also true if the peer no longer reports a failure, because it has restarted or run the job
+   * successfully.
    */
   #deservesTurn(ip: string): boolean {
     return !this.turns.has(ip) || !this.#owner.peerHasFailedJob(ip);
   }
 
   /**
-   * Returns the live peer whose turn was longest ago. The core's default successor could bounce between two
-   * broken nodes and skip a healthy third.
+   * Returns the live peer that was the leader least recently. With the core's default successor, leadership
+   * could bounce between two broken nodes and never reach a healthy third node.
    */
   #successor(election: Election): string | undefined {
     const rank = (ip: string): number =>

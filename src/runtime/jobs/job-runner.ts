@@ -1,5 +1,6 @@
 /*
- * The job runner of a node or group. Jobs start only in `leading`, and leaving it aborts their signals.
+ * The job runner of a node or group. Jobs start only in the `leading` state, and leaving that state aborts
+ * their signals.
  *
  *                   elected              handOver()              jobs ended, or handoverMs
  *   ┌─► following ◄─────────► leading ─────────────► draining ───────────────────────────► transferring
@@ -11,8 +12,8 @@
  *   │     started
  *   └───────────── failed ◄──── stopped by an error, from any state
  *
- * Each `whileLeader` call is a `Job`. It ends when its caller aborts it, the runner stops, or it throws
- * without `retry`.
+ * Each `whileLeader` call is a `Job`. A `Job` ends when its caller aborts it, when the runner stops, or when
+ * its function throws without `retry`.
  *
  *                leading             returns                 leadership ends
  *   ┌─► waiting ────────► running ─┬────────────► returned ────────────────────┐
@@ -23,9 +24,9 @@
  *   │                                                └─ handoverMs ─► hung ────┤
  *   └──────────────────────────────────────────────────────────────────────────┘
  *
- * The runner makes three promises:
- * 1. No overlap. While it drains, the core keeps its lease, so no other node can start a job.
- * 2. No idle leader in silence. A leader starts each job, hands over, or reports a fault (`#supervise`).
+ * The runner gives three guarantees:
+ * 1. No overlap. The core keeps its lease while the jobs drain, so no other node can start a job.
+ * 2. No silently idle leader. A leader starts each job, hands over, or reports a fault (`#supervise`).
  * 3. A failing job does not take the cluster down. The job backs off, not the node (`Job`, `JobFailover`).
  */
 
@@ -64,8 +65,8 @@ type State =
   | { readonly name: 'failed'; readonly error: RaftError };
 
 /**
- * How many faults health lists. It is limited because health is sent over the network, and an outage can
- * affect thousands of schedules.
+ * The maximum number of faults in a health report. The limit is needed because the report is sent over the
+ * network, and an outage can affect thousands of schedules.
  */
 const MAX_LISTED_FAULTS = 100;
 
@@ -78,7 +79,10 @@ interface Call {
   stoppedBy: RaftError | null;
 }
 
-/** Runs jobs while its owner is the leader, and serves the calls that wait for a leader. */
+/**
+ * Runs jobs while its owner (a node or group) is the leader. It also settles the calls that wait for a
+ * leader.
+ */
 export class JobRunner {
   readonly #owner: JobOwner;
   readonly #options: JobRunnerOptions;
@@ -95,7 +99,7 @@ export class JobRunner {
   readonly #leadershipWaiters = new Waiters<void>();
   #state: State = { name: 'following' };
   #cancelTimer: () => void = () => {};
-  /** How often `cancelPending` was called. */
+  /** How many times `cancelPending` has been called. */
   #cancellations = 0;
   #stops = 0;
 
@@ -107,8 +111,8 @@ export class JobRunner {
   }
 
   /**
-   * Whether a handover or stop is in progress. The owner must not act as the leader then, even though it
-   * holds the lease.
+   * Whether a handover or stop is in progress. During that time the owner must not act as the leader, even
+   * though it holds the lease.
    */
   get isHandingOver(): boolean {
     return 'handover' in this.#state;
@@ -132,8 +136,8 @@ export class JobRunner {
   }
 
   /**
-   * Whether a job with `retry` has failed on this node in the current round of failovers (see `Turns`), and
-   * has not run successfully since.
+   * Whether this node has a failed `retry` job that has not succeeded since. The result is true only if this
+   * node has been the leader in the current round of failovers (see `Turns`).
    */
   get hasFailedJob(): boolean {
     for (const job of this.#jobs) if (job.hasFailed) return this.#failover.turns.has(this.#options.ip);
@@ -141,8 +145,8 @@ export class JobRunner {
   }
 
   /**
-   * A counter that changes when the owner begins to stop or to leave its group. All calls made before that
-   * will end.
+   * A counter that changes when the owner begins to stop or to leave its group. Every call that was made
+   * before the counter changed is going to end.
    */
   get generation(): number {
     return this.#cancellations + this.#stops;
@@ -212,15 +216,16 @@ export class JobRunner {
       call.task.close();
     }
     if (error === null) return;
-    // Many programs exit as soon as `whileLeader` rejects, so a job gets time to finish its step.
+    // Give the jobs up to `handoverMs` to end before `whileLeader` rejects, because many programs exit as
+    // soon as it rejects.
     void this.#running.drain(this.#options.handoverMs).then(() => {
       for (const call of calls) call.abandon();
     });
   }
 
   #onElected(term: number): void {
-    // If leadership returns before the reply to the transfer, the handover is over. A handover that is still
-    // waiting for jobs continues, and transfers the new term.
+    // If this node is re-elected before its transfer request is answered, the handover is over. However, a
+    // handover that is still waiting for jobs continues, and then transfers the leadership of the new term.
     if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
     if (!this.#owner.isLeader()) return;
     const leadership = new Leadership(term, () => this.#owner.isLeader());
@@ -241,7 +246,7 @@ export class JobRunner {
       return await transfer();
     } finally {
       // Step down if the transfer failed, because the jobs have been aborted and the leader would be idle. Do
-      // so only when no other transfer is pending, since that one may succeed.
+      // not step down while another transfer is pending, because the other transfer may succeed.
       if (isCurrent() && handover.transfers === 1) await election.stepDown(isCurrent);
       handover.endTransfer();
       if (isCurrent() && handover.transfers === 0) this.#enter({ name: 'following' });
@@ -268,7 +273,10 @@ export class JobRunner {
 
   // ---- Calls of the application
 
-  /** Wraps a call that waits for the jobs, so that a job that makes it does not wait for itself. */
+  /**
+   * Wraps a call that waits for the jobs to end, such as `stop()`. If a job makes the call, the call does not
+   * wait for that job, which would deadlock.
+   */
   exemptCaller<T>(call: Promise<T>): Promise<T> {
     return this.#running.exemptCaller(call);
   }
@@ -311,8 +319,8 @@ export class JobRunner {
   }
 
   /**
-   * Runs a task of another kind, and settles like `whileLeader`. The task must close itself when `signal` is
-   * aborted.
+   * Runs a task other than a `whileLeader` job, such as a schedule, and settles like `whileLeader`. The task
+   * must close itself when `signal` is aborted.
    */
   runTask(signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task): Promise<void> {
     return this.#call(signal, (hooks) => {
@@ -330,7 +338,7 @@ export class JobRunner {
     try {
       if (this.#owner.pendingStart() !== null) await this.#nextStart(signal);
     } catch {
-      return; // Aborted, or the start was called off.
+      return; // The signal was aborted, or the start was cancelled.
     }
     this.#throwIfFailed();
     const task = create({
@@ -357,7 +365,7 @@ export class JobRunner {
 
   /**
    * Waits until a requested start begins. A group may wait twice: for its host to start, and then for the
-   * host to rejoin it.
+   * host to rejoin the group.
    */
   async #nextStart(signal: AbortSignal | undefined): Promise<void> {
     const cancellations = this.#cancellations;
@@ -391,8 +399,8 @@ export class JobRunner {
   // ---- Supervision
 
   /**
-   * Checks the lease and the jobs of a leader. It has its own timer, so that no save or message can delay the
-   * end of the lease.
+   * Checks the lease and the jobs of a leader. The check has its own timer, so that no save or message can
+   * delay aborting the jobs when the lease expires.
    */
   #supervise(): void {
     const election = this.#owner.election();
@@ -407,8 +415,9 @@ export class JobRunner {
       return;
     }
     const { clock, timing } = this.#options;
-    // After a failure, look for a successor at every heartbeat. Otherwise check once per timeout, even on an
-    // infinite lease, which becomes finite when a second voter joins.
+    // After a job failure, look for a successor once per heartbeat interval. Otherwise check once per
+    // election timeout. Keep checking even if the lease is infinite, because the lease becomes finite when a
+    // second voter joins.
     const intervalMs = hasJustFailed ? timing.heartbeatMs : timing.leaderTimeoutMs;
     const waitMs = Math.min(this.#owner.leaseLeftMs(), intervalMs);
     this.#cancelTimer();
@@ -422,8 +431,8 @@ export class JobRunner {
   }
 
   /**
-   * Handles a job that failed without `retry`. It hands over regardless of any cooldown, because the process
-   * is likely to exit when `whileLeader` rejects.
+   * Handles a job that failed without `retry`. Leadership is handed over regardless of any cooldown, because
+   * the process is likely to exit when `whileLeader` rejects.
    */
   async #onFailure(work: JobFunction, { signal }: JobOptions, cause: unknown): Promise<void> {
     this.#failed.add(work, signal, cause);
@@ -431,7 +440,8 @@ export class JobRunner {
     const election = this.#owner.election();
     const handedOver = election?.canTransfer() ? this.#failOver(election) : null;
     this.#onFault();
-    // Do not await the handover from inside another job: each would wait for the other.
+    // Do not await the handover if `whileLeader` was called from inside another job. The handover and the
+    // outer job would wait for each other.
     if (!this.#running.includesCaller) await handedOver;
   }
 

@@ -6,13 +6,15 @@ import { LeaseAbortController } from './lease-signal.js';
 import { isGoodRun } from './turns.js';
 import type { JobFunction, JobOptions, LeaderContext, Task, TaskHooks } from './types.js';
 
-/** The range of the retry backoff, in election timeouts. */
+/** The shortest retry backoff, in election timeouts. */
 const MIN_BACKOFF = 2;
+/** The longest retry backoff, in election timeouts. */
 const MAX_BACKOFF = 20;
 
 /**
- * A retry fault expires after this many backoff periods. A follower cannot clear it by retrying, and
- * balancing would otherwise never give it the group again.
+ * The fault of a failed `retry` job expires after this many backoff periods. A follower does not run the job,
+ * so it cannot clear the fault by retrying. Without the expiry, load balancing would never move the group
+ * back to that follower.
  */
 const FAULT_LIFETIME = 10;
 
@@ -49,7 +51,8 @@ export class Job implements Task {
   #isClosed = false;
   #backoffMs = 0;
   /**
-   * How long the last failed attempt ran. Null until one fails, and again once the job has run successfully.
+   * How long the last failed attempt ran. It is null until an attempt fails, and is reset to null when the
+   * job runs successfully.
    */
   #failedAfterMs: number | null = null;
   #retryFault: { readonly fault: JobFault; readonly expiresAt: number } | null = null;
@@ -64,8 +67,8 @@ export class Job implements Task {
   }
 
   /**
-   * Runs the job once per leadership until it is closed. This loop keeps the async context of the
-   * `whileLeader` call.
+   * Runs the job function each time the owner becomes the leader, until the job is closed. This loop keeps
+   * the async context of the `whileLeader` call.
    */
   async run(): Promise<void> {
     // Listen on a derived signal: Node warns about more than ten listeners, and many jobs may share one
@@ -74,7 +77,8 @@ export class Job implements Task {
     const close = (): void => this.close();
     cancelled?.addEventListener('abort', close);
     try {
-      // The job may refer to the result of `whileLeader`, so let that call return first.
+      // Let `whileLeader` return before the job starts, because the job function may refer to the returned
+      // promise.
       await Promise.resolve();
       while (!this.#isClosed && this.#callerSignal?.aborted !== true) {
         // Do not await between this check and the start of the job, or a handover could begin without waiting
@@ -102,7 +106,10 @@ export class Job implements Task {
     this.#cancelTimer();
   }
 
-  /** Why this job cannot run. A job that is still finishing its last step is not a fault. */
+  /**
+   * Returns the fault that keeps this job from running, or null. A job that is still finishing its last step
+   * is not a fault.
+   */
   fault(isLeader: boolean): JobFault | null {
     const state = this.#state;
     if (this.#isClosed) return null;
@@ -112,16 +119,16 @@ export class Job implements Task {
   }
 
   /**
-   * Whether the job has failed on this node, and has not run successfully since. Unlike a fault, this does
-   * not expire.
+   * Whether the job has failed on this node and has not succeeded since. Unlike the result of `fault()`, this
+   * flag does not expire.
    */
   get hasFailed(): boolean {
     return !this.#isClosed && this.#failedAfterMs !== null;
   }
 
   /**
-   * Whether the job is backing off from a failure during `leadership`, so that no other node has had a turn
-   * since.
+   * Whether the job is backing off after a failure that happened during `leadership`. If so, no other node
+   * has tried the job since the failure.
    */
   hasFailedIn(leadership: LeaderContext): boolean {
     return !this.#isClosed && this.#state.name === 'backoff' && this.#state.failedIn === leadership;
@@ -211,14 +218,14 @@ export class Job implements Task {
     this.#wake();
   }
 
-  /** Sets a timer that lasts until the next transition. */
+  /** Sets a timer. The job's next state change cancels the timer. */
   #after(ms: number, run: () => void): void {
     if (!this.#isClosed) this.#cancelTimer = detached(() => this.#hooks.options.clock.setTimer(run, ms));
   }
 
   async #nextUpdate(): Promise<void> {
     // Do not wait if the job is closed. The preceding lease check runs abort listeners, which may have closed
-    // it.
+    // the job.
     if (this.#isClosed) return;
     await new Promise<void>((resolve) => {
       this.#wake = resolve;

@@ -2,15 +2,15 @@ import { RaftError } from '../../core/errors.js';
 import { detached } from '../async-context.js';
 
 /**
- * An `AbortController` whose signal is refreshed on every read. A paused process resumes in the middle of its
- * job, before any timer could abort an ordinary signal.
+ * An `AbortController` whose signal rechecks, on every read, whether it should be aborted. This is needed
+ * because a paused process resumes in the middle of its job, before any timer could abort an ordinary signal.
  */
 export class LeaseAbortController {
   readonly signal: AbortSignal;
   readonly #controller = new AbortController();
   /**
-   * This flag is set before the signal is aborted, because Deno's `abort()` reads `signal.aborted`, which
-   * must not call `abort` again.
+   * This flag is set before the signal is aborted, because Deno's `abort()` reads `signal.aborted`. That read
+   * must not trigger a second `abort()`.
    */
   #isAborted = false;
 
@@ -55,8 +55,8 @@ function refreshOnRead(signal: AbortSignal, refresh: () => void): AbortSignal {
   return Object.defineProperties(signal, {
     aborted: { get: () => read('aborted') },
     reason: { get: () => read('reason') },
-    // Override this too, because Node's own implementation reads an internal field and would skip the lease
-    // check.
+    // Override `throwIfAborted` too, because Node's own implementation reads an internal field and would skip
+    // the lease check.
     throwIfAborted: {
       value: () => {
         if (signal.aborted) throw signal.reason;

@@ -4,17 +4,20 @@ import type { Clock } from '../clock.js';
 /** One invocation of a job function. */
 interface Invocation {
   /**
-   * How many `stop()`, `resign()` and similar calls the job has pending. While there is one, waiting for the
-   * job would deadlock.
+   * How many `stop()`, `resign()` and similar calls the job has pending. While such a call is pending, a
+   * handover that waited for the job would deadlock.
    */
   handoverCalls: number;
-  /** Set if a handover went ahead without this job. It is called if the job outlives its handover calls. */
+  /**
+   * Set if a handover did not wait for this job. The callback runs if the job is still running after its
+   * `stop()`, `resign()` or similar calls have settled.
+   */
   onOverlap?: (() => void) | undefined;
 }
 
 /**
- * Tracks which job the current code belongs to, and the jobs that enclose it. Browsers cannot track this, so
- * there a job that awaits its own handover blocks it for `handoverMs`.
+ * Tracks which job the current code belongs to, and the jobs that enclose it. Browsers lack async context
+ * tracking. In a browser, a job that awaits its own handover therefore delays the handover by `handoverMs`.
  */
 const callers = createContextStorage<readonly Invocation[]>();
 
@@ -38,7 +41,10 @@ export class RunningJobs {
   readonly #clock: Clock;
   readonly #running = new Set<Invocation>();
   readonly #holds = new Set<object>();
-  /** The pending drains. Each is called whenever a job ends or becomes exempt. */
+  /**
+   * One callback for each pending `drain` or `drainHolds` call. The callbacks run whenever a job ends or is
+   * exempted by `exemptCaller`.
+   */
   readonly #waiters = new Set<() => void>();
 
   constructor(clock: Clock) {
@@ -74,8 +80,8 @@ export class RunningJobs {
   }
 
   /**
-   * Makes a drain wait until the returned function is called. It is for the library's own work, and tracks no
-   * async context.
+   * Makes `drain` wait until the returned function is called. This method is for the library's own work, and
+   * does not track the async context.
    */
   hold(): () => void {
     const hold = {};
@@ -87,8 +93,8 @@ export class RunningJobs {
   }
 
   /**
-   * Until `call` settles, no drain waits for the calling job or its enclosing jobs, even a drain that began
-   * earlier.
+   * Until `call` settles, `drain` does not wait for the calling job or the jobs that enclose it. This also
+   * applies to a `drain` that is already in progress.
    */
   exemptCaller<T>(call: Promise<T>): Promise<T> {
     const exempt = callersAmong(this.#running);
@@ -97,14 +103,15 @@ export class RunningJobs {
     this.#notify();
     return call.finally(() => {
       for (const invocation of exempt) invocation.handoverCalls--;
-      // Check for overlap only after this turn. A job whose last step was this call has ended by then.
+      // Wait one event loop turn before checking whether the job is still running. If this call was the job's
+      // last step, the job will have ended by that time.
       this.#clock.afterMail(() => this.#reportOverlap(exempt));
     });
   }
 
   /**
-   * Records that a handover has skipped the exempt jobs. Calls `onOverlap` for each one that keeps running
-   * after its call.
+   * Records that a handover did not wait for the jobs that `exemptCaller` has exempted. `onOverlap` is called
+   * for each such job that keeps running after its call has settled.
    */
   skipExempt(onOverlap: () => void): void {
     for (const invocation of this.#running)
@@ -116,7 +123,7 @@ export class RunningJobs {
     return this.#waitFor(() => this.isDrained, timeoutMs);
   }
 
-  /** Like `drain`, for the library's own work only. */
+  /** Like `drain`, but waits only for the library's own work (see `hold`). */
   drainHolds(timeoutMs: number): Promise<boolean> {
     return this.#waitFor(() => this.#holds.size === 0, timeoutMs);
   }

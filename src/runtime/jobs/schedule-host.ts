@@ -32,11 +32,11 @@ export interface Scheduling {
   readonly runTask: (signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task) => Promise<void>;
   /** See `JobRunner.generation`. */
   readonly generation: () => number;
-  /** Writes a line about a schedule to the logger; undefined if there is none. */
+  /** Writes a line about a schedule to the logger. It is undefined if there is no logger. */
   readonly log: ScheduleLog | undefined;
-  /** Keeps apart the schedules of groups that share a host. */
+  /** A prefix for schedule names, so that the schedules of different groups on one host do not collide. */
   readonly namePrefix?: string;
   readonly hasRegistry?: boolean;
-  /** The record that holds a replica's lease, and therefore cannot hold schedules. */
+  /** The record that stores a replica's lease. Schedules cannot be stored in the same record. */
   readonly leaseRecord?: object;
 }

@@ -4,8 +4,8 @@ import type { Timing } from '../../core/timing.js';
 const GOOD_RUN = 20;
 
 /**
- * After a failure, a run must also last twice as long as the failed one to count as successful. This constant
- * caps that time.
+ * After a failure, a run must also last twice as long as the failed run to count as successful. This constant
+ * caps the required duration.
  */
 const MAX_SLOW_FAILURE_MS = 600_000;
 
@@ -18,8 +18,8 @@ export function isGoodRun(ms: number, failedAfterMs: number, { leaderTimeoutMs }
 }
 
 /**
- * A failing job moves from node to node in rounds, in which each node gets one turn. This tracks the nodes
- * that have had theirs.
+ * Tracks which nodes have tried a failing job in the current round. A failing job moves from node to node in
+ * rounds, and each node gets one turn as the leader per round.
  */
 export class Turns {
   readonly #self: string;
@@ -38,8 +38,8 @@ export class Turns {
   }
 
   /**
-   * Records a new leader's turn. If the previous leader was a peer that led for long, it may have run the job
-   * successfully, so a new round begins.
+   * Records that a new leader has had its turn in this round. A new round begins if the previous leader was a
+   * peer that led long enough to have run the job successfully.
    */
   onLeader(ip: string, now: number): void {
     const previous = this.#current;

@@ -28,9 +28,10 @@ export interface WaitOptions {
 export interface JobOptions extends WaitOptions {
   /**
    * Whether to run the job again after it throws. Either way, leadership is handed over so that every node
-   * gets a turn. With `false`, `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`) reports
-   * the failure, and this node does not run the job for 2 election timeouts, doubling with each failure up to 20.
-   * The node can still lead and run its other jobs during that backoff.
+   * can try the job. With `false`, `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`)
+   * reports the failure, and this node backs off before it runs the job again. The backoff starts at 2
+   * election timeouts and doubles with each failure, up to 20 election timeouts. The node can still lead and
+   * run its other jobs during that backoff.
    *
    * @default false
    */
@@ -41,7 +42,7 @@ export type JobFunction = (context: LeaderContext) => unknown;
 
 export type JobRunnerOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'clock' | 'handoverMs' | 'timing'>;
 
-/** The running election, as far as a `JobRunner` needs it. */
+/** The operations that a `JobRunner` needs from a running core. */
 export interface Election {
   readonly term: number;
   /** Whether the lease is valid right now. Unlike `JobOwner.isLeader`, it stays true during a handover. */
@@ -53,29 +54,32 @@ export interface Election {
   /** Gives up leadership without waiting for jobs, preferably to `to`. */
   transfer(to?: string): Promise<unknown>;
   /**
-   * Steps down if this node still leads. `isWanted` is checked just before, because a save can delay the
-   * call.
+   * Steps down if this node still leads. A save in progress can delay this, so `isWanted` is checked
+   * immediately before the node steps down.
    */
   stepDown(isWanted: () => boolean): Promise<void>;
 }
 
 /** The node or group that a `JobRunner` belongs to. */
 export interface JobOwner {
-  /** How messages name the owner, if not by its node id. */
+  /** The owner's name in messages. It defaults to the node id. */
   label?(): string;
   /** Returns null while the owner is stopped. */
   election(): Election | null;
-  /** Whether it may act as the leader right now. If not, it calls `JobRunner.onLeadershipLost`. */
+  /**
+   * Whether the owner may act as the leader right now. If not, this method also calls
+   * `JobRunner.onLeadershipLost`.
+   */
   isLeader(): boolean;
   leaseLeftMs(): number;
   /**
-   * Returns the waiters for a start that was requested but has not begun, or null. Calls made in that time
-   * wait for that start.
+   * Returns the waiters for a start that was requested but has not begun, or null. Calls such as
+   * `whileLeader` use the waiters to wait until the start begins.
    */
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` is known to have a job fault. */
   peerHasFault?(ip: string): boolean;
-  /** Whether the peer `ip` reports that the last attempt of a job with `retry` failed there. */
+  /** Whether the peer `ip` reports that its last attempt to run a `retry` job failed. */
   peerHasFailedJob(ip: string): boolean;
   /** Called when `JobRunner.faults` may have a new entry. */
   onFault?(): void;
@@ -96,8 +100,8 @@ export interface Task {
    */
   fault(isLeader: boolean): JobFault | null;
   /**
-   * Returns a late or lost run, if any. It appears only in health, because the task emits its own warning,
-   * and it never causes a failover.
+   * Returns a fault for a scheduled run that is late or lost, or null. This fault never causes a failover. It
+   * appears only in the health report, because the task emits its own warning.
    */
   runFault?(): JobFault | null;
 }

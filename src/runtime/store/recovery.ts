@@ -6,8 +6,8 @@ import { Datums } from '../../core/registry/datums.js';
 import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
 
 /**
- * An upper bound on the changes that this store may have missed: ten thousand per second for three years. It
- * is used if the clock is behind.
+ * An upper bound on the changes that this store may have missed: ten thousand per second for three years.
+ * Recovery adds this number to a counter if the wall clock is not ahead of the counter.
  */
 const MISSED = 2 ** 40;
 
@@ -22,9 +22,9 @@ export interface Recovery {
  * Makes `ip` the only member after a permanent loss of quorum (section 4). All its data is treated as
  * committed, because any of it may have been acknowledged.
  *
- * The term, revision and timestamps are raised above any that a lost node or an earlier recovery could have
- * used. They derive from the wall clock, since no cluster sustains an election per millisecond or a write per
- * microsecond.
+ * The term, revision and timestamps are raised above any value that a lost node or an earlier recovery could
+ * have used. The new values come from the wall clock. That is high enough, because no cluster sustains an
+ * election per millisecond or a write per microsecond.
  */
 export function recover(
   ip: string,
@@ -33,15 +33,15 @@ export function recover(
   data?: StoredData,
 ): Recovery {
   const state = { term: beyond(term, now), voteFor: ip, promisedMs };
-  // Only a node with a registry becomes a learner, so this one has a registry even if it has received no data
-  // yet.
+  // A stored `learner` field proves that this node has a registry, even if it has received no data yet. Only
+  // a node with a registry becomes a learner.
   const held = data ?? (learner === undefined ? undefined : NO_DATA);
   return held === undefined ? { state } : { state, base: rewritten(ip, state.term, now * 1_000, held) };
 }
 
 /**
- * Returns a number above any value that the counter can have on a lost node, whether it started at 0 or at an
- * earlier recovery.
+ * Returns a number above any value that a counter (a term, sequence number or timestamp) can have on a lost
+ * node. This is true whether the counter started at 0 or was raised by an earlier recovery.
  */
 function beyond(known: number, now: number): number {
   return known < now ? now : known + MISSED;

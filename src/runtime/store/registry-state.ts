@@ -18,7 +18,7 @@ interface OwnBase extends Base {
   readonly datums: Map<string, StoredDatum>;
 }
 
-/** Changes whose map the store may keep and modify. */
+/** A copy of `DataChanges` that the store owns, so the store may keep and modify the snapshot's map. */
 export interface OwnChanges extends DataChanges {
   readonly base?: OwnBase;
 }
@@ -90,7 +90,9 @@ export class RegistryState {
     return { base: { ...this.#base, datums: new Map(this.#base.datums) }, tail: [...this.#tail] };
   }
 
-  /** A non-blocking `copy`. The data must not change until it resolves. */
+  /**
+   * Like `copy`, but yields to the event loop. The data must not change until the returned promise resolves.
+   */
   async copyIncrementally(turn: () => Promise<unknown>): Promise<StoredData> {
     return (await copyIncrementally({ base: this.#base, tail: this.#tail }, turn)).stored;
   }
@@ -111,7 +113,7 @@ export class RegistryState {
     return data;
   }
 
-  /** Applies the log up to `seq` to the snapshot. While frozen, this is deferred until `thaw`. */
+  /** Applies the log up to `seq` to the snapshot. After `freeze`, the work is deferred until `thaw`. */
   fold(seq: number): void {
     this.#committedSeq = Math.max(this.#committedSeq, Math.min(seq, this.#lastSeq));
     if (this.#isFrozen) return;
@@ -119,7 +121,10 @@ export class RegistryState {
     for (const batch of this.#tail.splice(0, count)) this.#foldBatch(batch);
   }
 
-  /** Returns a view that stays unchanged until `thaw`, which avoids copying a large map. */
+  /**
+   * Returns a view of the data that stays unchanged until `thaw` is called. Unlike `copy`, this does not copy
+   * the snapshot's map, which can be large.
+   */
   freeze(): StoredData {
     this.#isFrozen = true;
     return { base: this.#base, tail: [...this.#tail] };
