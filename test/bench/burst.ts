@@ -1,5 +1,5 @@
-// Measures thousands of schedules in the registry that are due at the same moment. They first fire on time,
-// and then catch up after all nodes were stopped.
+// Measures thousands of schedules that are stored in the registry and are due at the same moment. In the
+// first run, the schedules fire on time. In the second run, they catch up after all nodes were stopped.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';

@@ -52,8 +52,8 @@ async function measureLeadership(services: readonly Service[], clients: number):
   await delay(Number(values.seconds) * 1_000);
   await Promise.all(loads.map((load) => load.stop()));
   const stats = await Promise.all(services.map(({ process }) => process.ask('takeStats')));
-  // A service is inside a handler nearly all the time, so the share of requests that it handled as leader
-  // equals the share of time that it led.
+  // A service spends nearly all of its time in request handlers. The fraction of requests that it handled as
+  // leader therefore equals the fraction of time that it was the leader.
   const share = stats.reduce((sum, { asLeader, requests }) => sum + asLeader / requests, 0);
   const changes = stats.reduce((sum, { leaderships }) => sum + leaderships, 0);
   const warnings = [...new Set(stats.flatMap((each) => each.warnings))].join(' ') || 'none';
@@ -63,8 +63,8 @@ async function measureLeadership(services: readonly Service[], clients: number):
 }
 
 /**
- * Compares the throughput of the leader, with its job running, to that of the same program without raftbeat.
- * Short alternating rounds cancel out machine noise.
+ * Compares the leader's throughput, while its job runs, with the throughput of the same program without
+ * raftbeat. Short alternating rounds cancel out machine noise.
  */
 async function measureThroughput(leader: Service): Promise<void> {
   const plain = await startService(null);

@@ -7,7 +7,7 @@ export function version(): string | null {
   return status === 0 ? (stdout.match(/etcd Version: (\S+)/)?.[1] ?? null) : null;
 }
 
-/** Each etcd member's address for clients, and its address for the other members. */
+/** The addresses of the etcd members. Each member has one address for clients and one for its peers. */
 export interface EtcdUrls {
   readonly clients: readonly string[];
   readonly peers: readonly string[];

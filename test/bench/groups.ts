@@ -66,7 +66,10 @@ async function heapOfNone(): Promise<number> {
   return heapBytes;
 }
 
-/** Waits until every host in `asked` knows a leader other than `gone` for every group. */
+/**
+ * Waits until every host in `asked` knows a leader for every group. The host `gone` does not count as a
+ * leader.
+ */
 async function allLed(asked: readonly string[], since: number, gone?: string): Promise<number> {
   for (;;) {
     const looks = await Promise.all(asked.map((ip) => hostOf(ip).ask('look')));

@@ -1,5 +1,6 @@
-// Measures the throughput and allocations of each steady-state core input, in small and large clusters,
-// against liferaft. Also measures the heap size of an idle core.
+// Measures the throughput and allocations of each input that the core handles in a stable cluster. It covers
+// small and large clusters, and compares the results with liferaft. Also measures the heap size of an idle
+// core.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';

@@ -37,8 +37,8 @@ function newNode(store: RaftStore): RaftNode {
 }
 
 /**
- * Measures the cost of listeners by alternating between two single-node clusters. Both are in memory, so that
- * I/O does not hide that cost.
+ * Measures the cost of listeners by alternating between two single-node clusters. Both clusters use in-memory
+ * stores, so that I/O does not hide the cost of the listeners.
  */
 async function listening(rounds: number): Promise<object> {
   const [plain, heard] = [newNode(new MemoryStore()), newNode(new MemoryStore())];

@@ -50,8 +50,8 @@ try {
   for (const service of services) {
     await cpuPerRequest(service, 500);
     await sleep(100);
-    // Force a full garbage collection. Every long-lived service has had one, but these short-lived processes
-    // would differ by chance.
+    // Force a full garbage collection, which every long-lived service has been through. Otherwise, some of
+    // these short-lived processes would have had one by chance and others would not.
     await ask(service, 'collect');
     await cpuPerRequest(service, 2_000);
   }

@@ -22,10 +22,10 @@ export interface Result {
    */
   readonly lastStartMs: number;
   /**
-   * The median duration of a `schedule` call, first when all calls share a cron expression, and then when
-   * each call has a new one.
+   * The median duration of a `schedule` call when all calls use the same cron expression.
    */
   readonly registrationMs: number;
+  /** The median duration of a `schedule` call when each call has a new cron expression. */
   readonly validationMs: number;
 }
 

@@ -50,7 +50,7 @@ function overTcp(): () => void {
 }
 
 async function overWebSockets(): Promise<() => void> {
-  // Imported lazily, to keep it out of the other variants' memory figures.
+  // Import `ws` lazily, so that it does not add to the memory usage of the other variants.
   const { WebSocket, WebSocketServer } = await import('ws');
   new WebSocketServer({ host, port: Number(port) }).on('connection', (socket) =>
     socket.on('message', (data) => socket.send(answerTo(`${data}`))),

@@ -23,7 +23,7 @@ export interface Candidate {
   readonly timeoutMs: number;
   /** Starts the processes and waits for a leader. */
   start(): Promise<void>;
-  /** Kills the leader at a random moment, waits for the failover, and restarts it. */
+  /** Kills the leader at a random moment, waits for the failover, and restarts the killed process. */
   kill(): Promise<Failover>;
   /** Performs a graceful handover, if the system supports one. */
   resign?(): Promise<Failover>;

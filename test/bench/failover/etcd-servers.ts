@@ -74,7 +74,10 @@ export class EtcdServers implements Candidate {
     return startEtcd(this.#directory, at, this.#urls.clients, this.#urls.peers);
   }
 
-  /** Polls until the members at `places` know a leader and `holds` is true. Returns their statuses. */
+  /**
+   * Polls the members whose indexes are in `places` until each one knows a leader and has a status that
+   * satisfies `holds`. If `any` is true, one such member is enough. Returns the matching statuses.
+   */
   async #agreed(
     places: Iterable<number>,
     holds: (status: Status) => boolean,

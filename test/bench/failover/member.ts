@@ -11,7 +11,10 @@ export interface Program {
    */
   readonly isReady?: () => Promise<unknown>;
   readonly resign?: () => Promise<unknown>;
-  /** Reports each new leader with an increasing term. Omit if followers are not notified. */
+  /**
+   * Registers a callback that receives the term of each new leader. Terms must increase. Omit this function
+   * if the library does not notify followers.
+   */
   readonly onLeader?: (heard: (term: number) => void) => void;
   /** Returns message statistics, if they are collected. */
   readonly told?: () => Told;
@@ -21,8 +24,9 @@ export interface Program {
 export interface Told {
   /** The number of heartbeats. */
   readonly beats: number;
-  /** The size of the last heartbeat and its reply, without transport overhead. */
+  /** The size of the last heartbeat, without transport overhead. */
   readonly beatBytes: number;
+  /** The size of the reply to the last heartbeat, without transport overhead. */
   readonly answerBytes: number;
 }
 
@@ -61,10 +65,13 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
       await resign?.();
       return at;
     },
-    /** Resolves with the time at which this process became the leader, waiting for a time later than `at`. */
+    /**
+     * Waits until this process has become the leader at a time later than `at`, and resolves with that time.
+     */
     leadsAfter: (at: number): Promise<number> => beliefs.beginsAfter(at),
     /**
-     * Resolves when this process learns of a leader after `at`, or with null if followers are not notified.
+     * Waits until this process has learned of a leader at a time later than `at`. Resolves with null if the
+     * library does not notify followers.
      */
     knowsAfter: async (at: number): Promise<Heard | null> =>
       onLeader === undefined ? null : leaders.after(at),

@@ -33,7 +33,7 @@ export interface ProcessesOptions {
   /** The number of processes. @default 3 */
   readonly count?: number;
   readonly options?: object;
-  /** Starts the coordination service and returns additions to `options`. */
+  /** Starts the coordination service. The result includes extra settings that are added to `options`. */
   readonly service?: () => Promise<Service>;
   readonly resigns?: boolean;
   /** Command-line options for `node`. */

@@ -30,8 +30,8 @@ const led = new Map<string, number>();
 let leaderless = Number(count);
 let allLedAt = Number.NaN;
 /**
- * Updates a host's count of led groups. The counts come from events, because polling each group would wake
- * the idle ones.
+ * Updates the number of groups that a host leads. The counts come from events, because polling would wake
+ * idle groups.
  */
 const counts = (ip: string, by: number): void => {
   led.set(ip, (led.get(ip) ?? 0) + by);

@@ -80,7 +80,10 @@ function acknowledgements(members: Membership): Case {
   return { name: 'receivedBeatReply', run };
 }
 
-/** Measures ticks that each send a heartbeat. The lease is long enough not to expire during a round. */
+/**
+ * Measures calls of `tick`, each of which sends a heartbeat. The lease is long enough not to expire during a
+ * round.
+ */
 function beatTicks(members: Membership): Case {
   const timing = resolveTiming({
     heartbeatMs: HEARTBEAT_MS,

@@ -18,7 +18,7 @@ export function snapshot(ip: string, state: PeerSnapshot['state'], term: number 
   return { ip, voteFor, term, leaderDueMs: 540.5, heartbeatDueMs: 100.25, state };
 }
 
-/** Returns a core that has `voteFor` stored and can vote at `READY_AT`. */
+/** Returns a core whose stored vote is `voteFor`. The core can vote at the time `READY_AT`. */
 export function started(members: Membership, voteFor: string | null, timing: Timing = TIMING): RaftCore {
   const peers = new RaftPeerSet({ local: members.ips[0] as string, members });
   const stored = { term: TERM, voteFor, promisedMs: 0 };

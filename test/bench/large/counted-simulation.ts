@@ -42,7 +42,8 @@ class CountingChecker extends InvariantChecker {
 
   /**
    * Checks for split brain only while two processes are in the LEADER state. The check visits every node, and
-   * the leader runs one task per reply, so checking after each task would make a heartbeat round quadratic.
+   * the leader runs one task per reply. Checking after every task would therefore make the cost of a
+   * heartbeat round quadratic in the number of nodes.
    */
   override afterTask(process: Process): void {
     this.#leaders.add(process);
@@ -114,9 +115,9 @@ export class CountedSimulation extends Simulation {
   }
 
   /**
-   * Whether all running nodes agree on an active leader in a term above `term`. This is called after every
-   * event, so it looks for the leader only among the voters, and first rechecks the node that disagreed last
-   * time.
+   * Whether all running nodes agree on an active leader in a term above `term`. This method runs after every
+   * event, so it must be fast. It looks for the leader only among the voters, and it starts with the node
+   * that disagreed in the previous call.
    */
   hasLeaderAboveTerm(term: number): boolean {
     const leading = this.#voters.find(({ process }) => process?.node?.state === 'LEADER');

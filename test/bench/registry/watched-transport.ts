@@ -3,9 +3,9 @@ import { HttpTransport } from 'raftbeat/http';
 
 /** Statistics of incoming requests. */
 export interface Traffic {
-  /** The JSON size of the largest heartbeat without batches. */
+  /** The JSON size of the largest heartbeat that carried no batches of registry writes. */
   readonly beatBytes: number;
-  /** The number of heartbeats that carried batches. */
+  /** The number of heartbeats that carried batches of registry writes. */
   readonly dataBeats: number;
 }
 

@@ -20,7 +20,7 @@ export interface Side {
   end(): Promise<void>;
 }
 
-/** etcd's default heartbeat interval. The timeout does not affect idle cost. */
+/** raftbeat runs with etcd's default heartbeat interval. The election timeout does not affect idle cost. */
 const RAFTBEAT = { heartbeatMs: 100, leaderTimeoutMs: 1_000 };
 const LIFERAFT = { heartbeat: '100 ms', 'election min': '500 ms', 'election max': '1000 ms' };
 

@@ -9,7 +9,7 @@ export interface Socket {
   readonly bytesSent: number;
 }
 
-/** Lists the open sockets of `pids`. A connection between two of them appears twice. */
+/** Lists the open sockets of `pids`. A connection between two of these processes appears twice. */
 export function socketsOf(pids: readonly number[]): readonly Socket[] {
   const { stdout } = spawnSync('ss', ['--tcp', '--info', '--processes', '-HnO'], { encoding: 'utf8' });
   const own = new Set(pids);
@@ -40,8 +40,8 @@ function nameOf({ pid, local, remote }: Socket): string {
 }
 
 /**
- * Counts the connections between the processes. Returns the total, and the most that one process has opened
- * to another.
+ * Counts the connections between the processes. Returns the total, and the largest number of connections that
+ * one process has opened to another.
  */
 export function connections(sockets: readonly Socket[]): { readonly all: number; readonly most: number } {
   const owners = new Map(sockets.map(({ local, pid }) => [local, pid]));

@@ -9,7 +9,7 @@ const { simulate } = require('raftbeat/testing');
 jest.setTimeout(60_000);
 afterEach(() => jest.useRealTimers());
 
-test('fromEnv() creates a store, keeps its data, and aborts a job without an error', async () => {
+test('a node from fromEnv() aborts its job on stop() without an error, and keeps its data across a restart', async () => {
   process.env.RAFTBEAT_DATA_DIR = mkdtempSync('data-');
   const errors = [];
   const raft = fromEnv({ registry: true })
@@ -30,7 +30,7 @@ test('fromEnv() creates a store, keeps its data, and aborts a job without an err
   expect(errors).toEqual([]);
 });
 
-test('a schedule fails over on fake timers', async () => {
+test('a schedule fails over to another node while timers are faked', async () => {
   jest.useFakeTimers();
   const network = new MemoryNetwork();
   const members = ['a', 'b', 'c'];
@@ -53,7 +53,7 @@ test('a schedule fails over on fake timers', async () => {
   await stopped;
 });
 
-test('the simulator runs', async () => {
+test('the simulator runs under Jest', async () => {
   const { elections, violations } = await simulate({ seed: 7, peers: 3, hours: 0.002, registry: true });
   expect([elections > 0, violations]).toEqual([true, []]);
 });

@@ -56,7 +56,7 @@ test('Jest finds no open handles after the e2e test', async () => {
   expect(output).not.toContain('open handle');
 });
 
-test("the built service logs through Nest's Logger, and hands its schedule over at SIGTERM", async () => {
+test("the built service logs through Nest's Logger, and hands its schedule over to another instance on SIGTERM", async () => {
   await project.exec('npm', 'run', 'build');
   const instances = await project.startCluster([process.execPath, 'dist/main.js'], {
     JEST_WORKER_ID: '1',

@@ -48,13 +48,13 @@ describe.each([
   // Run the binary directly, because the launcher in .bin would receive the signals instead of Deno.
   ['Deno', [`${project.root}/node_modules/deno/deno`, 'run', '--allow-all']],
 ])('on %s', (_, runtime) => {
-  test('import and require load the same copy of every subpath', async () => {
+  test('`import` and `require` load the same copy of every package entry point', async () => {
     const run = project.start([...runtime, 'one-copy.mjs']);
     expect([await run.ends(), run.stdout], run.output).toEqual([0, 'one copy\n']);
   });
 
   test.each(['SIGTERM', 'SIGKILL'] as const)(
-    "the README's program moves the job after %s",
+    "the README's program fails its job over to another node when the leader receives %s",
     async (signal) => {
       const [leader, others] = await splitBy(await project.startCluster([...runtime, 'leader.mjs']), JOB);
       leader.run.signal(signal);

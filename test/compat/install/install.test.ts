@@ -20,8 +20,8 @@ async function run(cwd: string, command: string, ...args: string[]): Promise<str
 }
 
 /**
- * On Windows, `npm` is a batch file that only a shell can start, so prefer the script that is running the
- * tests.
+ * On Windows, `npm` is a batch file that only a shell can start. This function therefore prefers the npm
+ * script file that is running the tests.
  */
 function npm(cwd: string, ...args: string[]): Promise<string> {
   const script = process.env['npm_execpath'];
@@ -96,8 +96,8 @@ test.runIf(await isInstalled('git'))('installs from a git URL and elects a leade
 });
 
 test('works with the lowest supported version of each optional peer dependency', async () => {
-  // The peer range allows any version of croner, so its lowest supported version is given here.
-  // raftbeat/schedule checks it at run time.
+  // The `peerDependencies` range allows any version of croner, so the lowest supported version is given here.
+  // raftbeat/schedule checks croner's version at run time.
   const lowest = Object.entries<string>({ ...peerDependencies, croner: '11.0.1' }).map(
     ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
   );

@@ -1,6 +1,7 @@
 /**
- * An emulated Nacos peer: `original.ts IP MEMBERS FILE`. It wraps the trace replay model in Nacos's HTTP API
- * (with Tomcat's 8 KB header limit), lock and storage. Its clock runs at ten times normal speed.
+ * An emulated Nacos peer: `original.ts IP MEMBERS FILE`. It runs the model of Nacos from the trace replay
+ * tests, and adds Nacos's HTTP API (with Tomcat's 8 KB header limit), lock and storage. Its clock runs at ten
+ * times normal speed.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -118,8 +119,8 @@ function bodyOf({ what, peer, about }: Sent): RequestInit {
 }
 
 /**
- * Handles a client's write. The leader applies it and waits for a quorum, and a follower forwards it to the
- * leader.
+ * Handles a client's write. A leader applies the write and waits for a quorum. A follower forwards the write
+ * to the leader.
  */
 async function change(method: 'POST' | 'DELETE', key: string, value: string | null): Promise<void> {
   const { leader } = world;
@@ -221,7 +222,8 @@ const formatDatum = ({ key, timestamp, value }: Datum): string =>
   `{"key":${JSON.stringify(key)},"timestamp":${timestamp},"value":${value}}`;
 
 /**
- * Encodes a peer. Like a restarted Nacos peer, one that has not voted yet sends an empty string as `voteFor`.
+ * Encodes a peer. If the peer has not voted yet, `voteFor` is an empty string, which is what a restarted
+ * Nacos peer sends.
  */
 const formatPeer = (peer: PeerSnapshot | null): string =>
   JSON.stringify({ ...peer, voteFor: peer?.voteFor ?? '' });

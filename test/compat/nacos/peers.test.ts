@@ -5,7 +5,7 @@ import { Publishers } from './publishers.js';
 /** Each publish adds 100 to the term. An election adds 1, which a Nacos peer that was down may miss. */
 const TERM_STEP = 100;
 
-/** Returns realistically long keys. A request for 50 of them exceeds Tomcat's URL limit. */
+/** Returns realistically long keys. A request for 50 such keys exceeds Tomcat's URL limit. */
 const longNames = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => META + `${at}-`.padEnd(120, 'long.name.'));
 

@@ -3,7 +3,7 @@ import { META, type MixedCluster } from './cluster.js';
 
 const PUBLISHERS = 10;
 
-/** Concurrent writers that publish through one leader until it fails. */
+/** Concurrent writers that publish through one leader until that leader fails. */
 export class Publishers {
   readonly acknowledged: string[] = [];
   /** Resolves when every writer has failed. */

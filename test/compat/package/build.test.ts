@@ -9,7 +9,7 @@ const { external, output } = vi.mocked(build).mock.lastCall![0] as unknown as {
   output: { codeSplitting: { groups: { name: string; test: RegExp }[] } };
 };
 
-test('the build leaves only Node modules and declared dependencies external', () => {
+test('the build bundles everything except Node built-in modules and declared dependencies', () => {
   const packages = ['node:fs', 'debug', '@opentelemetry/api'];
   const files = ['./a.js', '/src/a.ts', 'C:\\src\\a.ts', 'C:/src/a.ts', '\\\\server\\src\\a.ts'];
   expect([...packages, ...files].filter(external)).toEqual(packages);

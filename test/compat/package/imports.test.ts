@@ -61,7 +61,7 @@ test('./broadcast imports no Node modules, so that it works in browsers', async 
   expect(outputFiles).toHaveLength(1);
 });
 
-test('a package that only some imports need is an optional peer dependency', () => {
+test('a package that only some entry points need is an optional peer dependency', () => {
   const optional = Object.values(OPTIONAL).flat().sort();
   expect(Object.keys(peerDependencies).sort()).toEqual(optional);
   expect(peerDependenciesMeta).toEqual(

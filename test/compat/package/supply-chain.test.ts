@@ -53,7 +53,7 @@ test('a release audits the dependencies before packing', () => {
   expect(runs.indexOf('npm audit --omit=dev')).toBeLessThan(runs.indexOf('npm pack'));
 });
 
-test('the publish job runs no dev dependencies, and every action is pinned', () => {
+test('the CI publish job runs no dev dependencies, and every GitHub action is pinned', () => {
   const { permissions, jobs } = parse(read('.github/workflows/release.yml'));
   expect(permissions).toEqual({});
   expect(jobs.pack.permissions).toEqual({ contents: 'read' });

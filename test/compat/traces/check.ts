@@ -17,19 +17,19 @@ export interface Report {
   explained: number;
   unexplained: number;
   /**
-   * How many of the identical or explained steps saved a term or vote, which Nacos does not do (deviation
-   * D4).
+   * The number of steps, among those counted in `identical` or `explained`, in which raftbeat saved a term or
+   * vote. Nacos does not save them (deviation D4).
    */
   saves: number;
   readonly byRule: Map<Rule, number>;
-  /** Descriptions of the unexplained steps. */
+  /** Descriptions of the steps that differ from the recording in a way that no known deviation explains. */
   readonly mismatches: string[];
 }
 
 /** A model of Nacos with the given deviations applied. */
 export type Model = typeof expect;
 
-/** Replays all steps of `scenarios`, each from the recorded state before it. */
+/** Replays all steps of `scenarios`. Each step starts from the state that was recorded before that step. */
 export function check(scenarios: readonly Scenario[], model: Model = expect): Report {
   const report: Report = {
     steps: 0,

@@ -2,28 +2,30 @@ import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import type { DatumKey, NacosValue, PeerSnapshot } from 'raftbeat';
 
-/** The recorded fields of a peer. Its ip is the key under which they are stored. */
+/**
+ * The recorded fields of a peer. `ip` is omitted, because recordings use it as the key of the peer's entry.
+ */
 export type PeerFields = Omit<PeerSnapshot, 'ip'>;
 
 /**
- * The recorded state of a Nacos peer. `leaderIsMapEntry` says whether `leader` and its entry in `peers` were
- * the same Java object.
+ * The recorded state of a Nacos peer.
  */
 export interface RecordedState {
   readonly leader: PeerSnapshot | null;
+  /** Whether `leader` and its entry in `peers` were the same Java object. */
   readonly leaderIsMapEntry?: boolean;
   readonly peers: Readonly<Record<string, PeerFields>>;
   readonly datums?: Readonly<Record<string, RecordedDatum>>;
 }
 
-/** A datum in a recorded state. Its value is abbreviated to a mark; see `Marked`. */
+/** A datum in a recorded state. Its value is abbreviated; see `Marked`. */
 export interface RecordedDatum {
   readonly timestamp: number;
   readonly value: string;
 }
 
 /**
- * A recorded request, with datum values abbreviated to marks (see `Marked`). A synchronous request has no id.
+ * A recorded request, with abbreviated datum values (see `Marked`). A synchronous request has no id.
  */
 export interface RecordedRequest {
   readonly id?: number;

@@ -12,7 +12,7 @@ export interface Marked {
   readonly value: string | null;
 }
 
-/** Abbreviates a value to the mark that a recording would contain. */
+/** Abbreviates a value in the same way as the recordings do (see `Marked`). */
 export function markOf(key: string, value: NacosValue | string | null | undefined): string | null {
   if (value === null || value === undefined || typeof value === 'string') return value ?? null;
   if (!isInstanceListKey(key)) return `S:${value['token']}`;
@@ -20,7 +20,7 @@ export function markOf(key: string, value: NacosValue | string | null | undefine
   return `I:${instances.map(({ ip }) => ip)}`;
 }
 
-/** Returns a datum with a mark instead of its value. */
+/** Returns a datum with its value abbreviated, as in the recordings. */
 export function marked({
   key,
   timestamp,

@@ -77,7 +77,8 @@ export class OriginalDatums {
   }
 
   /**
-   * Fetches the heartbeat's keys that are missing or stale here, and deletes the keys that it does not list.
+   * Fetches each key that the heartbeat lists and that is missing or stale locally. Deletes each local key
+   * that the heartbeat does not list.
    */
   receivedBeat(remote: string, beat: readonly DatumKey[]): void {
     const { datums, sendBeatOnly } = this.#world;
@@ -95,7 +96,7 @@ export class OriginalDatums {
       if (!isKnown) batch.push(key);
       if (batch.length === 0 || (batch.length < BATCH_KEYS && !isLast)) continue;
       this.#host.send(remote, 'datums', null, [...batch]);
-      // Nacos clears the batch after sending it, so a send that throws leaves it in place.
+      // Nacos clears the batch only after a send. If the send throws, the keys stay in the batch.
       const isKept = this.#host.step.transport?.[remote] === 'throw' && !this.#host.rule('throw');
       if (!isKept) batch = [];
     }
@@ -232,7 +233,7 @@ export class OriginalDatums {
 
   // ---- Requests
 
-  /** Whether another peer is the leader. Nacos throws if there is none. */
+  /** Whether another peer is the leader. Nacos throws if there is no leader. */
   #isLeaderRemote(): boolean {
     const { leader, local } = this.#world;
     if (leader === null) throw new Thrown(ANY_TEXT);
@@ -247,8 +248,8 @@ export class OriginalDatums {
   }
 
   /**
-   * Returns the `source` field of a commit or delete request. Nacos 1.3.2 serializes it before applying the
-   * change, and 1.2.1 afterwards.
+   * Returns the `source` field of a commit or delete request. Nacos 1.3.2 serializes the field before it
+   * applies the change. Nacos 1.2.1 serializes the field afterwards.
    */
   #sourceOf(local: WorldPeer, before: PeerSnapshot): PeerSnapshot {
     const isBefore = this.#world.version === '1.3.2' && !this.#host.rule('version');

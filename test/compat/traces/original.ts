@@ -32,10 +32,11 @@ const LEADER_TIMEOUT_MS = 15_000;
 export interface Expectation {
   readonly outcome: Outcome;
   /**
-   * For each peer that this step asked for its state, the entry that the Nacos callback holds a reference to.
+   * The peers whose state this step requested. Each maps to the peer object that Nacos's reply callback
+   * captured.
    */
   readonly asked: ReadonlyMap<string, WorldPeer>;
-  /** The peer objects that the Nacos callback of a datum fetch holds references to. */
+  /** The peer objects that Nacos's reply callback for a datum fetch captured. */
   readonly beat: BeatParties | null;
   /** The deviations that applied during the step. */
   readonly used: ReadonlySet<Rule>;
@@ -135,8 +136,8 @@ class Original {
     const world = this.#world;
     switch (step.op) {
       case 'receivedVote':
-        // Reply with a copy, because the save that follows may elect a single node (deviation D18), and the
-        // reply must not reflect that.
+        // Reply with a copy. In a single-node cluster, the save that follows may make the node the leader
+        // (deviation D18), and the reply must show the state before that save.
         return this.#input(() => ({ ...this.#receivedVote(step.in.remote) }));
       case 'receivedBeat':
         return this.#input(() => this.#receivedBeat(step.in.beat));
@@ -332,8 +333,8 @@ class Original {
   }
 
   /**
-   * Marks a peer as FOLLOWER after a failed request for its state, unless its entry has been updated since
-   * (deviation D14).
+   * Marks a peer as FOLLOWER after a request for its state has failed. Does nothing if the peer's entry has
+   * been updated since the request was sent (deviation D14).
    */
   #fetchFailed(pending: Pending): void {
     const { target } = pending;
@@ -363,7 +364,7 @@ class Original {
     return this.#update(candidate);
   }
 
-  /** Asks a peer that is marked LEADER for its own view. */
+  /** Requests the current state of a peer that the local node has marked as LEADER. */
   #ask(peer: WorldPeer): void {
     const world = this.#world;
     if (peer.ip === world.local && this.#rule('D14')) return;
@@ -413,7 +414,7 @@ class Original {
 
   /**
    * Whether a peer voted for the local candidate in the candidate's current term. With deviation D2, only
-   * such votes count, including its own.
+   * such votes count. The same applies to the candidate's own vote.
    */
   #isVote({ term, voteFor }: PeerSnapshot): boolean {
     const self = this.#self;
@@ -435,7 +436,8 @@ class Original {
   }
 
   /**
-   * Returns the entry to store for a reported peer. With deviation D14, a node ignores reports about itself.
+   * Returns the entry to store when a message describes the state of `peer`. With deviation D14, a node
+   * ignores such descriptions of itself.
    */
   #heard(peer: WorldPeer): WorldPeer {
     const self = this.#self;
@@ -470,8 +472,8 @@ class Original {
   }
 
   /**
-   * Creates the local peer when it is not a member. Nacos gives it term 0; with deviation D4, it keeps the
-   * stored term.
+   * Creates the local peer when it is not a member. Nacos gives this peer term 0. With deviation D4, the peer
+   * keeps the stored term.
    */
   #inventedPeer(): WorldPeer {
     return this.#startedPeer(this.#rule('D4') ? this.#world.localTerm : 0);

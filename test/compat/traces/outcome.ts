@@ -81,7 +81,10 @@ export function same(actual: Outcome, expected: Outcome): boolean {
   return show(anyText ? { ...actual, result: expected.result } : actual) === show(expected);
 }
 
-/** Compares everything but saves, because Nacos persists nothing during an election. */
+/**
+ * Compares two outcomes. Saves of the term and vote are ignored, because Nacos persists nothing during an
+ * election.
+ */
 export function looksSame(actual: Outcome, expected: Outcome): boolean {
   return same({ ...actual, saved: [] }, { ...expected, saved: [] });
 }

@@ -14,7 +14,7 @@ const IPS = [LOCAL, '10.0.0.2:8848', '10.0.0.3:8848', '10.0.0.4:8848', '10.0.0.5
 const PREFIX = 'com.alibaba.nacos.naming.';
 const KEYS = ['domains.meta.public##G@@a', 'iplist.public##G@@a', 'iplist.ephemeral.public##G@@a'] as const;
 
-/** Generates random states and steps, including unreachable states. */
+/** Generates random states and steps, including states that a real cluster cannot reach. */
 class RandomCases {
   readonly #random: SimRandom;
 
@@ -90,7 +90,7 @@ class RandomCases {
   }
 }
 
-test('random steps from random states match Nacos, apart from the documented deviations', () => {
+test('raftbeat behaves like Nacos for random steps from random states, apart from the documented deviations', () => {
   const mismatches: object[] = [];
   for (let seed = 1; seed <= STEPS; seed++) {
     const chance = new RandomCases(seed);

@@ -44,7 +44,10 @@ const PUBLISH_TIMEOUT_MS = 5_000;
 /** Nacos's default timings. */
 const TIMING = { leaderTimeoutMs: 15_000, heartbeatMs: 5_000, randomMs: 5_000 };
 
-/** Runs `step` on a real core with Nacos rules, starting from `world` without changing it. */
+/**
+ * Runs `step` on a real core with Nacos rules. The core starts from the state in `world`, and `world` is not
+ * modified.
+ */
 export function replay(world: World, step: Step): Outcome {
   return new Replay(world, step).run();
 }
@@ -58,7 +61,7 @@ class Replay {
   readonly #draws: readonly number[];
   #drawn = 0;
   #random: () => number;
-  /** The deadlines that Nacos drew for new remote members. */
+  /** The random deadlines that Nacos chose for new remote members. */
   #othersDues: number[] = [];
   #ownDues: readonly number[] = [];
   #now = START_MS;
@@ -148,8 +151,8 @@ class Replay {
   }
 
   /**
-   * Loads the local peer. If it is not a member, it is treated as just started. If it is the leader, it gets
-   * its own vote (deviation D2).
+   * Loads the local peer into the core. A peer that is not a member is treated as if it had just started. A
+   * leader is loaded as having voted for itself (deviation D2).
    */
   #loadSelf(): void {
     const { local, peers } = this.#world;
@@ -184,7 +187,7 @@ class Replay {
     const [leaderDueMs = 0, heartbeatDueMs = 0] = this.#ownDues;
     const draws = [leaderDueMs / TIMING.randomMs, heartbeatDueMs / TIMING.heartbeatMs];
     this.#random = () => draws.shift() ?? 0;
-    // The core starts at its first input, so give it an input that has no other effect.
+    // The core starts when it receives its first input. This input has no other effect.
     this.#core.disconnected(this.#world.local, this.#now);
   }
 
@@ -325,8 +328,8 @@ class Replay {
   }
 
   /**
-   * Advances the election timer or the heartbeat timer. Recordings tick them separately, so the `frozen`
-   * deadline does not come closer.
+   * Advances the election timer or the heartbeat timer. The recordings advance the two timers separately, so
+   * the timer named by `frozen` keeps its remaining time.
    */
   #tick(times: number, frozen: 'heartbeatDue' | 'electionDue'): null {
     for (let n = 0; n < times; n++) {
@@ -347,8 +350,8 @@ class Replay {
   }
 
   /**
-   * Returns the request that a step answers. If it asked a remote peer for its state, also marks it as in
-   * flight in the core. raftbeat never asks itself (deviation D14).
+   * Returns the pending request whose reply a step delivers. A request for a remote peer's state is also
+   * marked as in flight in the core. raftbeat never requests its own state (deviation D14).
    */
   #pending(request: number): Pending {
     const pending = this.#world.pending.get(request);
@@ -384,8 +387,8 @@ class Replay {
   }
 
   /**
-   * Delivers a late acknowledgement of a commit. It matches no pending publish, because each publish
-   * completes within its own step.
+   * Delivers a late acknowledgement of a commit. The acknowledgement matches no pending publish, because each
+   * publish completes within its own step.
    */
   #acknowledged({ target }: Pending): null {
     const source = this.#peers.self.snapshot();
@@ -420,8 +423,8 @@ class Replay {
   // ---- Core outputs
 
   /**
-   * Carries out the core's outputs. Saves complete immediately, and so do the requests that failed in the
-   * recording.
+   * Carries out the core's outputs. Saves complete immediately. Requests that failed in the recording fail
+   * immediately.
    */
   #runOutputs(): void {
     for (let outputs = this.#core.takeOutputs(); outputs.length > 0; outputs = this.#core.takeOutputs()) {

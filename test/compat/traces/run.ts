@@ -7,7 +7,7 @@ import { RULES, type Rule } from './rules.js';
 /** How many unexplained steps are shown. */
 const SHOWN = 10;
 
-/** The sample of the recordings that the repository holds. */
+/** The subset of the recordings that is checked into the repository. */
 const SAMPLE = fileURLToPath(new URL('data/', import.meta.url));
 
 const given = process.argv.slice(2);

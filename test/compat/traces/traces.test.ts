@@ -23,14 +23,14 @@ describe('replaying Nacos recordings', () => {
     ['1.3.2', 'election'],
     ['1.2.1', 'datums'],
     ['1.3.2', 'datums'],
-  ])('leaves no step of the Nacos %s sample (%s) unexplained', (version, about) => {
+  ])('finds only documented deviations in the sample from Nacos %s (topic: %s)', (version, about) => {
     const report = check(readScenarios(data(version, about)));
     expect(report.mismatches).toEqual([]);
     expect(report.steps).toBe(report.identical + report.explained);
     expect(report.identical).toBeGreaterThan(report.explained);
   });
 
-  test('leaves no step unexplained in all recordings of 1.2.1 and an eighth of those of 1.3.2', (context) => {
+  test('finds only documented deviations in all Nacos 1.2.1 recordings and in an eighth of the 1.3.2 recordings', (context) => {
     needsRecordings(context);
     const read = (name: string) => readScenarios(recordingsOf(name));
     const share = [...read('v1.3.2/election.jsonl.gz'), ...read('v1.3.2/datums.jsonl.gz')];
@@ -68,7 +68,7 @@ describe('the replay check', () => {
       () => ({ outgoing: [{ id: 99, method: 'GET', target: OTHER.ip, path: '/nacos/v1/ns/raft/peer' }] }),
     ],
     ['an extra random draw', ({ draws = [] }) => ({ draws: [...draws, 1] })],
-  ])('reports a step as unexplained if its recording is altered to have %s', (_, alter) => {
+  ])('reports a mismatch if a recorded step is altered to have %s', (_, alter) => {
     const honest = scenario('x-vote-not-persisted');
     const [first, ...rest] = honest.steps as [Step];
     expect(check([honest]).unexplained).toBe(0);
@@ -78,7 +78,7 @@ describe('the replay check', () => {
   });
 
   test.each([...ALL_RULES].filter((rule) => rule !== 'version'))(
-    'reports unexplained steps if the deviation "%s" is removed from the model or altered',
+    'reports mismatches if deviation "%s" is removed from the model of Nacos, or is altered',
     (rule) => {
       const report = check(scenarios);
       const explained = rule === 'D4' ? report.saves : (report.byRule.get(rule) ?? 0);
@@ -136,13 +136,13 @@ describe('npm run traces', () => {
     return { status, last: stdout.trimEnd().split('\n').at(-1) };
   };
 
-  test('prints the totals and exits with 0 if every step is explained', () => {
+  test('prints the totals and exits with 0 if all differences from Nacos are documented deviations', () => {
     const { status, last } = run(data('1.3.2'));
     expect(last).toMatch(/^\d+ steps, \d+ identical, \d+ explained, 0 unexplained$/);
     expect(status).toBe(0);
   });
 
-  test('fails if a step is unexplained or there are no steps', () => {
+  test('fails if a step has an undocumented difference from Nacos, or if there are no steps to replay', () => {
     const line = JSON.stringify(readScenarios(data('1.2.1'))[0]).replaceAll('"term":1', '"term":3');
     const wrong = join(folder, 'wrong.jsonl.gz');
     writeFileSync(wrong, gzipSync(line));

@@ -7,9 +7,9 @@ export type WorldPeer = { -readonly [Name in keyof PeerSnapshot]: PeerSnapshot[N
 export interface Pending {
   readonly target: string;
   readonly what: What;
-  /** The heartbeat's term, or 0. */
+  /** The term of the request if it is a heartbeat, and otherwise 0. */
   readonly term: number;
-  /** The member's entry at the time of the request. */
+  /** For a request for a peer's state, the target's peer object at the time of the request. */
   readonly captured: WorldPeer | null;
   /** The peer objects captured when a heartbeat triggered this fetch. */
   readonly beat: BeatParties | null;
@@ -30,7 +30,7 @@ export interface World {
   readonly version: string;
   peers: Map<string, WorldPeer>;
   leader: WorldPeer | null;
-  /** The datums by key, with marks instead of values. */
+  /** The datums by key, with abbreviated values (see `Marked`). */
   datums: Map<string, { timestamp: number; value: string | null }>;
   sendBeatOnly: boolean;
   /** The term that was found in the store. */
@@ -70,8 +70,8 @@ export function loadState(state: RecordedState): Pick<World, 'peers' | 'leader' 
 }
 
 /**
- * Records the pending requests of `step`. `asked` and `beat` are the objects captured by peer fetches and
- * datum fetches.
+ * Records the pending requests of `step`. `asked` holds the peer objects that requests for a peer's state
+ * captured. `beat` holds the peer objects that datum fetches captured.
  */
 export function filePending(
   world: World,
@@ -92,14 +92,14 @@ export function filePending(
   }
 }
 
-/** Whether a former leader is being asked for its view. */
+/** Whether a request for the state of the former leader `ip` is pending. */
 export function isBeingAsked(world: World, ip: string): boolean {
   return [...world.pending.values()].some(
     ({ target, what, isForgotten }) => what === 'peer' && target === ip && !isForgotten,
   );
 }
 
-/** Whether the entry of a request's target is unchanged since the request was sent. */
+/** Whether the peer object of a request's target is still the same object as when the request was sent. */
 export function isNewest(world: World, { target, captured, isForgotten }: Pending): boolean {
   return !isForgotten && captured !== null && world.peers.get(target) === captured;
 }

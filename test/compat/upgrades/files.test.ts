@@ -50,7 +50,10 @@ const stateOf = (term: number) => ({ term, voteFor: IP, promisedMs: 500 });
 const opOf = (seq: number) => ({ key: `${seq}`, value: `${seq}`, timestamp: 1 });
 const upTo = (last: number): readonly number[] => Array.from({ length: last }, (_, at) => at + 1);
 
-/** Appends one batch, and every third time also replaces the earlier ones with a snapshot. */
+/**
+ * Returns changes that append batch `seq`. For every third `seq`, the changes also replace the earlier
+ * batches with a snapshot.
+ */
 function dataOf(seq: number): DataChanges {
   const append = [{ revision: { term: 1, seq }, ops: [opOf(seq)] }];
   if (seq % 3 !== 0) return { append };
@@ -143,7 +146,7 @@ describe('a store with a future format version', () => {
     ['an LMDB database', /^state$/, setFutureDatabaseFormat],
     ['the log of many groups', /^groups$/, setFutureHeaderFormat],
     ['a Nacos datum store', /json$/, (path) => writeFileSync(path, JSON.stringify(NEXT))],
-  ])('is rejected and left unchanged: %s, file %s', async (store, file, setFutureFormat) => {
+  ])('is rejected and left unchanged (store: %s, altered file: %s)', async (store, file, setFutureFormat) => {
     const use = USES[store] as Use;
     for (const term of [1, 2, 3]) await use(NEW, term);
     const path = join(directory, readdirSync(directory).find((name) => file.test(name)) ?? '');

@@ -14,7 +14,7 @@ const GROUPS = ['g0', 'g1', 'g2'];
 /** The versions of a, b and c. */
 const MIXES = ['old new new', 'new old new', 'new new old', 'new old old', 'old new old', 'old old new'];
 
-/** When a, b and c start, in election timeouts. */
+/** The start times of nodes A, B and C, measured in election timeouts. */
 const STARTS = [
   [0, 0, 0],
   [0, 0.3, 0.6],
@@ -43,13 +43,13 @@ async function startAll<T>(
   return started;
 }
 
-test('the old classes come from the packed release', () => {
+test('the classes that these tests use as the old version differ from the current classes', () => {
   expect(OLD.RaftNode).not.toBe(CURRENT.RaftNode);
   expect(OLD.RaftHost).not.toBe(CURRENT.RaftHost);
 });
 
-describe.each(MIXES)('a new cluster whose three nodes run the versions "%s"', (mix) => {
-  describe.each(STARTS)('and start after %d, %d and %d election timeouts', (...starts) => {
+describe.each(MIXES)('a new three-node cluster (node versions: %s)', (mix) => {
+  describe.each(STARTS)('whose nodes start after %d, %d and %d election timeouts', (...starts) => {
     async function elect(registry: boolean) {
       const cluster = await VirtualCluster.create();
       const nodes = await startAll(cluster, mix, starts, (version, ip) =>

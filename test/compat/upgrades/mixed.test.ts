@@ -19,8 +19,8 @@ afterAll(() => previous[Symbol.dispose]());
  */
 const LIVENESS = ['L1', 'L3', 'HEALTH'] as const;
 /**
- * The checks that may fail with the previous version. It can also start job steps without the lease, which
- * does not affect upgraded nodes.
+ * The checks that may fail with the previous version. `JOB` is included because that version can start job
+ * steps without the lease. Upgraded nodes are not affected.
  */
 const allowed = ['JOB', ...LIVENESS] as const;
 
@@ -67,9 +67,9 @@ describe('a mixed-version cluster keeps every invariant under faults when it con
 });
 
 test.each([
-  ['the first leader', { a: old }],
-  ['the wiped node and the next leader', { b: old, c: old }],
-])('readmission is safe in every reachable state when the previous version runs on %s', (_name, versions) => {
+  ['the first leader runs the previous version', { a: old }],
+  ['the wiped node and the next leader run the previous version', { b: old, c: old }],
+])('readmitting a wiped node is safe in every reachable state when %s', (_name, versions) => {
   const outcome = exploreMembership({ ...SMALL_MEMBERSHIP, delays: 1, batches: 4, versions });
   expect(outcome).toMatchObject({ violation: null, trace: [], isExhausted: true, readmitted: 1 });
 });

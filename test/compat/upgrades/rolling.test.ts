@@ -47,8 +47,8 @@ async function kill(ip: string): Promise<void> {
 }
 
 /**
- * Runs `raftbeat state` from the build in `dist` until the nodes agree on a leader, as the upgrade procedure
- * does.
+ * Runs `raftbeat state` repeatedly until the nodes agree on a leader, as the upgrade procedure does. `dist`
+ * is the build whose CLI is used.
  */
 async function agreed(dist: string): Promise<void> {
   const asks = async (): Promise<boolean> => {
@@ -58,7 +58,7 @@ async function agreed(dist: string): Promise<void> {
   await until(asks, () => 'an agreed leader');
 }
 
-test.each(RECENT)('a rolling upgrade from %s and a rollback lose nothing', async (version) => {
+test.each(RECENT)('a rolling upgrade from release %s and a rollback lose no data', async (version) => {
   using previous = new Previous(version);
   const OLD = previous.dist;
   const member = fileURLToPath(new URL('member.ts', import.meta.url));

@@ -40,7 +40,7 @@ async function restartAtFirstStart(cluster: VirtualCluster): Promise<Stranded> {
 }
 
 async function promoteWhileCopying(cluster: VirtualCluster): Promise<Stranded> {
-  // The latency makes the copy of the registry take several heartbeats.
+  // With this latency, copying the registry takes several heartbeat intervals.
   cluster.network.treat(() => ({ does: 'carry', replyMs: 30 }));
   const lists = { [A]: [A], [B]: [] };
   for (const [ip, list] of Object.entries(lists))
@@ -72,9 +72,9 @@ async function removeDuringReadmission(cluster: VirtualCluster): Promise<Strande
 }
 
 /**
- * With a registry, the first heartbeat lets the last node finish joining at once. The cluster is then
- * stranded only if the leader stops before it reaches that node, so the network drops its heartbeats to the
- * nodes in `unreached`.
+ * Strands a cluster by stopping and wiping its first leader. With a registry, the last node finishes joining
+ * as soon as it receives a heartbeat, and the cluster is then not stranded. The network therefore drops all
+ * heartbeats to the nodes in `unreached`.
  */
 async function firstLeaderStopsEarly(
   cluster: VirtualCluster,
@@ -135,8 +135,8 @@ async function addAll(cluster: VirtualCluster, leader: RaftNode, ips: readonly s
 }
 
 /**
- * Returns the node that the health texts advise recovering. All texts must name the same node, because only
- * one node may be recovered.
+ * Returns the node to recover, according to the advice in the nodes' health texts. All texts must name the
+ * same node, because only one node may be recovered.
  */
 async function advisedNode(cluster: VirtualCluster): Promise<string> {
   const named = () => [...new Set([...cluster.health.matchAll(ADVICE)].map(([, ip = '']) => ip))];
@@ -179,7 +179,7 @@ async function expectWorking(cluster: VirtualCluster, { lists, registry, written
   await expectWrites();
 }
 
-describe('a cluster that was stranded by a restart during its first start', () => {
+describe('a cluster that an old release left leaderless after a node restarted during bootstrap', () => {
   test('elects a leader after the upgrade', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     for (const ip of members) await start(ip);
@@ -193,7 +193,7 @@ describe('a cluster that was stranded by a restart during its first start', () =
     await expectWorking(cluster, stranded);
   });
 
-  test('can be recovered from the store of a learner, which becomes the only member', async () => {
+  test('can be recovered from the store of a learner, and that learner becomes the only member', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     await recoverCluster(cluster.storeOf(B), B);
     for (const ip of members) await start(ip);
@@ -206,25 +206,31 @@ test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
   ['promoting a node that was still copying', promoteWhileCopying],
   ['removing a voter during a readmission', removeDuringReadmission],
   ['losing the first leader', (cluster) => firstLeaderStopsEarly(cluster, false, [])],
-  ['losing the first leader of a registry', (cluster) => firstLeaderStopsEarly(cluster, true, [C])],
   [
-    'losing the first leader of a registry before it sent any data',
+    'losing its first leader, with the registry enabled',
+    (cluster) => firstLeaderStopsEarly(cluster, true, [C]),
+  ],
+  [
+    'losing its first leader before that leader sent any registry data',
     (cluster) => firstLeaderStopsEarly(cluster, true, members),
   ],
-])('the health text gives advice that recovers a cluster stranded by %s', async (_cause, how) => {
-  const { cluster, start, ips, ...stranded } = await strand(how);
-  for (const ip of ips) if (ip !== stranded.lost) await start(ip);
-  const advised = await advisedNode(cluster);
-  const addsOthers = cluster.health.includes('add the others with `raftbeat members`');
-  expect(cluster.health.includes('start every member')).toBe(!addsOthers);
+])(
+  'following the advice in the health text recovers a cluster that was left leaderless by %s',
+  async (_cause, how) => {
+    const { cluster, start, ips, ...stranded } = await strand(how);
+    for (const ip of ips) if (ip !== stranded.lost) await start(ip);
+    const advised = await advisedNode(cluster);
+    const addsOthers = cluster.health.includes('add the others with `raftbeat members`');
+    expect(cluster.health.includes('start every member')).toBe(!addsOthers);
 
-  await cluster.stopAll();
-  await recoverCluster(cluster.storeOf(advised), advised);
-  const recovered = await start(advised);
-  if (addsOthers) expect((await cluster.elected()).ip).toBe(advised);
-  // The lost node restarts with an empty store. The other nodes keep their stores.
-  const others = ips.filter((ip) => ip !== advised);
-  for (const ip of others) await start(ip);
-  if (addsOthers) await addAll(cluster, recovered, others);
-  await expectWorking(cluster, stranded);
-});
+    await cluster.stopAll();
+    await recoverCluster(cluster.storeOf(advised), advised);
+    const recovered = await start(advised);
+    if (addsOthers) expect((await cluster.elected()).ip).toBe(advised);
+    // The lost node restarts with an empty store. The other nodes keep their stores.
+    const others = ips.filter((ip) => ip !== advised);
+    for (const ip of others) await start(ip);
+    if (addsOthers) await addAll(cluster, recovered, others);
+    await expectWorking(cluster, stranded);
+  },
+);

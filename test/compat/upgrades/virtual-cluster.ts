@@ -25,7 +25,9 @@ export async function versionOf(previous: Previous): Promise<Version> {
   };
 }
 
-/** Time advances in steps of this many ms, and stands still between steps until the disk is idle. */
+/**
+ * Virtual time advances in steps of this many ms. After each step, time stands still until the disk is idle.
+ */
 const STEP_MS = 5;
 
 /**

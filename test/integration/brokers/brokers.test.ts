@@ -63,7 +63,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     return { a: await peer('a', cluster), b: await peer('b', cluster, receive), cluster };
   }
 
-  test('fails a request to an unsubscribed peer before the liveness timeout', async () => {
+  test('fails a request to a peer that is not subscribed, without waiting for the liveness timeout', async () => {
     const { a } = await pair();
     const slow = new Promise((resolve) => setTimeout(resolve, 500, 'silence'));
     const told = rejection(a.ask('nobody')).then(({ code }) => code);
@@ -104,7 +104,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     );
   });
 
-  test('rejects start() and pending requests if the broker does not confirm the subscription, and can start again', async () => {
+  test('rejects start() and pending requests if the broker does not confirm the subscription, and allows a later start()', async () => {
     const proxy = await proxyTo(broker.address);
     const { transport, close } = await newClient(proxy.ip, `start-${clusters++}`);
     cleanups.push(async () => {
@@ -130,7 +130,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
       await transport.stop();
       await close();
     });
-    // Both immediates run in one phase of the event loop, so no reply is read between them.
+    // Both `setImmediate` callbacks run in the same event loop phase, so no reply is read between them.
     const started = new Promise((resolve) => setImmediate(() => resolve(transport.start('a', answerPeer))));
     setImmediate(() => blockEventLoop(5_100));
     await expect(started).resolves.toBeUndefined();
@@ -153,8 +153,8 @@ function rules({ program, newClient, publishRaw }: Medium): void {
         await close();
       });
       const errors: RaftError[] = [];
-      // The error can arrive before start() resolves. Wait for both, or cleanup would abort the
-      // start.
+      // The error can arrive before start() resolves. Wait for both the error and start(), or the test's
+      // cleanup would abort start().
       await transport.start('a', answerPeer, (error) => errors.push(error));
       return vi.waitUntil(() => errors[0], PATIENCE_MS);
     });
@@ -168,7 +168,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     expect(await a.ask('b')).toEqual(SNAPSHOT);
   });
 
-  describe('lets a cluster', () => {
+  describe('a cluster on this transport', () => {
     const nodes: RaftNode[] = [];
     let overlaps = 0;
 
@@ -209,7 +209,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
         timeout: PATIENCE_MS,
       });
 
-    test('replace a leader that is partitioned from the broker, and take it back afterwards', async () => {
+    test('replaces a leader that is partitioned from the broker, and the old leader rejoins after the partition heals', async () => {
       const { proxies } = await cluster();
       const first = await leader();
       await first.publish('key', 'one');
@@ -227,7 +227,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
       expect(overlaps).toBe(0);
     });
 
-    test('recover after a broker restart', async () => {
+    test('recovers after a broker restart', async () => {
       await cluster();
       await (await leader()).publish('key', 'one');
       await broker.restart();

@@ -76,7 +76,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     expect(failed.mock.calls[0]?.[0].message).toContain('permanently closed');
   });
 
-  test('rejects a client on a replica, and a subscriber on an unrelated server', async () => {
+  test('rejects a `client` that is connected to a Redis replica, and a `subscriber` that is connected to an unrelated server', async () => {
     const [primary, other] = [await serverOf(REDIS), await serverOf(REDIS)];
     const replica = await serverOf(REDIS, '--replicaof', '127.0.0.1', String(primary.port));
     const startOf = (client: Server, subscriber: Server) =>
@@ -86,7 +86,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
   });
 
   test.each(['replica', 'cluster'])(
-    'replicates writes when PUBLISH does not count the subscribers on other servers (%s)',
+    'replicates writes when PUBLISH does not count the subscribers on other servers (Redis setup: %s)',
     async (kind) => {
       const { client, subscriber } = kind === 'cluster' ? await redisCluster() : await withReplica();
       const members = ['a', 'b', 'c'];

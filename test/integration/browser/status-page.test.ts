@@ -214,7 +214,7 @@ describe('The status page', () => {
   });
 });
 
-test('the status page lists schedules as text, and only if there are any', async () => {
+test('the status page lists schedules with HTML escaped, and hides the list if there are no schedules', async () => {
   const { page, faults } = await openStatusPage(await serve(HOST));
   await page.locator('#scheduling').waitFor();
   const time = expect.stringMatching(/^2023-11-1\d \d\d:\d\d:\d\d$/);

@@ -41,13 +41,18 @@ describe('agreementOf', () => {
   test.each([
     ['no node claims', false],
     ['several nodes claim', true],
-  ])('returns the health of the node with the newest data when %s to be the leader', (_name, leads) => {
-    const holding = (ip: string, seq: number) => {
-      const { url, view } = answer(ip, leads ? ip : null);
-      return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
-    };
-    expect(agreementOf([holding('a', 2), holding('b', 11), holding('c', 11)]).health).toEqual({ text: 'b' });
-  });
+  ])(
+    'returns the health report of the node with the newest data when %s to be the leader',
+    (_name, leads) => {
+      const holding = (ip: string, seq: number) => {
+        const { url, view } = answer(ip, leads ? ip : null);
+        return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
+      };
+      expect(agreementOf([holding('a', 2), holding('b', 11), holding('c', 11)]).health).toEqual({
+        text: 'b',
+      });
+    },
+  );
 
   test('reports a node that has no leader, and returns the leader of the other nodes', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);

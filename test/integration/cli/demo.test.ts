@@ -16,7 +16,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test('the demo shows three safe failovers and cleans up', async () => {
+test('`raftbeat demo` shows three safe failovers and cleans up', async () => {
   await using demo = runDemo();
   expect(await demo.ends(), demo.output).toBe(0);
 
@@ -60,7 +60,7 @@ test.each([
   ['SIGINT', 'while a node is paused', /SIGSTOP/, 130],
   ['SIGINT', 'during startup', /(pid \d+[\s\S]*){3}/, 130],
   ['SIGTERM', 'during normal operation', / is the leader/, 143],
-] as const)('on %s %s, the demo exits and cleans up', async (signal, _, when, exitCode) => {
+] as const)('the demo exits and cleans up when it receives %s %s', async (signal, _, when, exitCode) => {
   await using demo = runDemo();
   await demo.says(when);
   demo.signal(signal);

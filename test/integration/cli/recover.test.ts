@@ -7,8 +7,8 @@ import { expect, test } from 'vitest';
 import { cleanups, raftbeat } from './kit.js';
 
 /**
- * Returns the store path of a single node that has led one term. With a registry, the store has two
- * keys.
+ * Returns the store path of a single node that has been the leader for one term. With a registry, the store
+ * has two keys.
  */
 async function usedStore(options: Partial<RaftNodeOptions> = {}): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-test-'));

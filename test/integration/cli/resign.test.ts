@@ -56,13 +56,13 @@ test.each([
   expect(leader.fencingToken).toBe(fencingToken);
 });
 
-test('`raftbeat resign` needs no secret with remoteOrders', async () => {
+test('`raftbeat resign` needs no secret if the nodes enable `remoteOrders`', async () => {
   const { leader } = await cluster({ remoteOrders: true });
   expect(await raftbeat(['resign', leader.ip])).toMatchObject({ code: 0 });
   expect(leader.isLeader()).toBe(false);
 });
 
-test('`raftbeat resign` fails on a follower, and names the leader', async () => {
+test('`raftbeat resign` fails when it is sent to a follower, and names the leader', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { code, stderr } = await raftbeat(['resign', followers[0].ip], WITH_SECRET);
   expect(code).toBe(1);

@@ -40,7 +40,7 @@ test.each([
   ['HTTP with a witness', HttpTransport, true],
   ['WebSocket', WebSocketTransport, false],
 ])(
-  'three rolling deploys rotate the secret without losing the quorum, over %s',
+  'three rolling deploys rotate the secret without losing the quorum (transport: %s)',
   async (_, Transport, hasWitness) => {
     const ips = await freeAddresses(3);
     const members = ips.map((ip, at) => ({ ip, priority: hasWitness && at === 2 ? 0 : 1 }));

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { expect, test } from 'vitest';
 import { BIN, raftbeat, VERSION } from './kit.js';
 
-test.each(['--help', '-h'])('%s lists all commands', async (flag) => {
+test.each(['--help', '-h'])('`raftbeat %s` lists all commands', async (flag) => {
   const { code, stdout, stderr } = await raftbeat([flag]);
   expect([code, stderr]).toEqual([0, '']);
   for (const command of [
@@ -18,7 +18,7 @@ test.each(['--help', '-h'])('%s lists all commands', async (flag) => {
 });
 
 test.each(['demo', 'state', 'resign', 'members', 'recover', 'witness'])(
-  '%s --help describes the command and its exit codes',
+  '`raftbeat %s --help` describes the command and its exit codes',
   async (name) => {
     const { code, stdout, stderr } = await raftbeat([name, '--help']);
     expect([code, stderr]).toEqual([0, '']);

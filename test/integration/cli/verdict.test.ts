@@ -24,7 +24,7 @@ const GOOD = {
   wokeAsLeader: false,
 };
 
-test("the demo's check passes a correct run", () => {
+test("the demo's final check accepts a correct run", () => {
   expect(judge(GOOD)).toEqual({
     summary: [
       'SIGTERM -> next leader    62 ms   the step completed',
@@ -42,16 +42,16 @@ test.each<[string, number, Partial<Step>]>([
   ['after SIGTERM two jobs overlapped for 0.001 ms', 0, { end: 112.0005 }],
   ['after SIGSTOP the step completed', 4, { outcome: 'done' }],
   ['steps started without a lease: 1', 5, { begin: 850 }],
-])("the demo's check reports: %s", (fault, at, changes) => {
+])("the demo's final check reports the fault '%s'", (fault, at, changes) => {
   const steps = STEPS.with(at, { ...(STEPS[at] as Step), ...changes });
   expect(judge({ ...GOOD, steps }).faults).toEqual([fault]);
 });
 
-test("the demo's check fails if a resumed process still reports leadership", () => {
+test("the demo's final check fails if a paused leader still reports leadership after it resumes", () => {
   expect(judge({ ...GOOD, wokeAsLeader: true }).faults).toEqual([expect.stringContaining('SIGCONT')]);
 });
 
-test('the ledger rejects a write with a stale fencing token', () => {
+test("the demo's ledger rejects a write with a stale fencing token", () => {
   const ledger = new Ledger();
   ledger.begins('a:1', 1, 0);
   ledger.begins('b:1', 2, 600);

@@ -28,7 +28,7 @@ test.each([
   ['released', 'current'],
   ['current', 'released'],
 ])(
-  'a wiped voter makes `state --voters` fail but not plain `state` (leader: %s version, voter: %s version)',
+  'after a voter loses its store, `state --voters` fails but plain `state` succeeds (leader: %s version, voter: %s version)',
   async (ofLeader, ofWiped) => {
     using previous = new Previous();
     const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
@@ -59,7 +59,7 @@ test.each([
   },
 );
 
-test('`state --voters` ignores a stopped observer, but fails while a voter is stopped or in its startup wait', async () => {
+test('`state --voters` ignores a stopped observer, but fails while a voter is stopped or cannot vote yet after starting', async () => {
   const [a = '', b = '', c = '', d = ''] = await freeAddresses(4);
   const members = [a, b, { ip: c, priority: 0 }, { ip: d, observer: true }];
   const store = new MemoryStore();
@@ -80,7 +80,7 @@ test('`state --voters` ignores a stopped observer, but fails while a voter is st
   });
 });
 
-test('`state --voters` succeeds for a cluster of hosts, and fails once one host stops', async () => {
+test('`state --voters` succeeds for a cluster of `RaftHost` instances, and fails when one host stops', async () => {
   const members = await freeAddresses(3);
   const hosts = members.map(
     (ip) => new RaftHost({ ip, members, leaderTimeoutMs, transport: new HttpTransport() }),

@@ -1,6 +1,8 @@
 import { DiskModel, type DiskStep, type DiskWrite, hashOf, type Image } from './images.js';
 
-/** A disk operation, with the numbers of saves acknowledged and started before it. */
+/**
+ * A disk operation, together with how many saves had been acknowledged and how many had begun at that point.
+ */
 export interface NotedStep {
   readonly step: DiskStep;
   readonly acknowledged: number;
@@ -24,7 +26,10 @@ export function* crashes<Noted extends NotedStep>(
   }
 }
 
-/** Yields each write that appended lines to a file, and the disk just before it. */
+/**
+ * Yields each write that appended lines to a file, together with the state of the disk just before that
+ * write.
+ */
 export function* appends<Noted extends NotedStep>(
   steps: readonly Noted[],
 ): Generator<{ model: DiskModel; noted: Noted; write: DiskWrite & { position: number } }> {

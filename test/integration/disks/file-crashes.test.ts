@@ -171,8 +171,9 @@ async function withStore<T>(
 }
 
 /**
- * Checks the contents read after a crash. The state and the data must each match the last acknowledged save
- * or one in progress, and the data must not be newer than the state.
+ * Checks the contents read after a crash. The election state must match either the last acknowledged save or
+ * a save in progress. The same holds for the registry data. The data must not be newer than the election
+ * state.
  */
 function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, what: string): void {
   const possible = points.slice(noted.acknowledged, noted.begun + 1);
@@ -274,7 +275,7 @@ describe('FileStore with registry data, after a crash', () => {
   });
 });
 
-it("FileStore does not overwrite the new owner's files after losing the lock during open", async () => {
+it('a FileStore that loses its lock during open() does not overwrite the files of the new lock owner', async () => {
   const store = new FileStore(join(directory, 'state'));
   await store.open(IP);
   await store.save(

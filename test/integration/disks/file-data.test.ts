@@ -92,7 +92,7 @@ describe("FileStore's data files", () => {
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(1);
   });
 
-  it('start as a checksummed log, and the state file records that they exist', async () => {
+  it('begin with a single checksummed log, whose existence is recorded in the state file', async () => {
     await saved({ append: [batch(1)] }, { cutFrom: 1, append: [batch(1), batch(2)] });
     expect(await files()).toEqual(['state', 'state.tail.1']);
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(2);
@@ -158,7 +158,7 @@ describe("FileStore's data files", () => {
     }
   });
 
-  it('are superseded by a new snapshot', async () => {
+  it('are replaced when a new snapshot is saved', async () => {
     await saved({ append: [batch(1)] }, { base: base(9, 3), append: [batch(10)] });
     expect(await files()).toEqual(['state', 'state.base.2', 'state.tail.2']);
     expect((await read())?.data).toEqual({ base: base(9, 3), tail: [batch(10)] });
@@ -194,7 +194,7 @@ describe('a save of registry data', () => {
     expect(await tailOf()).toEqual([2, 3]);
   });
 
-  it('creates no file if it is the first save and has a gap', async () => {
+  it('creates no file if the first save of a store leaves a gap in the sequence numbers', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     expect(await codeOf(store.save(STATE, { append: [batch(2)] }))).toBe('INTERNAL');
@@ -280,7 +280,7 @@ describe('a compaction', () => {
     expect((await files()).filter((name) => name.endsWith('.tmp'))).toEqual([]);
   });
 
-  it('is also triggered by the log that was written before the store was opened', async () => {
+  it('is also triggered by log entries that were written before the store was opened', async () => {
     await saved({ append: [batch(1, 'k', `"${'v'.repeat(2_000)}"`)] });
     const store = new FileStore(path, { compactAfterBytes: 1_000 });
     await store.open(IP);
@@ -289,7 +289,7 @@ describe('a compaction', () => {
     await store.close();
   });
 
-  it('is not needed to open a store, so a nearly full disk still works', async () => {
+  it('is not needed to open a store, so a store still opens on a nearly full disk', async () => {
     await saved({ base: base(9, 100, 100) }, { append: [batch(10)] });
     const { ino } = await stat(`${path}.base.2`);
     await writeFile(`${path}.base.3.tmp`, 'what filled the disk');
@@ -417,7 +417,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await files()).toEqual(left);
   });
 
-  it('when the state file predates the data', async () => {
+  it('when the state file is from before the first save of data', async () => {
     const store = await saved();
     await store.open(IP);
     await store.save(STATE);

@@ -174,7 +174,7 @@ class FaultyStore implements GroupStore {
     return this.#saving;
   }
 
-  /** Delays a save in proportion to its number of groups, so that a later, smaller save overtakes it. */
+  /** Delays a save in proportion to its number of groups, so that a later, smaller save finishes first. */
   async #later({ size }: ReadonlyMap<string, StoredState>): Promise<void> {
     if (this.#underWay > 1 || size === 20) for (let turns = 0; turns < size; turns += 1) await null;
   }
@@ -259,7 +259,7 @@ function harnessOf(fault: Fault | null): StoreHarness<GroupStore> {
 describe('the group store contract', () => {
   testAgainstFaultyStores(faults, (fault) => groupStoreContract(harnessOf(fault)));
 
-  it('reports the expected and actual values', async () => {
+  it('reports the expected and actual values when a case fails', async () => {
     const failed = groupStoreContract(harnessOf('forgets voteFor')).find(({ name }) => name === EACH);
     await expect(failed?.run()).rejects.toThrow(
       'expected {"term":7,"voteFor":"b:1","promisedMs":500} after 1 saves and a close, for group "one", read {"term":7,"voteFor":null,"promisedMs":500}',

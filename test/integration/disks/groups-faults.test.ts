@@ -33,8 +33,8 @@ afterEach(async () => {
 });
 
 /**
- * Returns the group states for save number `save`. Each has that number as its term. `more` is appended to
- * the names.
+ * Returns the group states for save number `save`. Each state has that number as its term. `more` is appended
+ * to the group names.
  */
 function statesOf(save: number, more = ''): States {
   const names = ['a', 'b', 'c', 'd', 'e'].filter((_, at) => (save + at) % 3 !== 0);
@@ -235,14 +235,14 @@ describe("FileGroupStore's log", () => {
     const { log } = await written();
     const lines = log.toString().split(/(?<=\n)/);
     for (const [at, line] of lines.entries()) {
-      // Keep the final line, because its absence cannot be detected.
+      // Never remove the final line, because the store cannot detect that the final line is missing.
       if (at < lines.length - 1) await expectRefused(Buffer.from(lines.toSpliced(at, 1).join('')), 'missing');
       await expectRefused(Buffer.from(lines.toSpliced(at, 0, line).join('')), 'twice');
     }
     await expectRefused(Buffer.from(lines.toReversed().join('')), 'reversed');
   });
 
-  it('is rejected without a format number or with the wrong kind', async () => {
+  it('is rejected if its header has an invalid `format` or the wrong `kind`', async () => {
     const place = join(directory, 'state');
     mkdirSync(place);
     const { encodeLine } = await import('../../../src/stores/file/lines.js');
@@ -285,10 +285,11 @@ async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
 }
 
 describe('a FileGroupStore save', () => {
-  it('is rejected after any I/O failure until the store is reopened, with no acknowledged save lost', async () => {
+  it('is rejected after any I/O failure until the store is reopened, and no acknowledged save is lost', async () => {
     disk.bytesAtOnce = 100_000;
     const failed = new Set<unknown>();
-    // Concurrent compaction reorders the operations, so repeat until each kind has failed once.
+    // Concurrent compaction reorders the disk operations, so repeat until each kind of operation has failed
+    // once.
     const kinds = ['open', 'write', 'sync', 'rename', 'syncDirectory'];
     for (let step = 0; step < 40 || !kinds.every((kind) => failed.has(kind)); step += 1) {
       failed.add(await failsAt(step));
@@ -327,7 +328,7 @@ describe('a FileGroupStore save', () => {
     await store.close();
   });
 
-  it('compacts from memory, which restores saves that disappeared from the file', async () => {
+  it('rewrites the log from memory when it compacts, which restores earlier saves that disappeared from the file', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const { length } = readFileSync(store.path);
@@ -342,7 +343,7 @@ describe('a FileGroupStore save', () => {
 });
 
 describe('log compaction', () => {
-  it("does not replace the new owner's log after losing the lock", async () => {
+  it('does not replace the log after another store has taken over the lock', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const steps: string[] = [];

@@ -67,8 +67,8 @@ export class DiskModel {
   }
 
   /**
-   * Returns the possible images after a process kill or power failure. Either all unsynced directory entries
-   * survive or none does, and the same holds for unsynced file contents.
+   * Returns the possible images after a process kill or power failure. Unsynced directory entries either all
+   * survive or are all lost. The same holds for unsynced file contents.
    */
   images(): readonly Image[] {
     return [this.#names, this.#durableNames].flatMap((names) => [

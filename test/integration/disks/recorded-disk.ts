@@ -5,7 +5,10 @@ import type { DiskStep } from './images.js';
 type FileSystem = typeof import('node:fs/promises');
 
 interface Disk {
-  /** Called with each step, usually after it is done. If it throws, the store gets that error. */
+  /**
+   * Called with each disk operation, usually after the operation is done. If this callback throws, the store
+   * gets the error.
+   */
   note: ((step: DiskStep) => void) | null;
   /** Limits each append, to simulate short writes. */
   bytesAtOnce: number;

@@ -1,5 +1,5 @@
-// Runs the documented programs that are too slow for `npm test`. The CI matrix repeats both suites on Node
-// 20, 22 and 24.
+// Runs the documented programs that are too slow for `npm test`. The CI matrix runs these programs and the
+// faster ones on Node 20, 22 and 24.
 import { join } from 'node:path';
 import { type ExpectStatic, test } from 'vitest';
 import { ROOT, type Snippet, snippetsOfKind } from '../../docs/documents.js';
@@ -20,7 +20,7 @@ async function checkService(
     () => `the job in\n${run.output}`,
   );
   run.signal('SIGTERM');
-  // stopOnSignals raises the signal again, which leaves no exit code.
+  // `stopOnSignals` raises the signal again after the shutdown, so the exit code may be null.
   expect([0, null], run.output).toContain(await run.ends());
   expect(run.stderr).not.toMatch(/Error|_FAILED|EXIT_DURING_HANDOVER/);
 }

@@ -13,8 +13,8 @@ const FAILOVER_MS = 4 * TIMEOUT_MS;
 const JOB = /running the job with token (\d+)/;
 
 /**
- * The delay in seconds between the starts of the first and second process, and between those of the second
- * and third.
+ * Each pair holds two delays in seconds. The first delay is between starting processes 1 and 2, and the
+ * second is between starting processes 2 and 3.
  */
 const GAPS = [
   [0, 0],
@@ -67,8 +67,8 @@ test.concurrent.for(TRIALS)(
         return run;
       }),
     );
-    // Loading Node.js can take seconds on a busy machine, so the time counts from when the last process
-    // listens.
+    // Loading Node.js can take seconds on a busy machine, so start the clock only when the last process is
+    // listening.
     const listeningAt = performance.now();
     const output = () => runs.map((run, at) => `${addresses[at]}:\n${run.output}`).join('\n');
 

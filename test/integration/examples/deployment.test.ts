@@ -15,7 +15,7 @@ function optionsOf(env: Record<string, string>, HOSTNAME: string) {
   return readSettings({ ...env, RAFTBEAT_SECRET, HOSTNAME }, {}).options;
 }
 
-test('the service hands over at SIGTERM, and exits with an error when its disk fails', async () => {
+test('the example service hands over leadership on SIGTERM, and exits with an error when its disk fails', async () => {
   const instances = await startInstances('deployment/service.ts', 3, { RAFTBEAT_SECRET });
   const first = await instanceThatPrints(instances, /running the job/);
   for (const { run } of instances) await run.says(/makeLeader/);

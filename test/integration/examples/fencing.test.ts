@@ -46,7 +46,10 @@ async function startRedis(): Promise<Store> {
   return { url: `redis://${server.address}`, end: () => server.end() };
 }
 
-/** Starts a TCP relay to `url`. While it is down, it drops every connection, as a restarting server does. */
+/**
+ * Starts a TCP relay to `url`. While the relay is down, it drops every connection, as a restarting server
+ * does.
+ */
 async function startRelay(url: string): Promise<{ readonly url: string; setDown(isDown: boolean): void }> {
   const { port } = new URL(url);
   const sockets: Socket[] = [];

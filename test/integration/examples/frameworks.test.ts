@@ -4,7 +4,7 @@ import { REDIS, Server } from '../../support/servers/server.js';
 import { instanceThatPrints, startInstances } from './instances.js';
 
 test.runIf(await isInstalled('redis-server'))(
-  'the BullMQ example produces on the leader, consumes everywhere, and hands over at SIGTERM',
+  'the BullMQ example produces jobs only on the leader, consumes them on every instance, and hands over leadership on SIGTERM',
   async () => {
     const redis = await Server.start(REDIS);
     onTestFinished(() => redis.end());

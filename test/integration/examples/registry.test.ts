@@ -14,7 +14,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test('the registry example kills and restarts each of its three services, and loses no acknowledged order', async () => {
+test('the registry example kills and restarts each of its three services, and loses no acknowledged write', async () => {
   await using run = runRegistry();
   expect(await run.ends(), run.output).toBe(0);
   const killed = [...run.output.matchAll(/s {2}(\S+) is killed, pid (\d+)/g)];
@@ -36,7 +36,7 @@ test('the registry example kills and restarts each of its three services, and lo
   await expectNothingLeft(run);
 });
 
-test('SIGINT ends the example, and leaves nothing behind', async () => {
+test('the registry example exits and cleans up on SIGINT', async () => {
   await using run = runRegistry();
   await run.says(/ restarted/);
   run.signal('SIGINT');

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { runExample } from '../../support/runs.js';
 
-test('the single-node example is elected, runs its job and stops', async () => {
+test('the node in the single-node example becomes the leader, runs its job and stops', async () => {
   await using run = runExample('single.ts');
   expect(await run.ends()).toBe(0);
   expect(run.lines).toEqual([

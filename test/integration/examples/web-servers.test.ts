@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { until } from '../../support/runs.js';
 import { type Instance, instanceThatPrints, startInstances } from './instances.js';
 
-/** Waits until all instances name the same one of them as the leader. */
+/** Waits until all instances agree on which of them is the leader. */
 function agreedLeader(instances: readonly Instance[]): Promise<Instance> {
   const ask = async ({ url }: Instance) => ((await (await fetch(url)).json()) as { leader: string }).leader;
   return until(
@@ -14,7 +14,7 @@ function agreedLeader(instances: readonly Instance[]): Promise<Instance> {
   );
 }
 
-test('the Express example runs its job on one instance, and moves it at SIGTERM', async () => {
+test('the Express example runs its job on one instance, and moves the job to another instance on SIGTERM', async () => {
   const instances = await startInstances('express.ts', 3);
   const first = await agreedLeader(instances);
   const rest = instances.filter((instance) => instance !== first);
@@ -27,7 +27,7 @@ test('the Express example runs its job on one instance, and moves it at SIGTERM'
   for (const { run } of rest) expect(await run.ends(), run.output).toBe(0);
 });
 
-test('the Fastify example serves a route only on the leader, logs through pino, and hands over at SIGTERM', async () => {
+test('the Fastify example serves a route only on the leader, logs through pino, and hands over leadership on SIGTERM', async () => {
   const instances = await startInstances('fastify.ts', 3);
   const post = ({ url }: Instance) => fetch(`${url}/jobs`, { method: 'POST' });
   const first = await agreedLeader(instances);

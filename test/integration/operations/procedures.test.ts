@@ -84,7 +84,7 @@ describe.runIf(process.platform === 'linux')('The runbook, without a registry,',
     expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
   });
 
-  test('rotates the secret in three deploys, although RAFTBEAT_SECRET stays set', async () => {
+  test('rotates the secret in three deploys, even if RAFTBEAT_SECRET stays set throughout', async () => {
     await using site = await Site.open(false);
     const page = readFileSync(new URL('../../../src/docs/security.md', import.meta.url), 'utf8');
     const steps = page.match(/RAFTBEAT_SECRETS='.*'/g) ?? [];

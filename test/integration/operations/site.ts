@@ -111,7 +111,10 @@ export class Site implements AsyncDisposable {
     await this.type(name, `kill -9 $(cat ${this.path(name, `${name}.pid`)}); sleep 1`);
   }
 
-  /** Runs each command of a block on the machines named by the preceding comment. */
+  /**
+   * Runs a command block from the manual. Each shell comment in the block names the machines that run the
+   * commands below it.
+   */
   async follow(block: string | undefined): Promise<void> {
     if (block === undefined) throw new Error('the manual has no such commands');
     for (const [, where = '', commands = ''] of block.matchAll(/^# (.*)\n((?:[^#].*\n)+)/gm))
@@ -188,7 +191,7 @@ export class Site implements AsyncDisposable {
       mkdirSync(this.path(name, directory), { recursive: true });
   }
 
-  /** Returns the machines that a comment names. `anywhere` selects the first machine. */
+  /** Returns the machines that a shell comment in the manual names. `anywhere` selects the first machine. */
   #machinesIn(where: string): readonly string[] {
     if (where === 'anywhere') return ['billing-0'];
     return where === 'on each machine' ? [...this.#machines.keys()] : (where.match(/billing-\d/g) ?? []);

@@ -26,7 +26,7 @@ async function leadersUntil(live: Live, end: number): Promise<string[]> {
 }
 
 describe('a playground run', () => {
-  test('produces the same events whether it is played at once, in small steps, or again after seeking back', async () => {
+  test('produces the same events whether it is played in one step, in small steps, or again after seeking back', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     await live.goTo(live.now + 900);
@@ -52,7 +52,7 @@ describe('a playground run', () => {
     expect(otherwise.cluster.fingerprint).not.toBe(fingerprint);
   });
 
-  test('keeps the current picture until a backward seek completes', async () => {
+  test('keeps showing the current state until a backward seek completes', async () => {
     const { live } = await led();
     await live.goTo(900);
     const { peers } = live.picture;
@@ -62,7 +62,7 @@ describe('a playground run', () => {
     expect(live.now).toBe(450);
   });
 
-  test('discards later actions when a new action is applied', async () => {
+  test('discards the actions later in its timeline when the user applies a new action', async () => {
     const live = new Live({ ...NEW_RUN, actions: [{ at: 900, verb: 'kill', target: 'a' }], until: 2_000 });
     await live.goTo(500);
     await live.act('kill', 'b');
@@ -98,7 +98,7 @@ describe('in the playground,', () => {
     expect(live.cluster.sim.state.violations).toEqual([]);
   });
 
-  test('the promises shown for a quorum of nodes last at least as long as the lease shown for the leader', async () => {
+  test('a quorum of nodes is shown as bound to the leader for at least as long as the remaining lease', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     for (let looks = 0; looks < 300; looks++) {
@@ -143,7 +143,7 @@ describe('in the playground,', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test("a leadership transfer hides a node's promise to the old leader once the node is in the new term", async () => {
+  test('during a leadership transfer, a node that has entered the new term is no longer shown as bound to the old leader', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');
@@ -156,9 +156,8 @@ describe('in the playground,', () => {
     }
   });
 
-  test("a candidate's vote count grows, and freezes when it wins", async () => {
-    // Try several seeds, because two votes can arrive between samples, and a single run may then skip a
-    // count.
+  test("a candidate's vote count grows, and stops changing when the candidate wins", async () => {
+    // Try several seeds. Two votes can arrive between samples, so a single run may not show every vote count.
     const candidateVotes = new Set<number>();
     for (const seed of [1, 2, 3, 4]) {
       const { live, leader } = await led(5, seed);
@@ -206,7 +205,7 @@ describe('in the playground,', () => {
     expect(carried.every(({ lostAt }) => Number.isFinite(lostAt))).toBe(true);
   });
 
-  test('a link with two latency faults stays slow when one is cleared', async () => {
+  test('a link with two latency faults stays slow when only one fault is cleared', async () => {
     const { live, leader } = await led();
     const [one = '', other = ''] = ['a', 'b', 'c'].filter((ip) => ip !== leader);
     await live.act('slow', leader);

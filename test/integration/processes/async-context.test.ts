@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { compiled } from '../../support/compiled.js';
 
-test('the library does not keep the context of the request that first loaded it', async () => {
+test('raftbeat does not retain the async context of the request that first loaded the library', async () => {
   const module = await compiled(new URL('../../../src/runtime/async-context.ts', import.meta.url));
   const program = `
     const trace = new (require('node:async_hooks').AsyncLocalStorage)();

@@ -36,7 +36,7 @@ test('a signal stops all nodes, then terminates the process', async () => {
   expect(await endOf()).toEqual({ end: 'SIGUSR2', lines: STOPPED });
 });
 
-test('with an application handler, a signal stops the nodes without exiting', async () => {
+test('if the application has its own signal handler, a signal stops the nodes but the process keeps running', async () => {
   const { child, lines } = await processWith('listener');
   child.kill('SIGUSR2');
   await vi.waitUntil(() => lines.length === 3, PATIENCE_MS);
@@ -54,14 +54,14 @@ test.each([
   ['sends it again at once', 'before', 'SIGUSR2'],
   ['signal-exit', 'after', 'SIGUSR2'],
 ])(
-  'a cleanup handler (%s) registered %s start() finishes before the process exits',
+  'a cleanup handler for the signal finishes before the process exits (handler: %s, registered %s start())',
   async (other, when, end) => {
     expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
   },
 );
 
 test.each(['process 1', 'signal-exit that waits for another version'])(
-  'a process that survives the signal (%s) exits with 128 + the signal number',
+  'a process that the signal cannot terminate (case: %s) exits with code 128 + the signal number',
   async (other) => {
     expect(await endOf(other)).toEqual({ end: 128 + 12, lines: STOPPED });
   },

@@ -1,6 +1,7 @@
 /**
- * Runs jobs in a real process, and prints the memory, promise tracking and exit listeners that they leave
- * behind. With the argument `during-handover`, it instead exits while a handover is waiting for a job.
+ * Runs jobs in a real process, and prints what the finished jobs leave behind: memory, async promise tracking
+ * and exit listeners. With the argument `during-handover`, the program instead exits while a handover is
+ * waiting for a job.
  */
 import { executionAsyncResource } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -21,8 +22,8 @@ async function heapAfterCalls(): Promise<number> {
     const task = new AbortController();
     await node.whileLeader(() => task.abort(), { signal: task.signal });
   }
-  // Collect garbage in two later event loop turns, because the weak references to signals are not released in
-  // this turn.
+  // Collect garbage in two later event loop turns, because the weak references to abort signals are not
+  // released in this turn.
   await nextTurn().then(heapBytes);
   return nextTurn().then(heapBytes);
 }

@@ -14,7 +14,7 @@ test('exiting while a handover waits for a job prints one warning per node or ho
   expect((await exit('during-handover')).warned).toEqual(['node', 'host']);
 });
 
-test('finished jobs leave no memory, promise tracking or exit listener behind', async () => {
+test('finished jobs leak no memory, leave async promise tracking off, and leave no exit listener', async () => {
   const { stdout, warned } = await exit('after-stop');
   const { bytesPerCall, ...rest } = JSON.parse(stdout);
   expect({ ...rest, warned }).toEqual({ tracksPromises: false, listeners: 0, warned: null });

@@ -69,7 +69,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     expect(await cluster().kubectl(`get lease ${name} --show-labels`)).toContain('edit=9');
   });
 
-  test('the leader keeps its term while its token is rotated and the old one revoked', async () => {
+  test('the leader keeps its term while its service account token is rotated and the old token is revoked', async () => {
     const own = await cluster().account();
     const revoke = await cluster().rotateToken(own);
     const old = readFileSync(join(own.directory, 'token'), 'utf8');
@@ -94,7 +94,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     await leader.stop();
   });
 
-  test('the leader keeps its term through 2 s of 429 replies', async () => {
+  test('the leader keeps its term while the API server replies with HTTP 429 for 2 s', async () => {
     const own = await cluster().account();
     const type = { apiVersion: 'flowcontrol.apiserver.k8s.io/v1', metadata: { name: own.name } };
     const limited = {
@@ -114,8 +114,8 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     await cluster().kubectl('apply -f -', JSON.stringify({ apiVersion: 'v1', kind: 'List', items }));
     const leader = replicaOn(newName(), own.url, LONG_TIMEOUT);
     await expectSameTerm(leader, async () => {
-      // Unfinished uploads occupy the priority level's only seat. There are two, because the first is
-      // rejected if it coincides with a renewal.
+      // The account's API priority level allows one request at a time, and an unfinished upload occupies that
+      // slot. Start two uploads, because the first is rejected if it coincides with a lease renewal.
       const [token, ca] = ['token', 'ca.crt'].map((file) => readFileSync(join(own.directory, file), 'utf8'));
       const url = `https://127.0.0.1:${cluster().port}/apis/coordination.k8s.io/v1/namespaces/default/leases/slow`;
       const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
@@ -182,7 +182,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     expect((await replica.elect()).fencingToken).toBeGreaterThan(fencingToken);
   });
 
-  test('a client-go elector and a replica each wait while the other holds the Lease', async () => {
+  test('a client-go leader elector and a raftbeat replica each wait while the other holds the Lease', async () => {
     const name = newName();
     const replica = replicaOn(name);
     const first = await replica.elect();
@@ -208,12 +208,12 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     scheduler.signal('SIGKILL');
     const killedAt = nowMs();
     expect((await replica.elect()).fencingToken).toBeGreaterThan(first.fencingToken);
-    // The replica must wait for the scheduler's lease of 6 s, less the time since the scheduler last renewed
-    // it.
+    // The replica must wait for the scheduler's lease to expire. That takes 6 s, minus the time since the
+    // scheduler's last renewal.
     expect(nowMs() - killedAt).toBeGreaterThan(5_000);
   });
 
-  test('a Lease holds the state of 200 schedules, and exceeding its size limit causes a clear error', async () => {
+  test('a Lease can store the state of 200 schedules, and exceeding its size limit causes a clear error', async () => {
     const replica = replicaOn(newName(), account().url, LONG_TIMEOUT);
     const record = connected(account().url).open(newName());
     const [errors, ran] = [[] as string[], new Set<string>()];

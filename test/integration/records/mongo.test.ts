@@ -16,7 +16,7 @@ import { connected, newReplica, recordSuite } from './suite.js';
 const bin = await findMongo();
 const call = (timeoutMs = 60_000) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });
 
-describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
+describe.skipIf(bin === null)('with a record in a MongoDB replica set,', () => {
   let set: ReplicaSet;
   let client: MongoClient;
   beforeAll(async () => {
@@ -40,7 +40,7 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
     expect(run.stderr).toBe('');
   });
 
-  test('the contract passes in a collection whose collation ignores case and spaces', async () => {
+  test('the record contract tests pass in a collection whose collation ignores case and spaces', async () => {
     const collation = { locale: 'en', strength: 1, alternate: 'shifted' };
     const collection = await client.db().createCollection('collated', { collation });
     await inMongo(collection, 'billing').swap(null, 'a', call());
@@ -62,7 +62,7 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
   });
 
   test.each([{ raw: true }, { promoteValues: false }])(
-    'the contract passes on a client with %j',
+    'the record contract tests pass with the client options %j',
     async (options) => {
       const own = new MongoClient(set.url, options);
       cleanups.push(() => own.close());
@@ -90,7 +90,7 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
     await own.close();
   });
 
-  test('start() fails with a wrong password, and without privileges', async () => {
+  test('start() fails if the password is wrong or the user lacks privileges', async () => {
     const server = await startMongod(bin!, set.directory, '--auth');
     cleanups.push(() => server.end());
     await command(server, { createUser: 'admin', pwd: 'right', roles: ['userAdmin'] });
@@ -106,14 +106,15 @@ describe.skipIf(bin === null)('a record in a MongoDB replica set', () => {
     }
   });
 
-  test('a failover loses no acknowledged swap, and the replicas elect a leader again', async () => {
+  test('a MongoDB failover loses no acknowledged `swap()`, and the replicas elect a leader again', async () => {
     await using fleet = new Fleet(set.url);
     await fleet.start(3);
     await fleet.nextLeader();
     const record = connected(set.url).open('counter');
     expect(await record.swap(null, '0', call())).toBe(true);
 
-    // The secondaries stop replicating, so a write that only the primary has is lost with it.
+    // The secondaries stop replicating, so any write that only the primary has is lost when the primary
+    // fails.
     const primary = await set.primary();
     const secondaries = set.members.filter((member) => member !== primary);
     const setReplication = (mode: string) =>

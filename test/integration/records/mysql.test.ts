@@ -39,7 +39,7 @@ describe.each([
     initialize: [`${mysqlBin}/mysqld`, '--no-defaults', '--initialize-insecure'],
     options: ['--mysqlx=OFF'],
   },
-])('the example record on $name, with autocommit off', ({ isThere, program, initialize, options }) => {
+])('with the example record on $name and autocommit off,', ({ isThere, program, initialize, options }) => {
   if (!isThere) return void test.skip('needs the server');
   let directory: string;
   let server: Server;

@@ -39,7 +39,7 @@ export function newReplica(record: SharedRecord, leaderTimeoutMs = TIMEOUT) {
   return Object.assign(replica, { warnings });
 }
 
-/** Opens a new record. Virtual time stands still during its calls. */
+/** Opens a new record. Virtual time stands still while a call to the record is in progress. */
 function onVirtualTime(records: Records): SharedRecord {
   const record = records.open(crypto.randomUUID());
   return {
@@ -58,7 +58,7 @@ export function recordSuite(
   test.each(cases)('contract: $name', ({ run }) => expectToPass(run));
 
   describe('with real processes', () => {
-    test('one new leader is elected after kill -9, a pause, SIGTERM and a deleted record, despite skewed clocks', async () => {
+    test('exactly one new leader is elected after each fault (kill -9, a pause, SIGTERM, deletion of the record), despite skewed clocks', async () => {
       await using fleet = new Fleet(url());
       for (const wallOffsetMs of [-3_600_000, 0, 3_600_000, 0])
         await fleet.start(1, { wallOffsetMs, cleanupMs: 300 });
@@ -74,8 +74,8 @@ export function recordSuite(
         if (ended && signal === 'SIGTERM')
           expect((await fleet.nextLeader(faultAt)).at).toBeGreaterThan(ended.at);
       }
-      // Wait until the follower has seen the current term. With its skewed clock, it could otherwise repeat a
-      // token after the deletion.
+      // Wait until the follower has seen the current term. The follower's clock is skewed, so it could
+      // otherwise reuse a fencing token after the record is deleted.
       await fleet.find('makeLeader', ({ pid, text }) => pid !== leader && text === String(leader));
       const deletedAt = nowMs();
       await remove(fleet.settings.name);
@@ -83,7 +83,7 @@ export function recordSuite(
       await fleet.find('warning', ({ text }) => /^RECORD_ROLLED_BACK/.test(text ?? ''));
     });
 
-    test('a schedule loses no tick through restarts, kill -9 and a pause', () => checkUnderFaults(url()));
+    test('a schedule misses no run despite restarts, kill -9 and a pause', () => checkUnderFaults(url()));
   });
 
   describe.runIf(runs.onVirtualTime)('on virtual time', () => {
@@ -98,9 +98,12 @@ export function recordSuite(
       return { world, members: replicas.map((replica) => ({ raft: replica, service: replica })) };
     });
 
-    test.each([1, 2])('every due run completes or is reported during random operations (seed %d)', (seed) => {
-      const records = connected(url());
-      return new Operations('replicas', seed, () => onVirtualTime(records)).check();
-    });
+    test.each([1, 2])(
+      'every scheduled run either completes or is reported, under a random sequence of operations (seed %d)',
+      (seed) => {
+        const records = connected(url());
+        return new Operations('replicas', seed, () => onVirtualTime(records)).check();
+      },
+    );
   });
 }

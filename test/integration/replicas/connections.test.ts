@@ -25,16 +25,16 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
   const server = sharedServer();
   const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
   const KINDS = [
-    ['a lease', dedicated],
-    ['a pooled record', inPostgres],
+    ['a record with a dedicated connection', dedicated],
+    ['a record that uses the pool', inPostgres],
   ] as const;
 
   describe.each(KINDS)('of %s', (_name, open) => {
     describe.each(['SELECT FROM raftbeat_records FOR UPDATE', 'LOCK raftbeat_records'])(
-      'that are blocked by %s',
+      'that are blocked by another session running `%s`',
       (lock) => {
         test.each(hasPooler ? ['PostgreSQL', 'PgBouncer'] : ['PostgreSQL'])(
-          'leave no backend waiting on %s',
+          'leave no backend waiting for the lock (connected to %s)',
           async (kind) => {
             const port =
               kind === 'PgBouncer' ? await startPgBouncer(server, 'default_pool_size = 20') : server.port;
@@ -103,7 +103,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     });
   });
 
-  test('a password function that throws leaves at most two half-open logins, however many records retry', async () => {
+  test('if the password function throws, at most two unfinished logins stay open, no matter how many records retry', async () => {
     const sockets: Socket[] = [];
     const stream = () => sockets[sockets.push(new Socket()) - 1];
     cleanups.push(() => sockets.map((socket) => socket.destroy()));
@@ -120,7 +120,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     expect(await readAll()).toMatchObject(Array(12).fill({ value: null }));
   });
 
-  test('pooled records open at most two connections of their own when the pool is full and times out', async () => {
+  test('when the pool is full and waiting for it times out, records open at most two connections outside the pool', async () => {
     let [open, most] = [0, 0];
     const pool = newPool({ max: 1, connectionTimeoutMillis: 1_000 });
     const held = await pool.connect();
@@ -137,13 +137,13 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     held.release();
   });
 
-  test('a pooled record stops working when its pool has ended', async () => {
+  test('a record that uses the pool rejects calls after pool.end()', async () => {
     const pool = new pg.Pool({ host: '127.0.0.1', port: server.port, user: 'postgres' });
     await pool.end();
     await expect(inPostgres(pool, 'row').read(call())).rejects.toThrow('after calling end');
   });
 
-  test('a connect listener still gets the errors of its own statements', async () => {
+  test('a `connect` listener on the pool still gets the errors of its own statements', async () => {
     const codes: string[] = [];
     const pool = newPool().on('connect', (client) =>
       client.query('SELECT 1 / 0').catch(({ code }) => codes.push(code)),
@@ -205,7 +205,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       ['an unknown role', { user: 'nobody' }, 'trust'],
       ['a database that PgBouncer does not know', { database: 'unknown' }, 'scram-sha-256'],
       ['a database that PostgreSQL does not know', { database: 'dropped' }, 'scram-sha-256'],
-    ])('rejects %s behind PgBouncer (%j, %s)', async (_name, config, method) => {
+    ])('rejects %s behind PgBouncer (pool config: %j, auth_type: %s)', async (_name, config, method) => {
       const replica = await startThrough(config, `auth_type = ${method}`);
       await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
     });

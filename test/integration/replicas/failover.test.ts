@@ -52,7 +52,7 @@ describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
     expect(replicas.flatMap((replica) => messages(replica, 'RECORD_ROLLED_BACK'))).toEqual([]);
   });
 
-  test('replicas are unhealthy while a synchronous standby is down, and lose no term when it is promoted', async () => {
+  test('replicas are unhealthy while a synchronous standby is down, and their record does not roll back when that standby is promoted', async () => {
     const primary = await started(startPostgres());
     const standby = await started(primary.standby());
     const admin = poolOn(primary.port);

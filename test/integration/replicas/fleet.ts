@@ -41,7 +41,7 @@ export class Fleet implements AsyncDisposable {
     return this.#entries.filter(({ type }) => types.includes(type));
   }
 
-  /** Waits for the first matching entry. */
+  /** Waits for the first log entry of this type that satisfies `matches`. */
   find(type: Entry['type'], matches: (entry: Entry) => boolean = () => true): Promise<Entry> {
     return until(
       () => this.entries(type).find(matches) ?? null,
@@ -94,8 +94,8 @@ export class Fleet implements AsyncDisposable {
 }
 
 /**
- * Asserts that a new leader is elected after `faultAt` and within two timeouts of `readyAt`, and returns its
- * pid.
+ * Asserts that a new leader is elected after `faultAt` and within two election timeouts of `readyAt`. Returns
+ * the new leader's pid.
  */
 export async function expectFailover(fleet: Fleet, faultAt: number, readyAt = nowMs()): Promise<number> {
   const { at, pid } = await fleet.nextLeader(faultAt);

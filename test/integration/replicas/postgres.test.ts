@@ -29,7 +29,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     test.each(recordContract({ open }))('$name', ({ run }) => expectToPass(run));
   });
 
-  test('batches the queries of schedules that each call inPostgres with the same name', async () => {
+  test('batches the queries of schedules whose records were created separately with the same name', async () => {
     const pool = newPool();
     const query = vi.spyOn(pool, 'connect');
     const replica = newReplica(pool, 'batching');
@@ -44,7 +44,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     expect(pool.totalCount).toBe(1);
   });
 
-  test("rejects a schedule in the row of the replica's lease", async () => {
+  test("rejects a schedule whose record is the row that stores the replica's lease", async () => {
     const pool = newPool();
     const options = {
       name: 'report',
@@ -87,7 +87,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     },
   );
 
-  test('exactly one swap succeeds when 20 connections create the table at the same moment', async () => {
+  test('exactly one `swap()` succeeds when 20 connections create the table at the same moment', async () => {
     const pool = newPool({ max: 20 });
     for (let round = 0; round < 3; round++) {
       await pool.query('DROP TABLE IF EXISTS raftbeat_records');
@@ -96,7 +96,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     }
   });
 
-  test('acknowledged swaps survive a crash although synchronous_commit is off', async () => {
+  test('an acknowledged `swap()` survives a server crash even if synchronous_commit is off', async () => {
     for (const [expected, next] of [
       [null, 'inserted'],
       ['inserted', 'updated'],
@@ -108,7 +108,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     }
   });
 
-  test('start rejects a wrong password, and shows working SQL when a privilege is missing', async () => {
+  test('start() rejects a wrong password, and reports a missing privilege with SQL that fixes the problem', async () => {
     const admin = newPool();
     await admin.query(`DROP TABLE IF EXISTS raftbeat_records; CREATE ROLE app LOGIN PASSWORD 'right';
       REVOKE CREATE ON SCHEMA public FROM PUBLIC`);
@@ -122,15 +122,18 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     expect(await inPostgres(admin, 'role').read(call())).toContain(replica.label);
   });
 
-  test.each(['listener', 'option'])("the dedicated connection runs the pool's connect %s", async (schema) => {
-    const onConnect = async (client: pg.ClientBase) =>
-      void (await client.query(`SET search_path = ${schema}`));
-    const pool = schema === 'option' ? newPool({ onConnect }) : newPool().on('connect', onConnect);
-    await pool.query(`CREATE SCHEMA ${schema}`);
-    const name = `it's "quoted"; -- $1`;
-    await dedicated(pool, name).swap(null, 'a', call());
-    expect((await pool.query(`TABLE ${schema}.raftbeat_records`)).rows).toEqual([{ name, value: 'a' }]);
-  });
+  test.each(['listener', 'option'])(
+    "the dedicated connection runs the pool's connect hook (set through: %s)",
+    async (schema) => {
+      const onConnect = async (client: pg.ClientBase) =>
+        void (await client.query(`SET search_path = ${schema}`));
+      const pool = schema === 'option' ? newPool({ onConnect }) : newPool().on('connect', onConnect);
+      await pool.query(`CREATE SCHEMA ${schema}`);
+      const name = `it's "quoted"; -- $1`;
+      await dedicated(pool, name).swap(null, 'a', call());
+      expect((await pool.query(`TABLE ${schema}.raftbeat_records`)).rows).toEqual([{ name, value: 'a' }]);
+    },
+  );
 
   test.each(['on', 'off'])(
     'stores any text unchanged with standard_conforming_strings %s',
@@ -146,7 +149,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     },
   );
 
-  test('after a graceful shutdown, a new replica leads within a tenth of its timeout', async () => {
+  test('after a graceful shutdown, a new replica becomes the leader within a tenth of its election timeout', async () => {
     const pool = newPool();
     const first = newReplica(pool, 'deploy');
     await first.elect();

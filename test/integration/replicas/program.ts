@@ -23,8 +23,8 @@ export interface Entry {
   readonly type: 'started' | 'leading' | 'makeLeader' | 'jobStart' | 'jobEnd' | 'warning' | 'error';
   readonly pid: number;
   /**
-   * When the entry was logged, on the machine's monotonic clock. For `leading`, `isLeader()` was true at some
-   * point between `since` and `at`.
+   * When the entry was logged, on the machine's monotonic clock. In an entry of type `leading`, `isLeader()`
+   * was true at some point between `since` and `at`.
    */
   readonly at: number;
   readonly since?: number;

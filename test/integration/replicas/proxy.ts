@@ -2,8 +2,9 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 /**
- * `hang` drops a request. `late` delivers it after `lateMs`, even if its sender has gone. `reset` delivers
- * it, and closes the connection instead of replying.
+ * A fault that the proxy applies to a request. `hang` drops the request. `late` delivers the request after
+ * `lateMs`, even if its sender has disconnected. `reset` delivers the request, and then closes the connection
+ * instead of replying.
  */
 export type Fault = 'hang' | 'late' | 'reset';
 
@@ -16,7 +17,7 @@ export class FaultyProxy implements Disposable {
   isPartitioned = false;
   roundTripMs = 0;
   lateMs = 0;
-  /** Applied to the next UPDATE statement, then cleared. */
+  /** The fault to apply to the next UPDATE statement. It is cleared after one use. */
   nextUpdate: Fault | null = null;
   readonly #server = createServer({ noDelay: true });
   readonly #sockets: Socket[] = [];

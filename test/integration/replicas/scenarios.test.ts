@@ -15,8 +15,8 @@ import { FaultyProxy } from './proxy.js';
 const isPm2Installed = await hasPm2();
 
 /**
- * Asserts that jobs never overlap, and that each job starts within half a timeout after the previous job
- * ends.
+ * Asserts that jobs never overlap, and that each job starts within half an election timeout after the
+ * previous job ends.
  */
 function expectHandovers(fleet: Fleet): void {
   const { expect } = fleet;
@@ -147,7 +147,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       },
     );
 
-    test('delays the handover for a job that needs 2.5 timeouts to end', async ({ expect }) => {
+    test('delays the handover for a job that needs 2.5 election timeouts to end', async ({ expect }) => {
       await using fleet = new Fleet(postgres.url, expect);
       await fleet.start(2, { cleanupMs: 2.5 * TIMEOUT });
       const { pid, at } = await fleet.nextLeader();
@@ -157,7 +157,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     });
 
     test.for(['SIGKILL', 'SIGSTOP'] as const)(
-      'fails over after %s of the leader, then of most replicas, then of all',
+      'fails over each time when %s is sent to the leader, then to most replicas, then to all replicas',
       async (signal, { expect }) => {
         await using fleet = new Fleet(postgres.url, expect);
         let pids = await fleet.start(4);
@@ -194,7 +194,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     });
 
     test.for([{ wallOffsetMs: -25_000 }, { leaderTimeoutMs: TIMEOUT / 3 }])(
-      'waits for the old lease and issues a higher token when the new replicas have %o',
+      'waits for the old lease and issues a higher fencing token when the new replicas have the settings %o',
       async (settings, { expect }) => {
         using proxy = await FaultyProxy.start(postgres.port);
         await using fleet = new Fleet(postgres.url, expect);
@@ -216,7 +216,9 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       expect(fleet.entries('jobStart', 'jobEnd')).toEqual([first]);
     });
 
-    test('warns and elects again without overlap after the record is deleted', async ({ expect }) => {
+    test('warns and elects a leader again, without split brain, after the record is deleted', async ({
+      expect,
+    }) => {
       await using fleet = new Fleet(postgres.url, expect);
       const pids = await fleet.start(2);
       const { at } = await fleet.nextLeader();
@@ -231,7 +233,9 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
         );
     });
 
-    test('the example forwards requests to the leader, and hands over at SIGTERM', async ({ expect }) => {
+    test('the example service forwards requests to the leader, and hands over leadership on SIGTERM', async ({
+      expect,
+    }) => {
       const [a = '', b = ''] = await freeAddresses(2);
       const start = (address: string) =>
         runExample('deployment/replica.ts', [], { DATABASE_URL: postgres.url, PORT: address.split(':')[1] });

@@ -12,8 +12,8 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
   const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
 
   describe.each([
-    ['a lease', dedicated],
-    ['a pooled record', inPostgres],
+    ['a record with a dedicated connection', dedicated],
+    ['a record that uses the pool', inPostgres],
   ])('for %s', (_name, open) => {
     test.skipIf(!hasPooler).each([
       ['while the table exists', '', 'a'],
@@ -30,7 +30,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     test.each([
       'CREATE SCHEMA moved; ALTER TABLE raftbeat_records SET SCHEMA moved',
       'ALTER SCHEMA public RENAME TO moved',
-    ])('follows the table after %s', async (move) => {
+    ])('still finds the table after it is moved with `%s`', async (move) => {
       const admin = newPool();
       const record = open(newPool({ user: 'app', password: 'right' }), 'row');
       await record.swap(null, 'a', call());
@@ -48,7 +48,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
       expect(await open(pool, 'row').read(call())).toBe('a');
     });
 
-    test('waits for every query of a connect listener', async () => {
+    test('waits until the `connect` listener of the pool has run all of its queries', async () => {
       await newPool().query('CREATE SCHEMA tenant');
       const pool = newPool().on('connect', async (client) => {
         await client.query('SELECT 1');
@@ -74,7 +74,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     );
   });
 
-  test('a pooled record uses the table of the lease, whatever search path the application has left behind', async () => {
+  test('a record that uses the pool shares the table of the lease, even if the application has changed the search path', async () => {
     const pool = newPool({ max: 1 });
     await dedicated(pool, 'lease').read(call());
     await pool.query('CREATE SCHEMA tenant; SET search_path = tenant');
@@ -83,7 +83,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
   });
 
   test.each(['an acquire listener', 'a verify hook'])(
-    'a pooled record uses the schema that %s selects, while the lease stays in its own schema',
+    'a record that uses the pool is stored in the schema that %s selects, while the lease stays in its own schema',
     async (hook) => {
       await newPool().query('CREATE SCHEMA tenant');
       await dedicated(newPool(), 'lease').swap(null, 'a', call());
@@ -114,7 +114,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     });
 
     test.each(['SET search_path = tenant', 'SET ROLE owner'])(
-      'an existing lease stays where it is, with a warning, if the hook runs %s',
+      'an existing lease stays in its schema, and the replica warns, if the hook runs `%s`',
       async (sql) => {
         const app = { user: 'app', password: 'right' };
         await newPool().query('CREATE SCHEMA tenant AUTHORIZATION app');

@@ -17,8 +17,8 @@ export type WatchedReplica = Replica & { readonly warnings: readonly RaftWarning
 export const call = (): RecordCallOptions => ({ signal: new AbortController().signal });
 
 /**
- * Starts one server for all tests of a suite. Each test begins with only an empty schema `public`, and a role
- * `app` with the password `right`.
+ * Starts one server for all tests of a suite. Each test begins with an empty `public` schema and no other
+ * schemas. The role `app` exists, and its password is `right`.
  */
 export function sharedServer(): { readonly port: number } {
   let postgres: Postgres;
@@ -91,7 +91,7 @@ export async function backends(
   return (await pool.query(text, [application])).rows;
 }
 
-/** The schemas that hold a table of records. */
+/** Returns the schemas that contain a `raftbeat_records` table. */
 export async function schemas(pool: pg.Pool): Promise<string[]> {
   const { rows } = await pool.query(
     `SELECT schemaname FROM pg_tables WHERE tablename = 'raftbeat_records' ORDER BY 1`,

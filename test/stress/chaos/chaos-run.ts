@@ -22,7 +22,7 @@ const MAX_START_DELAY_MS = 1_500;
 const [MIN_FAULT_MS, MAX_FAULT_MS] = [200, 3_500];
 
 /**
- * The maximum delay of a healthy link. A round trip crosses a link four times, so it takes at most a tenth of
+ * The maximum delay of a healthy link. A round trip includes four link delays, so it takes at most a tenth of
  * the election timeout.
  */
 const MAX_LINK_DELAY_MS = LEADER_TIMEOUT_MS / 40;
@@ -54,7 +54,7 @@ export interface ChaosReport {
   readonly rounds: readonly Round[];
   readonly accepted: readonly LedgerWrite[];
   readonly rejected: number;
-  /** Faults that could not be injected or undone, for example because two hit the same disk. */
+  /** Faults that could not be injected or undone, for example because two faults hit the same disk. */
   readonly failedFaults: readonly string[];
   /** Events that should not have happened. */
   readonly unexpectedEvents: readonly string[];
@@ -103,7 +103,8 @@ async function start(): Promise<FaultContext> {
   const hosts = members.map((number) => new Host(number, hostSettings));
   await Promise.all(hosts.map((host) => host.start()));
   forgers.push(...startForgers(network, members));
-  // The stream's name is part of the seed. Changing it would change the faults of every named regression.
+  // The name of the random number stream is part of the seed. Changing the name would change the faults of
+  // every named regression.
   return { network, cluster: new ChaosCluster(hosts), random: new SimRandom(settings.seed, 'storm') };
 }
 
@@ -131,8 +132,8 @@ async function runRound(context: FaultContext): Promise<void> {
         random.skewed(MIN_FAULT_MS, MAX_FAULT_MS),
       ];
       await delay(waitMs);
-      // Only failed commands are recorded. Other errors are expected: a fault may need a leader or a running
-      // process when there is none.
+      // Only failed commands are recorded. Other errors are expected. For example, a fault may need a leader
+      // while the cluster has none, or need a process that is down.
       await FAULTS[name]?.(context, durationMs).catch((error: unknown) => {
         if (error instanceof CommandError) failedFaults.push(`${name}: ${error.message.trim()}`);
       });

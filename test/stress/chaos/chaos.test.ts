@@ -19,7 +19,7 @@ test.runIf(await canRunChaos()).each(['http', 'websocket'] as const)(
 );
 
 test.runIf(await canRunChaos())(
-  'nodes that lose their disks vote again with no operator, and no acknowledged write is lost',
+  'nodes that lose their disks become voters again without operator action, and no acknowledged write is lost',
   async () => {
     const faults = ['lost disk', 'lost disk', 'resign', 'full partition'];
     const seed = 1;

@@ -72,7 +72,7 @@ describe('the chaos checker', () => {
     ]);
   });
 
-  test("detects a ledger write with a stale token or another leader's token", () => {
+  test("detects an accepted write with a stale fencing token or with another leader's token", () => {
     const accepted = [
       { ip: 'b', token: 2 },
       { ip: 'a', token: 1 },
@@ -108,7 +108,7 @@ describe('the chaos checker', () => {
     );
   });
 
-  test('allows a repeated vote for the same candidate, and a lower term or another vote after a disk wipe', () => {
+  test('allows a repeated vote for the same candidate, and allows a wiped node to lower its term or change its vote', () => {
     expect(violationsIn([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
     const lines = [
       start('a'),

@@ -62,8 +62,8 @@ function checkOneLeaderPerTerm(journals: Journals): string[] {
 }
 
 /**
- * An interval in which a node was certainly the leader. It runs from the end of the first poll that saw a
- * fencing token to the start of the last such poll.
+ * An interval in which a node was certainly the leader. The interval starts at the end of the first poll that
+ * saw a fencing token. It ends at the start of the last poll that saw the token.
  */
 interface Leadership {
   readonly ip: string;

@@ -24,7 +24,8 @@ export const FAULTS: Readonly<Record<string, Fault>> = {
   'SIGSTOP, then partition': async (context, ms) => {
     const leader = await context.cluster.leader();
     if (leader === null) return;
-    // With this delay some replies are always in flight. They arrive during the pause and are processed late.
+    // With this delay, some replies are always in flight. Those replies arrive while the leader is paused, so
+    // the leader processes them late.
     await context.network.shape(leader.number, { delayMs: LEADER_TIMEOUT_MS / 16 });
     await delay(LEADER_TIMEOUT_MS / 4);
     const begun = performance.now();
@@ -148,7 +149,7 @@ async function pickHosts({ cluster, random }: FaultContext, count: number): Prom
 }
 
 /**
- * Picks a host that can lose its vote without endangering the quorum. Returns null while another host is
+ * Picks a host that can stop being a voter without endangering the quorum. Returns null while another host is
  * still being replaced.
  */
 async function pickReplaceable(context: FaultContext): Promise<Host | null> {

@@ -42,8 +42,8 @@ export class Host {
   /** Unexpected process exits. */
   readonly unexpectedExits: string[] = [];
   /**
-   * True from when the host's disk is wiped or its node is removed from the cluster, until the node votes
-   * again.
+   * Becomes true when the host's disk is wiped or its node is removed from the cluster. Becomes false when
+   * the node is a voter again.
    */
   isReplaced = false;
   /**

@@ -51,8 +51,8 @@ export interface ChaosResult extends Findings {
   readonly report: ChaosReport;
   readonly journals: Journals;
   /**
-   * The directory with the report and the journals. Null if there was no violation, because the directory is
-   * then deleted.
+   * The directory with the report and the journals. Null if there was no violation, because a successful run
+   * deletes the directory.
    */
   readonly records: string | null;
 }

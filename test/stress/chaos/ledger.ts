@@ -14,7 +14,7 @@ export class Ledger {
   readonly accepted: LedgerWrite[] = [];
   rejected = 0;
 
-  /** @param checks Pass false to ignore tokens, as a seeded bug. */
+  /** @param checks Pass false to seed a bug: the ledger then ignores fencing tokens. */
   constructor(checks = true) {
     this.#checks = checks;
   }

@@ -2,7 +2,7 @@ import { open } from 'node:fs/promises';
 
 /**
  * Patches Node's file handles, so that every sync in this process fails while `fail` is true. Writes fail
- * too, because they may use O_DSYNC, but only after they have taken effect.
+ * too, because a write with O_DSYNC includes a sync. A failing write still takes effect before it throws.
  */
 export async function breakableSyncs(): Promise<{ fail: boolean }> {
   const syncs = { fail: false };

@@ -44,8 +44,8 @@ function peerIn(role: Role) {
       rejoining: core.rejoining,
       outputs: core.takeOutputs(),
       events,
-      // A pre-vote has no side effects, and reveals whether the node is still bound by its promise not to
-      // vote.
+      // A pre-vote has no side effects. Its reply reveals whether the node is still committed to not voting
+      // for another leader.
       promise: promiseOf(core),
     });
   // The first call refreshes the lazily computed remaining times.
@@ -81,7 +81,7 @@ function isRejection(reply: RaftReply): boolean {
 const role = fc.constantFrom(...ROLES);
 
 describe(`RaftController (seed ${FUZZ.seed})`, () => {
-  test('is tested with nodes that are in the intended roles', () => {
+  test('has test fixtures whose nodes are in the intended roles', () => {
     expect(ROLES.map((name) => peerIn(name).core.peers.self.state)).toEqual([
       ...['FOLLOWER', 'FOLLOWER', 'FOLLOWER', 'CANDIDATE', 'LEADER', 'FOLLOWER'],
     ]);

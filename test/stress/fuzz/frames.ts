@@ -39,7 +39,7 @@ export function message(text: string): Buffer {
   return frame(FINAL | TEXT, Buffer.from(text));
 }
 
-/** Returns the piece for a complete text message. */
+/** Returns the `Piece` for a complete text message. */
 function textPiece(text: string, bytes = message(text)): Piece {
   return {
     bytes,
@@ -57,7 +57,7 @@ function isObject(text: string): boolean {
   }
 }
 
-/** Returns the id and the JSON of the request that a piece carries, or null if it carries no request. */
+/** Returns the id and the JSON of the request in a `Piece`, or null if the `Piece` contains no request. */
 export function requestIn({
   text,
   closesConnection,

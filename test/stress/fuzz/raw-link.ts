@@ -9,11 +9,11 @@ interface ServerFrame {
 
 /** A raw TCP connection. */
 export interface RawConnection {
-  /** Writes one piece after the other. */
+  /** Writes the buffers one after the other. */
   send(pieces: readonly Buffer[]): Promise<void>;
   /**
-   * Applies `find` to the received bytes, as latin1, until it matches. Resolves with null if the connection
-   * closes first.
+   * Calls `find` with the bytes received so far, decoded as latin1, until `find` returns a non-null result.
+   * Resolves with null if the connection closes first.
    */
   until<T>(find: (read: string) => T | null): Promise<T | null>;
   end(): void;

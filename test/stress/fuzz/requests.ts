@@ -192,7 +192,7 @@ export const attack: fc.Arbitrary<Attack> = fc
     return { name: keeps === null ? name : `${name}, cut short`, bytes, cuts, ends };
   });
 
-/** The pieces of an attack, as they are sent. */
+/** Splits the bytes of an attack into the chunks that are written separately. */
 export function pieces({ bytes, cuts }: Attack): readonly Buffer[] {
   const ends = [...cuts, bytes.length];
   return ends.map((end, at) => bytes.subarray(ends[at - 1] ?? 0, end)).filter((piece) => piece.length > 0);

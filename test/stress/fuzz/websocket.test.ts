@@ -130,8 +130,8 @@ test(`WebSocketTransport delivers requests unchanged until the first protocol er
 });
 
 /**
- * Checks that the requests were delivered in order. A request that reuses an id may be missing, because it is
- * rejected while the earlier request is pending.
+ * Checks that the requests were delivered in order. A request that reuses an id may be missing, because the
+ * transport rejects such a request while the earlier request with that id is pending.
  */
 function expectDelivered(
   received: readonly string[],

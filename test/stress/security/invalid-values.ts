@@ -9,8 +9,9 @@ const VALUES: readonly unknown[] = [
 ];
 
 /**
- * Returns copies of the requests with each invalid value in the fields `term`, `writes`, `peer` and `source`,
- * or in `peer.term`.
+ * Returns altered copies of the requests for each invalid value. The first copy has the value in all of
+ * `term`, `writes`, `peer` and `source`. If the request has a `peer`, a second copy has the value only in
+ * `peer.term`.
  */
 export function withInvalidValues(requests: readonly RaftRequest[]): readonly RaftRequest[] {
   return requests.flatMap((request) =>

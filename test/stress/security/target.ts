@@ -79,9 +79,12 @@ function sample(cost: Cost): Cost {
   return { longestMs, bytes };
 }
 
-/** Returns this thread's CPU time. It avoids allocations, whose collection would count as blocked time. */
+/**
+ * Returns this thread's CPU time. It avoids allocations, because garbage collection would count as blocked
+ * time.
+ */
 function cpuTimeMs(): number {
-  // This call makes the kernel update the CPU time, which it otherwise does only every few ms.
+  // This call makes the kernel update the CPU time. Otherwise, the kernel updates it only every few ms.
   process.cpuUsage();
   const length = readSync(schedstat, buffer, 0, buffer.length, 0);
   return Number.parseInt(buffer.toString('latin1', 0, length), 10) / 1e6;

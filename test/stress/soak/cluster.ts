@@ -73,8 +73,8 @@ export class SoakCluster {
   }
 
   /**
-   * Measures the two nodes that are never killed. Each is measured as the leader of an idle cluster, when its
-   * memory use is lowest.
+   * Measures the two nodes that are never killed. Each node is measured while it is the leader of an idle
+   * cluster, because its memory use is lowest then.
    */
   async sizes(): Promise<{
     readonly sizes: readonly Size[];

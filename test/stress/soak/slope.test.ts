@@ -29,7 +29,7 @@ describe('the growth rate', () => {
     expect(rises(slopeOf(series(valueAt)))).toBe(false);
   });
 
-  test('is detected under noise of ten times the growth per sample', () => {
+  test('is detected even if the noise is ten times as large as the growth per sample', () => {
     const random = new SimRandom(1, 'slope');
     const noise = (): number => 10 * (random.next() - 0.5);
     expect(rises(slopeOf(series((minute) => minute + noise())))).toBe(true);

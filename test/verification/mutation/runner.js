@@ -12,7 +12,7 @@ import { load, run } from './vitest.js';
 
 /** The tests of each part. They must import the source directly, and use no child processes or builds. */
 const TESTS = {
-  // Joining takes several nodes and restarts, so its rules are tested on whole nodes.
+  // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
   node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|schedule\/(attempts|stop-in-run))\.test\.ts$/,
@@ -30,7 +30,7 @@ class Runner {
   #paths = readdirSync('test', { recursive: true })
     .filter((path) => TESTS[process.env.MUTATION_PART].test(path))
     .map((path) => resolve('test', path));
-  /** The loaded test bundle and mutant switch for each mutated file. */
+  /** For each mutated file, the loaded test bundle and the object that selects the active mutant. */
   #mutated = new Map();
   /** How long each test took, by its id. */
   #ms = new Map();
@@ -40,7 +40,7 @@ class Runner {
   }
 
   init() {
-    // Late errors from one mutant must not fail the next.
+    // Late errors from one mutant must not fail the tests of the next mutant.
     process.on('uncaughtException', () => {});
   }
 
@@ -87,7 +87,7 @@ class Runner {
         Object.assign(mutation, active),
       );
     }
-    // No filter means a static mutant, which runs while the tests load.
+    // A mutant without a test filter is static: its code runs while the tests load.
     try {
       return await this.#verdict(await load(compiled, this.#paths, active), active);
     } catch ({ message }) {
@@ -120,7 +120,7 @@ class Runner {
   }
 }
 
-/** Counts a hit and breaks infinite loops. */
+/** Counts one execution of the active mutant, and breaks infinite loops. */
 function hit() {
   if (++this.hits > this.hitLimit) throw new Error('infinite loop');
   return true;

@@ -91,8 +91,8 @@ const lastFirst = (a, b) =>
 const positionIn = (file, { line, column }) => file.getPositionOfLineAndCharacter(line, column);
 
 /**
- * Identifies a position by statement and class member index, which mutants never shift. Fields count as part
- * of the constructor, because it must initialize them.
+ * Identifies a position by the indexes of its statement and class member, because mutants never change those
+ * indexes. Fields count as part of the constructor, because the constructor must initialize them.
  */
 function placeIn(file, position) {
   const isHere = ({ end }) => position < end;

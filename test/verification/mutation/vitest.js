@@ -38,7 +38,7 @@ export async function load(bundle, paths, mutation) {
   return files.flatMap(testsOf);
 }
 
-/** Runs `tests`, calling `done` after each, and stops once it returns true. */
+/** Runs `tests` and calls `done` after each test. Stops when `done` returns true. */
 export async function run(tests, done) {
   const silence = listenForSilence();
   let isOver = false;
@@ -70,7 +70,7 @@ function testsOf(task) {
   return task.type === 'test' ? [task] : task.tasks.flatMap(testsOf);
 }
 
-/** Returns the files of `tests`, reset to run only those tests. */
+/** Returns the test files that contain `tests`. Each file is reset, so that it runs only the given tests. */
 function filesOf(tests) {
   const files = [...new Set(tests.map(({ file }) => file))];
   for (const task of [...files, ...tests]) Object.assign(task, { mode: 'run', result: undefined });

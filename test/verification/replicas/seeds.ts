@@ -1,5 +1,5 @@
-// Runs 1,000 seeds outside the test runner, whose module loader slows them down, and prints the total number
-// of leaderships.
+// Runs 1,000 seeds and prints the total number of leaderships. It runs outside the test runner, because the
+// runner's module loader slows the simulation down.
 import { runChaos } from '../../support/replicas/chaos.js';
 
 let leaderships = 0;

@@ -39,7 +39,7 @@ const defect = (rule: string, foundBy: Finder, ...plants: readonly Plant[]): Def
 
 export const DEFECTS: readonly Defect[] = [
   defect(
-    'accepting a heartbeat promises not to elect another leader',
+    'a node that accepts a heartbeat promises not to elect another leader',
     simulator(1),
     wrong(RaftCore, 'receivedBeat', function (right, beat, now) {
       const reply = right(beat, now);
@@ -62,7 +62,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Lease, 'leftMs', () => 0),
   ),
   defect(
-    'a restarted node waits for its promises to expire',
+    'a restarted node waits until its promises not to elect another leader have expired',
     scenario('restart'),
     wrong(RaftCore, 'tick', function (right, now) {
       const starts = this.state.now === NEVER;
@@ -71,7 +71,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a node saves the duration of its longest promise, so that it can honor it after a restart',
+    'a node saves the longest time for which it has promised not to elect another leader, so that the promise survives a restart',
     simulator(27),
     wrong(RaftCore, 'takeOutputs', (right) =>
       right().map((output) =>
@@ -171,7 +171,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a voter that is bound by a promise makes an exception only for a leadership transfer',
+    'a voter that has promised not to elect another leader makes an exception only for a leadership transfer',
     simulator(1),
     wrong(RaftCore, 'receivedVote', (right, vote, now) =>
       right(vote.preVote === true ? vote : { ...vote, transfer: true }, now),
@@ -212,7 +212,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    "a wall clock jump does not end a voter's promise early",
+    "a wall clock jump does not shorten a voter's promise not to elect another leader",
     scenario('wall-clock'),
     wrong(RaftCore, 'wallClockGained', function (right, ms) {
       right(ms);
@@ -297,7 +297,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(RaftCore, 'receivedVote', (right, vote, now) => right({ ...vote, revision: NEWEST }, now)),
   ),
   defect(
-    'batches are appended only after a matching term and seq',
+    'a follower appends batches only if the preceding batch in its log has the expected `term` and `seq`',
     scenario('registry-tail-replaced'),
     wrong(Datums, 'holds', function (_right, { seq }) {
       return this.at(seq) !== undefined;
@@ -378,7 +378,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'members change one at a time',
+    'a membership change affects only one member at a time',
     scenario('registry-one-change'),
     wrong(Datums, 'isChangingMembers', () => false),
   ),
@@ -435,7 +435,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Founding, 'isComplete', () => true),
   ),
   defect(
-    'a founder that restarts does not turn the others into learners',
+    'a voter that restarts before the first election does not turn the other voters into learners',
     simulator(1, { registry: true, peers: 3, faults: ['late', 'restart'] }),
     wrong(Rejoin, 'answered', function (right, from, reply) {
       right(from, reply);
@@ -444,7 +444,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a membership change waits for a quorum of the new list to respond',
+    'a membership change waits for a quorum of the new members to respond',
     simulator(1, { registry: true, peers: 3, faults: ['abandon'] }),
     wrong(FollowerStatus, 'isResponsive', () => true),
   ),
@@ -465,7 +465,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a wiped founder that started a second cluster steps down when it hears from the original cluster',
+    'a node that founded a cluster, lost its store and started a second cluster steps down when it hears from the original cluster',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(SoleFounder, 'mustYieldTo', () => false),
   ),
@@ -476,7 +476,7 @@ export const DEFECTS: readonly Defect[] = [
   ),
   // ---- Hosts of many groups
   defect(
-    'the lease of an idle group counts from the heartbeat, not from when the group wakes',
+    'the lease of an idle group starts at the heartbeat, not when the group wakes',
     model({ idleGroups: true }),
     wrong(RaftCore, 'extendLease', function (right, shared) {
       const { lease, now } = this.state;
@@ -498,7 +498,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(CoalescedHeartbeats, 'sync', () => {}),
   ),
   defect(
-    'a newly led group stays out of the shared lease until its followers acknowledge it',
+    "a host's shared lease covers a newly won group only after the followers have acknowledged that group",
     simulator(1, { groups: 3 }),
     wrong(CoalescedHeartbeats, 'addLed', function (right, replica) {
       right(replica);

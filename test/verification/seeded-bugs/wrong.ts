@@ -33,7 +33,7 @@ export function wrong<T extends object, Name extends keyof T & string>(
   };
 }
 
-/** Runs `look` with all of `plants` installed. */
+/** Calls `look` while all bugs in `plants` are installed. */
 export async function planted<T>(plants: readonly Plant[], look: () => T | Promise<T>): Promise<T> {
   const undo = plants.map((plant) => plant());
   try {

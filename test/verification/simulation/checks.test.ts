@@ -41,7 +41,7 @@ function batch(term: number, seq: number, value: string): Batch {
   return { revision: { term, seq }, ops: [{ key: 'key', value: JSON.stringify(value), timestamp: seq }] };
 }
 
-/** Persists batch `added` after revision `behind` on each of `ips`. */
+/** Persists the batch `added` after the revision `previous` on each node in `ips`. */
 function save(commits: CommitChecker, ips: readonly string[], added: Batch, previous: Revision): void {
   for (const ip of ips) {
     commits.onAppended(ip, added, previous);
@@ -73,7 +73,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S1', 'S1']);
   });
 
-  test('reports an S2 violation for a leader without promises from a quorum, and for a vote that breaks a promise', () => {
+  test('reports an S2 violation if a leader holds a lease that no quorum supports, or if a node votes for a rival while it must still support the leader', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     const voters = new Set(['a', 'b', 'c']);
@@ -122,7 +122,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('reports an S3 violation when a host replies with an old term, and S4 for a term that it has not saved', () => {
+  test('reports an S3 violation when a host replies with an old term, and an S4 violation when it replies with an unsaved term', () => {
     const { seen, report } = recorder();
     const terms = new TermChecker(report);
     const saved = { term: 2, voteFor: null };
@@ -134,7 +134,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S3', 'S4']);
   });
 
-  test('reports an ERROR violation when a host reuses a group list version, or refers to a version that it never sent', () => {
+  test('reports an ERROR violation when a host reuses a version number for its list of led groups, or refers to a version that it never sent', () => {
     const { seen, report } = recorder();
     const lists = new GroupLists(report);
     const beats = { ip: 'a', process: 1, leaderTimeoutMs: 500, sentAt: 0, since: 0, version: 1, unled: [] };
@@ -166,7 +166,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S4', 'S4']);
   });
 
-  test('reports an L1 violation when there is no leader after the faults', async () => {
+  test('reports an L1 violation when there is no leader after the faults have ended', async () => {
     const leaderless = nodeThat((node) => {
       Object.defineProperty(node, 'leader', { value: null });
     });
@@ -260,7 +260,7 @@ describe('the invariant checker', () => {
     expect([...checks]).toEqual(['LINEAR']);
   });
 
-  test('reports an L3 violation when writes do not succeed after the faults', async () => {
+  test('reports an L3 violation when writes do not succeed after the faults have ended', async () => {
     const full = nodeThat((node) => {
       node.publish = () => Promise.reject(new RaftError('BUSY', 'always'));
     });
@@ -268,7 +268,7 @@ describe('the invariant checker', () => {
     expect(violations.map(({ check }) => check)).toEqual(['L3']);
   });
 
-  test('reports a JOB violation for a job step without the lease, and for a leadership transfer during a step', async () => {
+  test('reports a JOB violation when a job step runs without the lease, or when leadership is transferred during a step', async () => {
     const ignoresAbort = nodeThat((node) => {
       const whileLeader = node.whileLeader.bind(node);
       const { signal } = new AbortController();

@@ -57,8 +57,8 @@ const ignore = (): void => {};
 export class JobSimulation {
   readonly violations: string[] = [];
   /**
-   * The share of writes that succeeded in the last phase, and the share of its samples in which all healthy
-   * jobs were running.
+   * Availability during the last phase. `writes` is the fraction of writes that succeeded. `jobs` is the
+   * fraction of samples in which all healthy jobs were running.
    */
   readonly availability = { writes: 1, jobs: 0 };
   readonly #cluster: PeerCluster;
@@ -136,7 +136,7 @@ export class JobSimulation {
     for (const job of node.jobs) this.#register(node, job);
   }
 
-  /** Restarts one node at a time, sometimes before it has finished stopping. */
+  /** Restarts a node, sometimes before the node has finished stopping. Only one node restarts at a time. */
   async #stop(node: SimNode): Promise<void> {
     if (this.#restarting === null) {
       this.#restarting = node;
@@ -230,8 +230,8 @@ export class JobSimulation {
     const token = leader.raft.fencingToken;
     if (token !== this.#leadership.token) this.#leadership = { token, since: now };
     const idle = idleJobs(leader);
-    // A job that is finishing its last step is not counted as blocked for `handoverMs`. The health report
-    // measures that time from the abort, and the warning measures it from the election.
+    // A job that is finishing its last step counts as blocked only after `handoverMs`. The health report
+    // measures that time from the moment the job was aborted. The warning measures it from the election.
     const blockedSince = (since: number) =>
       idle.filter(
         ({ lastRun }) =>

@@ -47,10 +47,10 @@ const NOTHING: Result = {
   cpuMs: 0,
 };
 const MAX_WORKERS = 2;
-/** By default only every nth seed uses a registry, because those runs are slower. */
+/** By default, only one in this many seeds uses a registry, because those runs are slower. */
 const REGISTRY_EVERY = 8;
 
-/** By default every nth seed uses groups. */
+/** By default, one in this many seeds uses groups. */
 const GROUPS_EVERY = 4;
 
 /** Returns the number of groups for a seed. A seed that uses a registry has no groups. */
@@ -60,7 +60,9 @@ function groupsOf(seed: number, { groups, registryEvery }: Share): number {
   return seed % GROUPS_EVERY === 0 && !isOther ? 1 + (Math.floor(seed / (2 * GROUPS_EVERY)) % 6) : 0;
 }
 
-/** Runs the seeds, cycling through cluster sizes. Prints each violation with a minimized schedule. */
+/**
+ * Runs the seeds, cycling through cluster sizes. Prints each violation with a minimized schedule of faults.
+ */
 async function runShare(share: Share): Promise<Result> {
   const { seeds, peers, hours, registryEvery, release, broadcasts } = share;
   const result: Result = { ...NOTHING, outcomes: {}, healedAfterMs: [] };

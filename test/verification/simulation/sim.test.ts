@@ -40,7 +40,7 @@ describe('a simulation', () => {
     expect((await simulate({ seed: 2 })).hash).not.toBe(hash);
   });
 
-  test('is reproduced by the schedule in its report', async () => {
+  test('is reproduced by the fault schedule in its report', async () => {
     const first = await simulate({ seed: 5, peers: 5 });
     const second = await simulate({ seed: 5, peers: 5, schedule: first.schedule });
     expect(second.hash).toBe(first.hash);
@@ -69,7 +69,7 @@ describe('a simulation', () => {
     });
   });
 
-  test('elects a leader even when one-way latency exceeds the round-trip budget', async () => {
+  test('elects a leader even when the one-way latency exceeds the time allowed for a whole round trip', async () => {
     const report = await simulate({ seed: 3, peers: 5, latencyMs: 45, faults: ['crashAll'] });
     expect([report.violations, report.elections]).toEqual([[], 1]);
   });
@@ -122,7 +122,8 @@ describe('nodes with releaseOnDisconnect', () => {
 });
 
 test('a leader that is being removed from the cluster does not start a job', async () => {
-  // An uncommitted membership change excludes the node, but no other node's log is recent enough to win.
+  // An uncommitted membership change removes the node. The node is elected anyway, because no other node's
+  // log is recent enough to win.
   const fault = (
     kind: FaultKind,
     at: number,
@@ -169,7 +170,7 @@ describe('the scheduler', () => {
   });
 });
 
-test('a stopping host also waits for the job of a group whose election it wins during the shutdown', async () => {
+test('a host that wins the election of a group while it is stopping also waits for the job of that group', async () => {
   const { violations } = await simulate({ seed: 41_653, peers: 3, groups: 2 });
   expect(violations).toEqual([]);
 });

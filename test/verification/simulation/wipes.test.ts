@@ -7,7 +7,7 @@ const RUNS = 12;
 const KINDS: readonly FaultKind[] = ['crash', 'cut', 'weather', 'transfer', 'clone'];
 
 test.each([3, 5])('%i nodes recover from repeated disk wipes without an operator', async (peers) => {
-  // Choose seeds without a joining node, because only those run without the simulated operator.
+  // Choose seeds in which no node joins later, because all other seeds use the simulated operator.
   const seeds = Array.from({ length: 10 * RUNS }, (_, at) => 1_000 * peers + at)
     .filter((seed) => drawData(seed, peers, false).joiners === 0)
     .slice(0, RUNS);

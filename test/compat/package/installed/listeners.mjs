@@ -1,5 +1,5 @@
-// raftbeat reads the private `_events` of eventemitter3. This runs against the newest release that npm
-// installs.
+// raftbeat reads the private `_events` of eventemitter3. This program checks that access against the newest
+// eventemitter3 release that npm installs.
 import { RaftNode } from 'raftbeat';
 
 const raft = new RaftNode({ ip: 'alone', members: ['alone'] });
