@@ -68,7 +68,7 @@ describe('a handover', () => {
     const { owner, runner, step, tokens } = await leaderWithJob();
     if (when === 'after') void runner.beginStop();
     const handedOver = runner.handOver(owner, () => owner.transfer());
-    void runner.beginStop();
+    if (when === 'before') void runner.beginStop();
     step.open();
     await handedOver;
     owner.elect();
@@ -187,4 +187,50 @@ test('throwIfAborted() does not throw while the lease is valid', async () => {
   const { runner } = await leaderWithJob();
   const { signal } = await runner.elect();
   expect(() => signal.throwIfAborted()).not.toThrow();
+});
+
+describe('a job whose caller aborts its signal', () => {
+  test('is not reported as hung later, even if it keeps running', async () => {
+    const owner = new FakeOwner();
+    const controller = new AbortController();
+    void owner.runner.whileLeader(() => gate().shut, { signal: controller.signal });
+    owner.elect();
+    await settle();
+    controller.abort();
+    await owner.world.advance(4 * L);
+    expect([owner.faultReports, owner.faults]).toEqual([0, []]);
+  });
+
+  test('is no longer reported as hung', async () => {
+    const owner = new FakeOwner();
+    const controller = new AbortController();
+    void owner.runner.whileLeader(() => gate().shut, { signal: controller.signal });
+    owner.elect();
+    await settle();
+    owner.elect(B);
+    await owner.world.advance(3 * L);
+    expect(owner.faults).toEqual(['hung']);
+    controller.abort();
+    expect(owner.faults).toEqual([]);
+  });
+
+  test('resolves its whileLeader call even if the abort happens during its own lease check', async () => {
+    const { owner, runner } = await leaderWithJob();
+    const controller = new AbortController();
+    (await runner.elect()).signal.addEventListener('abort', () => controller.abort());
+    const ended = runner.whileLeader(() => {}, { signal: controller.signal });
+    owner.hasLease = false;
+    expect(await outcome(ended)).toBe('resolved');
+  });
+});
+
+test('a job that awaits both resign() and stop() gets no JOB_NOT_AWAITED warning when the first call returns', async () => {
+  const owner = new FakeOwner();
+  const { runner } = owner;
+  void runner.whileLeader(() =>
+    Promise.all([runner.handOver(owner, () => owner.transfer()), runner.exemptCaller(gate().shut)]),
+  );
+  owner.elect();
+  await owner.world.advance(L);
+  expect([owner.transfers.length, owner.warnings]).toEqual([1, []]);
 });
