@@ -34,7 +34,7 @@ export default defineConfig({
     // Use more workers than cores, because many tests wait for timers and sockets.
     maxWorkers: availableParallelism() + 2,
     maxConcurrency: 4,
-    expect: { poll: { timeout: 120_000 } },
+    expect: { requireAssertions: true, poll: { timeout: 120_000 } },
     // The timeouts are generous, so that only a hang times out, even on a slow machine.
     testTimeout: 300_000,
     hookTimeout: 300_000,
