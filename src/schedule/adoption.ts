@@ -3,16 +3,23 @@ import type { Registration } from './registration.js';
 import { runsOf } from './reports.js';
 import type { State } from './state.js';
 
-/** Limits how many ticks of a new definition are compared with the old one, because the comparison blocks the event loop. */
+/**
+ * Limits how many ticks of a new definition are compared with the old one, because the comparison blocks the
+ * event loop.
+ */
 const MAX_COMPARED_TICKS = 100;
 
 /**
- * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. Only that follower knows that
- * the runs were due. It reports them once a leader adopts its definition, so a node with an outdated definition reports nothing.
+ * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. Only the
+ * follower knows that the runs were due. The follower waits to report them until a leader has adopted the
+ * follower's definition. A node with an outdated definition therefore reports nothing.
  */
 export class AdoptionWatch {
   readonly #schedule: Registration;
-  /** The last state seen before a leader adopted this node's definition, and the next tick that this node expected at that time. */
+  /**
+   * A snapshot from just before a leader adopted this node's definition: the stored state, and the tick that
+   * this node expected next.
+   */
   #before: { readonly state: State; readonly nextDueMs: number } | null = null;
 
   constructor(schedule: Registration) {
@@ -39,14 +46,20 @@ export class AdoptionWatch {
     );
   }
 
-  /** Returns the first and last tick that were due before the leader registered the definition. A leader ignores such ticks, even if this node registered it earlier. */
+  /**
+   * Returns the first and last tick that were due before the leader registered the definition. The leader
+   * ignores such ticks, even if this node had already registered the definition.
+   */
   #tooEarly(firstMs: number, countedFromMs: number): readonly number[] {
     if (firstMs > countedFromMs) return [];
     const [lastMs = firstMs] = this.#schedule.calendar.backwards(firstMs, countedFromMs);
     return [firstMs, lastMs];
   }
 
-  /** Returns the ticks that only this node's definition has, and that precede a run of the previous definition. They are lost, because a leader never starts a tick older than a recorded run. */
+  /**
+   * Returns the ticks of this node's definition that the leader passed over while it still used the previous
+   * definition. These ticks are lost, because a leader never starts a tick that is older than a recorded run.
+   */
   #passedOver({ definitions, cursorMs }: State): readonly number[] {
     const { calendar, history } = this.#schedule;
     const previous = Calendar.fromId(definitions[0]?.id);

@@ -14,7 +14,10 @@ export interface AttemptOptions {
   readonly onChange: () => void;
 }
 
-/** One call of the job function, from its claim until it has settled and its result is recorded. */
+/**
+ * One call of the job function. An attempt begins when the leader claims it in the stored state. It ends when
+ * the call has settled and the result is recorded.
+ */
 export class Attempt {
   /** The latest update to this attempt that still has to be stored, or null if there is none. */
   unsaved: Run | null = null;
@@ -32,7 +35,10 @@ export class Attempt {
     this.#options = options;
   }
 
-  /** Set once the function has ignored its aborted signal for longer than a handover would wait. */
+  /**
+   * The health fault of a hung attempt, or null. An attempt is hung once the job function has ignored its
+   * aborted signal for longer than a handover would wait.
+   */
   get fault(): JobFault | null {
     return !this.isSettled && this.msUntilHung <= 0 ? (this.#hang?.fault ?? null) : null;
   }
@@ -55,7 +61,8 @@ export class Attempt {
     if (timeoutMs < Infinity)
       this.#cancelTimeout = hooks.options.clock.setTimer(() => this.#timeOut(), timeoutMs);
     const { signal } = this.#controller;
-    // Set the result inside the call that a handover waits for. Otherwise the handover could finish before the runner has a result to record.
+    // A handover waits for this callback, so set the result inside the callback. Otherwise the handover could
+    // finish before the runner has a result to record.
     void hooks.running.run(async () => {
       try {
         await job({
@@ -84,14 +91,20 @@ export class Attempt {
     if (signal?.aborted === true) this.interrupt(signal.reason, this.#options.hooks.isHandingOver());
   }
 
-  /** Aborts the job's signal. A handover is recorded immediately, because the process may exit before the job function ends. */
+  /**
+   * Aborts the job's signal. A handover is recorded immediately, because the process may exit before the job
+   * function ends.
+   */
   interrupt(reason: unknown, isHandover: boolean): void {
     if (this.isSettled || this.#hang !== null) return;
     if (isHandover) this.#record({ ...this.#run, term: null, handovers: (this.#run.handovers ?? 0) + 1 });
     this.#abort(reason);
   }
 
-  /** Called after the stored state was deleted. If the run needs a retry, this reports it as lost, because the retry cannot be stored. */
+  /**
+   * Called after the stored state was deleted. Reports the run as lost if it needs a retry, because the retry
+   * cannot be stored.
+   */
   onStateDeleted(): void {
     const { history, reports } = this.#options.schedule;
     const run = this.unsaved;

@@ -9,7 +9,10 @@ export class Backlog {
   readonly #calendar: Calendar;
   readonly #limit: number;
   readonly #clock: Clock;
-  /** The ticks found by the last call, oldest first. Without this cache, every run in a backlog would compute all the remaining ticks again. */
+  /**
+   * The ticks found by the last call, oldest first. Without this cache, every run in a backlog would compute
+   * all the remaining ticks again.
+   */
   #ticks: readonly number[] = [];
 
   constructor(calendar: Calendar, limit: number, clock: Clock) {
@@ -18,7 +21,10 @@ export class Backlog {
     this.#clock = clock;
   }
 
-  /** Returns the oldest tick that is still to run, out of the newest `limit` ticks between `first` and `now`. */
+  /**
+   * Returns the tick to run next. Only the newest `limit` ticks between `first` and `now` are eligible, and
+   * the oldest of them runs first.
+   */
   async oldest(first: number, now: number): Promise<number> {
     if (this.#calendar.next(first) > now) return first;
     const isReusable = this.#ticks.includes(first) && this.#ticks.every((tick) => tick <= now);

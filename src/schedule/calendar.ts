@@ -3,13 +3,19 @@ import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
 
-/** Caches recently computed ticks for all calendars. Computing a tick parses the expression, and thousands of schedules can share one expression. */
+/**
+ * Caches recently computed ticks for all calendars. Computing a tick parses the expression, and thousands of
+ * schedules can share one expression.
+ */
 const knownTicks = new Map<string, number>();
 const MAX_KNOWN_TICKS = 10_000;
 
 const validZones = new Set<unknown>();
 
-/** Computes the ticks of a cron expression in a time zone. A tick is a time that matches the expression, in ms since the epoch. */
+/**
+ * Computes the ticks of a cron expression in a time zone. A tick is a time that matches the expression, in ms
+ * since the epoch.
+ */
 export class Calendar {
   readonly cron: string;
   readonly timeZone: string;
@@ -38,7 +44,9 @@ export class Calendar {
     checkOption('cron', this.#cronerTick(0) < Infinity, 'an expression that matches an existing date', cron);
   }
 
-  /** Returns the calendar of a stored definition, or null if `id` is missing or this version cannot parse it. */
+  /**
+   * Returns the calendar of a stored definition, or null if `id` is missing or this version cannot parse it.
+   */
   static fromId(id: string | undefined): Calendar | null {
     const [, cron = '', timeZone = ''] = /^(.+) (\S+)$/.exec(id ?? '') ?? [];
     try {
@@ -91,7 +99,10 @@ export class Calendar {
     return midnightGapTick(this.timeZone, after, (localMs) => this.#cronerTick(localMs, 'UTC'));
   }
 
-  /** Parses the expression again on every call. Keeping the `Cron` object would waste memory, because each holds a table of 10,000 years. */
+  /**
+   * Parses the expression again on every call. Keeping the `Cron` object would waste memory, because every
+   * such object holds a table of 10,000 years.
+   */
   #parse(timeZone: string = this.timeZone): Cron {
     try {
       return new Cron(this.cron, {
@@ -99,7 +110,7 @@ export class Calendar {
         mode: '5-or-6-parts',
         // Accepts steps such as 0/5.
         sloppyRanges: true,
-        // By default, '30 2,14 * * *' would run twice at 2:30 when daylight saving time ends.
+        // Without this option, '30 2,14 * * *' would run twice at 2:30 when daylight saving time ends.
         fixedTimeRule: 'no-wildcard',
       });
     } catch (cause) {
@@ -110,7 +121,10 @@ export class Calendar {
   }
 }
 
-/** Returns the cached tick for `key`, or computes and caches it. Times in keys are rounded to seconds, because ticks fall on whole seconds. */
+/**
+ * Returns the cached tick for `key`, or computes and caches it. Times in keys are rounded to seconds, because
+ * ticks fall on whole seconds.
+ */
 function remembered(key: string, compute: () => number): number {
   const tick = knownTicks.get(key) ?? compute();
   if (knownTicks.size >= MAX_KNOWN_TICKS) knownTicks.clear();
@@ -118,7 +132,10 @@ function remembered(key: string, compute: () => number): number {
   return tick;
 }
 
-/** Checks croner's version at run time. The peer dependency has to accept any version, or npm would refuse to install raftbeat in applications that use an older croner. */
+/**
+ * Checks croner's version at run time. The peer dependency has to accept any version, or npm would refuse to
+ * install raftbeat in applications that use an older croner.
+ */
 function checkCronerVersion(): void {
   if (new Cron('* * * * *').options.fixedTimeRule === undefined)
     throw new RaftError(
@@ -137,7 +154,10 @@ function isTimeZone(zone: unknown): boolean {
   }
 }
 
-/** Passes UTC to croner as a fixed offset. That avoids `Intl`, which accounts for most of the cost of computing a tick. */
+/**
+ * Passes UTC to croner as a fixed offset. That avoids `Intl`, which accounts for most of the cost of
+ * computing a tick.
+ */
 function zoneOption(timezone: string): { utcOffset: number } | { timezone: string } {
   return timezone === 'UTC' ? { utcOffset: 0 } : { timezone };
 }

@@ -6,25 +6,34 @@ import { findRegistration, type Registration, type ScheduleTarget } from './regi
 import { iso } from './reports.js';
 import { decodeState, type State } from './state.js';
 
-/** How often a control retries its compare-and-swap. The limit is high because a leader writes continuously while it catches up. */
+/**
+ * How many times a `ScheduleControl` method retries its compare-and-swap. The limit is high because a leader
+ * writes continuously while it catches up.
+ */
 const MAX_CONFLICTS = 50;
 
 /** Options of {@link ScheduleControl.runNow}. */
 export interface RunNowOptions {
-  /** The `scheduledAt` that the job receives. To redo a lost run, pass the time at which it was due. It must not be in the future. @default now */
+  /**
+   * The `scheduledAt` that the job receives. To redo a lost run, pass the time at which it was due. It must
+   * not be in the future.
+   * @default now
+   */
   readonly scheduledAt?: Date | undefined;
 }
 
 /**
- * An operator's controls for one schedule. They change its stored state, so they work on any instance and survive restarts.
+ * An operator's controls for one schedule. They change its stored state, so they work on any instance and
+ * survive restarts.
  *
- * Each method resolves once the change is stored. If the write fails, it rejects with the error of the registry or record. After
- * `OUTCOME_UNKNOWN` or an error from the record itself, the change may still take effect.
+ * Each method resolves once the change is stored. If the write fails, the method rejects with the error of
+ * the registry or record. After `OUTCOME_UNKNOWN` or an error from the record itself, the change may still
+ * take effect.
  */
 export interface ScheduleControl {
   /**
-   * Asks the leader for an extra run, even during a pause. The run starts once any current run has finished. It does not affect the
-   * times of regular runs.
+   * Asks the leader for an extra run, even during a pause. The run starts once any current run has finished.
+   * It does not affect the times of regular runs.
    *
    * @returns the run's `scheduledAt`, without waiting for the run
    * @throws RaftError `BUSY` if an earlier request has not started yet
@@ -35,14 +44,16 @@ export interface ScheduleControl {
   /** Ends a pause. `catchUp` decides which of the missed runs are made up. Idempotent. */
   resume(): Promise<void>;
   /**
-   * Deletes the stored state, which also ends a pause. A run that is waiting for a retry is reported as lost, and no run is repeated. A leader that still has the schedule
-   * stores a fresh state, so to remove the state permanently, abort the schedule on every instance first.
+   * Deletes the stored state, which also ends a pause. A run that is waiting for a retry is reported as lost,
+   * and no run is repeated. A leader that still has the schedule stores a fresh state. To remove the state
+   * permanently, first abort the schedule on every instance.
    */
   deleteState(): Promise<void>;
 }
 
 /**
- * Returns the controls of the schedule `name`, which must be registered on `raft`. They keep working after that schedule is aborted.
+ * Returns the controls of the schedule `name`, which must be registered on `raft`. The controls keep working
+ * after the schedule is aborted.
  *
  * @throws RaftError `BAD_OPTION` if there is no such schedule
  */
@@ -87,7 +98,8 @@ async function runNow(schedule: Registration, options: RunNowOptions): Promise<D
   const now = Math.floor(schedule.clock.wallNow());
   const isPast = scheduledAt === undefined || scheduledAt?.getTime?.() <= now;
   checkOption('scheduledAt', isPast, 'a Date that is not in the future', scheduledAt);
-  // Keep the default time off whole seconds, where regular runs fall. Otherwise a job that deduplicates by `scheduledAt` could mistake this run for a regular run.
+  // Regular runs are due on whole seconds, so the default time must not be a whole second. Otherwise a job
+  // that deduplicates by `scheduledAt` could mistake this run for a regular run.
   const requestedRunAtMs = scheduledAt?.getTime() ?? (now % 1_000 === 0 ? now + 1 : now);
   await update(schedule, (value) => {
     const state = decodeState(value);

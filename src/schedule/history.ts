@@ -3,19 +3,29 @@ import type { Calendar } from './calendar.js';
 import { INITIAL, isUnfinished, resumeAfter, type State } from './state.js';
 
 /**
- * Remembers what this process has seen of a schedule's state. It decides which tick is next when the stored state cannot: for a new or
- * changed schedule, and after the state was deleted or restored from a backup.
+ * Remembers what this process has seen of a schedule's state. This history determines the next tick when the
+ * stored state is not enough. That happens when a schedule is new or has changed, and after the state was
+ * deleted or restored from a backup.
  */
 export class History {
   /** The state that was seen last. */
   state: State = INITIAL;
-  /** Set while recorded runs are missing from the stored state, after a deletion or a restore. No tick up to this time may run. */
+  /**
+   * No tick up to this time may run. Set only while a deletion or a restore from backup has left recorded
+   * runs missing from the stored state.
+   */
   resetAtMs: number | null = null;
   /** The last state seen before the deletion or restore. */
   beforeReset: State = INITIAL;
-  /** The `scheduledAt` of a run that was unfinished when the state was lost. It is cleared once the run has been reported. */
+  /**
+   * The `scheduledAt` of a run that was unfinished when the state was lost. It is cleared once the run has
+   * been reported.
+   */
   unfinishedMs: number | null = null;
-  /** The cursor of the last intact state seen. It is null until a leader has written the state. */
+  /**
+   * The `cursorMs` of the last state seen that was not missing any recorded runs. It is null until a leader
+   * has written the state.
+   */
   #cursorMs: number | null = null;
   readonly #calendar: Calendar;
   readonly #clock: Clock;
@@ -23,7 +33,10 @@ export class History {
   /** When `schedule` was called. This uses the monotonic clock, in case the wall clock is corrected later. */
   readonly #registeredAt: number;
 
-  /** @param maxSkewMs how far in the future a stored time may be. A later time counts as a clock error, and is forgotten when the state is deleted */
+  /**
+   * @param maxSkewMs how far in the future a stored time may be. A time further ahead counts as a clock
+   *   error, and is forgotten when the state is deleted
+   */
   constructor(calendar: Calendar, clock: Clock, maxSkewMs: number) {
     this.#calendar = calendar;
     this.#clock = clock;
@@ -49,7 +62,10 @@ export class History {
     return this.#calendar.next(Math.max(after, this.resetAtMs ?? 0));
   }
 
-  /** @param hasSeenAll true if this node has been the leader since it last read the state, and therefore knows of every recorded run */
+  /**
+   * @param hasSeenAll true if this node has been the leader since it last read the state, and therefore knows
+   *   of every recorded run
+   */
   observe(state: State, hasSeenAll: boolean): void {
     const previous = this.state;
     this.state = state;

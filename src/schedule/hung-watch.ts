@@ -2,7 +2,10 @@ import { REPEAT_MS } from '../runtime/jobs/idle-warnings.js';
 import type { Attempt } from './attempt.js';
 import type { Registration } from './registration.js';
 
-/** Warns about an attempt that still hangs after its node has become a follower. On the leader, `IdleWarnings` emits that warning. */
+/**
+ * Warns about an attempt that still hangs after its node has become a follower. While the node is the leader,
+ * `IdleWarnings` warns instead.
+ */
 export class HungWatch {
   readonly #schedule: Registration;
   readonly #graceMs: number;
@@ -18,7 +21,8 @@ export class HungWatch {
   check(attempt: Attempt | null, isLeader: boolean): number {
     const { clock, leaderTerm, reports } = this.#schedule;
     const fault = attempt?.fault ?? null;
-    // Do not warn while there is no leader. The same outage, such as a database failure, may be delaying both the election and the job.
+    // Do not warn while there is no leader. The same outage, such as a database failure, may be delaying both
+    // the election and the job.
     if (fault === null || isLeader || leaderTerm() === null) {
       this.#due = null;
       const msUntilHung = attempt?.msUntilHung ?? 0;

@@ -14,13 +14,15 @@ export type { ScheduleContext, ScheduleOptions } from './options.js';
 export type { ScheduleTarget } from './registration.js';
 
 /**
- * Runs `job` on the leader at each time that matches a cron expression. Call it on every node; it requires `croner` 11.0.1 or later.
- * Resolves when the node stops or `signal` aborts. A failing job is reported by an `error` event and does not affect leadership.
+ * Runs `job` on the leader at each time that matches a cron expression. Call `schedule` on every node.
+ * Requires `croner` 11.0.1 or later. Resolves when the node stops or `signal` aborts. A failing job is
+ * reported by an `error` event and does not affect leadership.
  *
- * A run can repeat if its process dies before the result is recorded. Exactly-once needs a job that is idempotent per `scheduledAt`.
+ * A run can repeat if its process dies before the result is recorded. For exactly-once effects, make the job
+ * idempotent per `scheduledAt`.
  *
- * @throws RaftError `BAD_OPTION` immediately for an invalid option, a duplicate name, or nowhere to keep state; `STORE_FAILED` or
- * `INTERNAL` if the node stops because of a failure
+ * @throws RaftError `BAD_OPTION` immediately for an invalid option, a duplicate name, or nowhere to keep
+ *   state; `STORE_FAILED` or `INTERNAL` if the node stops because of a failure
  */
 export async function schedule(
   raft: ScheduleTarget,
@@ -46,7 +48,10 @@ export async function schedule(
   }
 }
 
-/** Logs the next run, and warns about likely mistakes. A valid but unintended expression or time zone would otherwise go unnoticed. */
+/**
+ * Logs the next run, and warns about likely mistakes. A valid but unintended expression or time zone would
+ * otherwise go unnoticed.
+ */
 function announce(raft: ScheduleTarget, { name, calendar, clock, reports }: Registration): void {
   const upcoming = (count: number): string => calendar.upcoming(clock.wallNow(), count).map(iso).join(', ');
   for (const misread of findMisreads(calendar))

@@ -1,19 +1,25 @@
-// Works around a croner bug. If daylight saving time skips the last hour of a day, as in America/Nuuk, croner drops a fixed time in that hour instead of moving it.
+// Works around a croner bug. If daylight saving time skips the last hour of a day, as in America/Nuuk, croner
+// drops a fixed time in that hour instead of moving it.
 
 const DAY_MS = 86_400_000;
 
 const formats = new Map<string, Intl.DateTimeFormat>();
 
-/** Whether `cron` has a fixed time in the last hour of a day. Times that come from a wildcard or a step are not made up after a gap. */
+/**
+ * Whether `cron` has a fixed time in the last hour of a day. Only fixed times are made up when daylight
+ * saving time skips them. Times that come from a wildcard or a step are dropped.
+ */
 export function hasFixedLateTime(cron: string): boolean {
   const time = cron.split(' ').slice(0, -3);
   return time.at(-1)?.includes('23') === true && !time.some((field) => /[*/?]/.test(field));
 }
 
 /**
- * If the first match after `after` falls into a daylight saving gap that ends at midnight, returns the end of that gap. Otherwise returns Infinity.
+ * If the first match after `after` falls into a daylight saving gap that ends at midnight, returns the end of
+ * that gap. Otherwise returns Infinity.
  *
- * @param nextLocal returns the next match after a local time. Its argument and result are local times, encoded as if they were UTC
+ * @param nextLocal returns the next match after a local time. Its argument and result are local times,
+ *   encoded as if they were UTC
  */
 export function midnightGapTick(
   timeZone: string,

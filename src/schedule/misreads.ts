@@ -1,6 +1,9 @@
 import type { Calendar } from './calendar.js';
 
-/** The three-letter names that are real time zones. Any other is an ambiguous abbreviation, which the runtime maps to a zone of its choice. */
+/**
+ * The three-letter names that are real time zones. Any other three-letter name is an ambiguous abbreviation,
+ * which the runtime maps to a zone of its choice.
+ */
 const PLAIN_ZONES: ReadonlySet<string> = new Set([
   'UTC',
   'UCT',
@@ -14,21 +17,29 @@ const PLAIN_ZONES: ReadonlySet<string> = new Set([
   'ROK',
 ]);
 
-/** Describes the parts of a definition that are valid, but probably do not mean what their author intended. */
+/**
+ * Describes the parts of a definition that are valid, but probably do not mean what their author intended.
+ */
 export function findMisreads({ cron, timeZone }: Calendar): readonly string[] {
   return [findStraySpace(cron) ?? findTrailingYear(cron), findAbbreviation(timeZone)].filter(
     (text) => text !== null,
   );
 }
 
-/** Detects a space before a step, as in `* /5`. The space adds a sixth field, so the first field is read as seconds instead of minutes. */
+/**
+ * Detects a space before a step, as in `* /5`. The space adds a sixth field, so the first field is read as
+ * seconds instead of minutes.
+ */
 function findStraySpace(cron: string): string | null {
   const joined = cron.replaceAll(' /', '/');
   if (joined === cron || joined.split(' ').length < 5) return null;
   return `has a space before "/" in ${JSON.stringify(cron)}, so its first field is read as seconds; you probably meant ${JSON.stringify(joined)}`;
 }
 
-/** Detects an AWS expression, whose sixth field is the year. AWS requires `?` in the third or fifth field. Here those fields are the hour and the month, where `?` is unusual. */
+/**
+ * Detects an AWS expression, whose sixth field is the year. AWS requires `?` in the third or fifth field. In
+ * a six-field raftbeat expression, those positions are the hour and the month, where `?` is unusual.
+ */
 function findTrailingYear(cron: string): string | null {
   const fields = cron.split(' ');
   if (fields.length !== 6 || (fields[2] !== '?' && fields[4] !== '?')) return null;

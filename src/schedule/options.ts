@@ -6,15 +6,19 @@ import { Calendar } from './calendar.js';
 
 /** Options of {@link schedule}. */
 export interface ScheduleOptions {
-  /** Identifies the schedule across nodes and deploys; 1 to 256 characters. A new name starts with no history. */
+  /**
+   * Identifies the schedule across nodes and deploys; 1 to 256 characters. A new name starts with no history.
+   */
   readonly name: string;
   /** A cron expression with five fields, or six with leading seconds, or an alias such as `@daily`. */
   readonly cron: string;
   /** The IANA time zone of `cron`. @default 'UTC' */
   readonly timeZone?: string | undefined;
   /**
-   * Where to keep the state. Required unless the node has a registry. Up to 500 schedules of one service may share a record. Do not share it
-   * with a replica's lease or another service. @default the registry
+   * Where to keep the state. Required unless the node has a registry. Up to 500 schedules of one service may
+   * share a record. Do not use the record that holds a replica's lease, or a record that another service
+   * uses.
+   * @default the registry
    */
   readonly record?: SharedRecord | undefined;
   /**
@@ -24,11 +28,16 @@ export interface ScheduleOptions {
    */
   readonly maxAttempts?: number | undefined;
   /**
-   * Which missed runs to make up: the latest, none, or up to this many of the most recent, which run in order. A run that is late only because of
-   * a failover does not count as missed. @default 'latest'
+   * Which missed runs to make up. `'latest'` makes up the most recent run, and `'none'` skips them all. A
+   * number makes up at most that many of the most recent runs, oldest first. A run that is late only because
+   * of a failover does not count as missed.
+   * @default 'latest'
    */
   readonly catchUp?: 'latest' | 'none' | number | undefined;
-  /** After this many ms an attempt's signal is aborted, and the attempt counts as failed. @default no limit */
+  /**
+   * After this many ms an attempt's signal is aborted, and the attempt counts as failed.
+   * @default no limit
+   */
   readonly timeoutMs?: number | undefined;
   /** Abort it to stop the schedule on this node. */
   readonly signal?: AbortSignal | undefined;
@@ -36,13 +45,21 @@ export interface ScheduleOptions {
 
 /** The argument of a scheduled job. */
 export interface ScheduleContext {
-  /** When the run was due, or was requested with `runNow`. It is the same for every attempt, so use it as the idempotency key. */
+  /**
+   * When the run was due, or was requested with `runNow`. It is the same for every attempt, so use it as the
+   * idempotency key.
+   */
   readonly scheduledAt: Date;
   /** The number of this attempt. It starts at 1, and includes attempts on other nodes. */
   readonly attempt: number;
-  /** Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. A job that quits early must throw to be retried. */
+  /**
+   * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. A job that quits early is
+   * retried only if it throws.
+   */
   readonly signal: AbortSignal;
-  /** The term of this leadership. Send it with each write, so that the receiver can reject a former leader. */
+  /**
+   * The term of this leadership. Send it with each write, so that the receiver can reject a former leader.
+   */
   readonly fencingToken: number;
 }
 
@@ -74,7 +91,8 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     signal,
     ...unknown
   } = options;
-  // Reject unknown options. node-cron and croner use the spelling `timezone`, and ignoring it would silently run the schedule in UTC.
+  // Reject unknown options. node-cron and croner use the spelling `timezone`, and ignoring that option would
+  // silently run the schedule in UTC.
   checkUnknownOptions('schedule', unknown, { timeZone: options.timeZone, maxAttempts: options.maxAttempts });
   checkOption('name', isGroupName(name), GROUP_NAME, name);
   checkOption(

@@ -9,7 +9,10 @@ interface Due {
   readonly fromMs: number;
 }
 
-/** A due run that the leader of `term` has not started. `since` is when this node first noticed, on the monotonic clock. */
+/**
+ * A due run that the leader of `term` has not started. This node first noticed the delay at `since`, on the
+ * monotonic clock.
+ */
 interface Suspicion {
   readonly scheduledAtMs: number;
   readonly attempt: number | undefined;
@@ -19,8 +22,9 @@ interface Suspicion {
 }
 
 /**
- * Reports a due run that does not start. It runs on the nodes that cannot start the run: followers, and a leader whose previous run has not ended.
- * Only a follower can notice that the leader lacks the schedule. Nothing is reported while there is no leader, because `NO_LEADER` covers that case.
+ * Reports a due run that does not start. The check is active on nodes that cannot start the run themselves:
+ * on followers, and on a leader whose previous run has not ended. Only a follower can notice that the leader
+ * lacks the schedule. Nothing is reported while there is no leader, because `NO_LEADER` covers that case.
  */
 export class OverdueWatch {
   readonly #schedule: Registration;
@@ -72,7 +76,8 @@ export class OverdueWatch {
     const due = this.#due(history.state, term, isBlocked);
     const known = this.#suspicion;
     this.#suspicion = null;
-    // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on followers.
+    // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on
+    // followers.
     if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
     if (due === null || term === null) return now + failoverMs;
     const { scheduledAtMs } = due;
@@ -85,7 +90,10 @@ export class OverdueWatch {
     return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
   }
 
-  /** Returns the next run that the leader should start. Returns null on a follower while the leader is running an attempt, because that leader reports its own delays. */
+  /**
+   * Returns the next run that the leader should start. Returns null on a follower while the leader is running
+   * an attempt, because that leader reports its own delays.
+   */
   #due({ run, requestedRunAtMs }: State, term: number | null, isBlocked: boolean): Due | null {
     if (run?.result === 'running' && !isBlocked) {
       const isAbandoned = run.term !== undefined && run.term !== term;

@@ -3,7 +3,10 @@ import type { Clock } from '../runtime/clock.js';
 /** How long schedules may use the event loop before heartbeats and requests get their turn. */
 const SLICE_MS = 5;
 
-/** Spreads the work of a node's schedules over turns of the event loop. Thousands can be due at once, and running them in one turn would let the lease expire. */
+/**
+ * Spreads the work of a node's schedules over turns of the event loop. Thousands of schedules can be due at
+ * once, and running them all in one turn would let the lease expire.
+ */
 export class Pacer {
   readonly #clock: Clock;
   readonly #waiting: (() => void)[] = [];
@@ -29,7 +32,7 @@ export class Pacer {
     this.#isReleasing = true;
     while (this.#waiting.length > 0) {
       for (const resume of this.#waiting.splice(0)) {
-        // Let the previous caller run first, so that its time counts toward the slice.
+        // Let the previous caller run first, so that the time it takes counts toward `SLICE_MS`.
         await null;
         if (this.#clock.now() >= this.#sliceEnd) await this.#nextSlice();
         resume();

@@ -15,10 +15,13 @@ import {
   withRun,
 } from './state.js';
 
-/** How often a schedule whose stored time is in the future repeats its warning. */
+/** The interval between warnings that a schedule's stored time is in the future. */
 const SKEW_CHECK_MS = 60_000;
 
-/** A state to store by compare-and-swap. `report` and `claim` are acted on only after the write is known to have succeeded. */
+/**
+ * A state to store by compare-and-swap. `report` and `claim` are acted on only after the write is known to
+ * have succeeded.
+ */
 export interface Write {
   readonly state: State;
   readonly report?: () => void;
@@ -31,7 +34,10 @@ export interface Wait {
   readonly untilMs: number;
 }
 
-/** Chooses the next state transition of one schedule while this node is not running its job. Each leadership gets a new planner. */
+/**
+ * Chooses the next state transition of one schedule while this node is not running its job. Each leadership
+ * gets a new planner.
+ */
 export class Planner {
   readonly leader: LeaderContext;
   readonly #schedule: Registration;
@@ -40,11 +46,17 @@ export class Planner {
   /** The prefix of the id of every attempt that this planner claims. */
   readonly #id: string = crypto.randomUUID();
   #claims = 0;
-  /** The stored cursor when this leadership first read the state, and the time of that read. */
+  /**
+   * This leadership's first read of the state: the `cursorMs` that it found, and the wall-clock time of the
+   * read.
+   */
   #inherited: { readonly cursorMs: number; readonly atMs: number } | null = null;
-  /** The wall-clock interval that the failover to this leadership may have taken. Ticks in it do not count as missed. */
+  /**
+   * The wall-clock interval during which the failover to this leader may have been in progress. Ticks in this
+   * interval do not count as missed.
+   */
   #failover: { readonly from: number; readonly until: number } | null = null;
-  /** The latest time at which the backoff after an attempt ends, on the monotonic clock. */
+  /** An upper bound on when the backoff after an attempt ends, on the monotonic clock. */
   #backoff: { readonly attemptId: string; readonly until: number } | null = null;
   #reportedAttemptId: string | null = null;
 
@@ -55,12 +67,19 @@ export class Planner {
     this.#backlog = new Backlog(schedule.calendar, Math.max(1, schedule.maxCatchUp), schedule.clock);
   }
 
-  /** Whether this node has been the leader ever since its first read, so that no other node of the cluster can have started a run. */
+  /**
+   * Whether this node has been the leader ever since this planner first read the state. If so, no other node
+   * of the cluster can have started a run.
+   */
   get hasSeenAll(): boolean {
     return this.#inherited !== null && !this.leader.signal.aborted;
   }
 
-  /** Reports a run by another service that shares the record. No former leader starts a new run during this lease, so any such run comes from outside the cluster. Call it with every state that is read. */
+  /**
+   * Reports a run by another service that shares the record. A former leader never starts a new run during
+   * this leader's lease. A new run that this leader did not start must therefore come from outside the
+   * cluster. Call this method with every state that is read.
+   */
   onRead({ cursorMs, run }: State): void {
     this.#inherited ??= { cursorMs, atMs: this.#clock.wallNow() };
     if (run === null || cursorMs <= this.#inherited.cursorMs || run.startedAtMs < this.#inherited.atMs)
@@ -92,7 +111,10 @@ export class Planner {
     return state.pausedAtMs === undefined ? this.#nextTick(state, after, now) : { untilMs: Infinity };
   }
 
-  /** Stores this node's definition as the current one. Runs that were still due under the previous definition are reported as skipped. */
+  /**
+   * Stores this node's definition as the current one. Runs that were still due under the previous definition
+   * are reported as skipped.
+   */
   #redefine(state: State, now: number): Write {
     const { calendar, history } = this.#schedule;
     const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
@@ -108,7 +130,10 @@ export class Planner {
     );
   }
 
-  /** Rebuilds a state that was lost while this leader was executing `run`. The new state includes `run`, so that a successor can retry it. */
+  /**
+   * Rebuilds a state that was lost while this leader was executing `run`. The new state includes `run`, so
+   * that the next leader can retry the run.
+   */
   restoreDuring(state: State, cursorMs: number, run: Run): Write {
     return { state: withRun(this.#restored(state, cursorMs), run) };
   }
@@ -124,7 +149,10 @@ export class Planner {
     );
   }
 
-  /** Rebuilds the state after a deletion or a restore from backup, so that no leader repeats a run or forgets a run that was already due. */
+  /**
+   * Rebuilds the state after a deletion or a restore from backup, so that no leader repeats a run or forgets
+   * a run that was already due.
+   */
   #restored(state: State, cursorMs: number): State {
     const { calendar, history } = this.#schedule;
     const now = Math.floor(this.#clock.wallNow());
@@ -138,7 +166,10 @@ export class Planner {
     };
   }
 
-  /** When this node's definition took effect: its first-seen time in the lost state, or this node's registration if that is earlier. */
+  /**
+   * When this node's definition took effect. This is the earlier of two times: when this node registered the
+   * schedule, and the definition's `firstSeenAtMs` in the lost state.
+   */
   get #countsFromMs(): number {
     const { calendar, history } = this.#schedule;
     const [current] = history.beforeReset.definitions;
@@ -157,7 +188,8 @@ export class Planner {
       return end(failedRun(run, 'interrupted', limit, now), 'has no recorded result');
     // Give up if the attempt limit has been lowered since the retry was planned.
     if (run.attempt >= limit) return end({ ...run, retryAtMs: null }, 'did not succeed');
-    // Also measure the backoff on this node's clock. `retryAtMs` is too late if the node that stored it had a fast clock.
+    // Also measure the backoff on this node's clock. `retryAtMs` is too late if the node that stored it had a
+    // fast clock.
     if (this.#backoff?.attemptId !== run.attemptId)
       this.#backoff = { attemptId: run.attemptId, until: this.#clock.now() + retryDelayMs(run) };
     const waitMs = Math.min(run.retryAtMs - now, this.#backoff.until - this.#clock.now());
@@ -183,14 +215,20 @@ export class Planner {
     return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);
   }
 
-  /** Whether `catchUp: 'none'` rules out `tick`. Time spent behind a manual run does not count. */
+  /**
+   * Whether `tick` is too late to run under `catchUp: 'none'`. Time spent waiting for a manual run to finish
+   * does not count as lateness.
+   */
   #isTooLate({ run, resumedAtMs = 0 }: State, tick: number, now: number): boolean {
     const { maxCatchUp, failoverMs } = this.#schedule;
     const couldStartAt = Math.max(tick, run?.isManual === true ? (run.finishedAtMs ?? 0) : 0);
     return maxCatchUp === 0 && (tick <= resumedAtMs || now - couldStartAt > failoverMs);
   }
 
-  /** Extends `write` to record and report that the ticks from `first` to `until` are skipped. Returns it unchanged if there are none. */
+  /**
+   * Extends `write` to record and report that the ticks from `first` to `until` are skipped. Returns `write`
+   * unchanged if there are no such ticks.
+   */
   #skip(
     write: Write,
     first: number,
@@ -216,7 +254,10 @@ export class Planner {
     };
   }
 
-  /** Warns that the stored time is in the future, and waits. Only an operator can tell which clock was wrong: if this node's clock is slow, moving the cursor back would repeat finished runs. */
+  /**
+   * Warns that the stored time is in the future, and waits. Only an operator can tell which clock was wrong.
+   * If this node's clock is the slow one, moving `cursorMs` back would repeat finished runs.
+   */
   #waitOutSkew(storedMs: number, now: number): Wait {
     const { reports, failoverMs } = this.#schedule;
     reports.delayed(

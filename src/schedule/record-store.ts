@@ -8,10 +8,16 @@ import type { StateStore } from './store.js';
 
 const CALL_TIMEOUT_MS = 10_000;
 
-/** A record with more schedules than this causes a warning. Each write replaces the whole record, which is about 250 kB at this size. */
+/**
+ * A record with more schedules than this causes a warning. Each write replaces the whole record, which is
+ * about 250 kB at this size.
+ */
 const MAX_SCHEDULES = 500;
 
-/** A record of up to this many characters is polled at the base interval. A larger record is polled proportionally less often. */
+/**
+ * A record of up to this many characters is polled at the base interval. A larger record is polled
+ * proportionally less often.
+ */
 const POLL_SIZE = 100_000;
 const MIN_POLL_MS = 1_000;
 const MAX_POLL_MS = 60_000;
@@ -35,8 +41,9 @@ interface Batch {
 }
 
 /**
- * Stores the states of all schedules that share a record as one JSON document. One call runs at a time, and concurrent requests are
- * batched, so any number of schedules occupies at most one pooled connection.
+ * Stores the states of all schedules that share a record as one JSON document. Only one call to the record
+ * runs at a time, and concurrent requests are batched. All the schedules together therefore use at most one
+ * pooled connection.
  */
 export class RecordStore {
   readonly #record: SharedRecord;
@@ -49,7 +56,7 @@ export class RecordStore {
   #tail: Promise<unknown> = Promise.resolve();
   #queuedRead: Promise<void> | null = null;
   #queuedWrites: Batch | null = null;
-  /** The number of schedules above which the next warning is due. */
+  /** The next `LARGE_RECORD` warning is emitted when the number of schedules exceeds this limit. */
   #limit = MAX_SCHEDULES;
   #cancelPoll: () => void = () => {};
   #cancelCall: () => void = () => {};
@@ -88,7 +95,10 @@ export class RecordStore {
     };
   }
 
-  /** Reads the record periodically, so that the leader sees an operator's requests and followers see the status. Failed reads are ignored, because the leader reports outages when it next writes. */
+  /**
+   * Reads the record periodically, so that the leader sees an operator's requests and followers see the
+   * status. Failed reads are ignored, because the leader reports outages when it next writes.
+   */
   #poll(): void {
     const intervalMs = this.#pollMs * Math.max(1, (this.#text?.length ?? 0) / POLL_SIZE);
     this.#cancelPoll = this.#clock.setTimer(() => this.#poll(), Math.min(intervalMs, MAX_POLL_MS));
@@ -127,13 +137,17 @@ export class RecordStore {
         this.#update(text, states);
         return new Set(valid);
       }
-      // Reload and retry. The leader of another group may have changed only its own schedules, which does not conflict with these writes.
+      // Reload and retry. The leader of another group may have changed only its own schedules, which does not
+      // conflict with these writes.
       await this.#load();
       if (this.#text === before) return new Set();
     }
   }
 
-  /** Returns the writes whose expected value is still current. If the runner and a control write the same schedule in one batch, only the first write is valid. */
+  /**
+   * Returns the writes whose expected value is still current. If the runner and a control write the same
+   * schedule in one batch, only the first write is valid.
+   */
   #validWrites(writes: readonly Write[]): readonly Write[] {
     const valid = new Map<string, Write>();
     for (const write of writes)
@@ -161,7 +175,10 @@ export class RecordStore {
     });
   }
 
-  /** Runs `task` after the earlier tasks, at the end of a turn of the event loop. The delay lets schedules that are due together share one call. */
+  /**
+   * Runs `task` after the earlier tasks, at the end of a turn of the event loop. The delay lets schedules
+   * that are due together share one call.
+   */
   #enqueue<T>(task: () => Promise<T>): Promise<T> {
     const result = this.#tail
       .then(() => new Promise<void>((resume) => this.#clock.afterMail(resume)))

@@ -25,9 +25,14 @@ export interface Shared {
   readonly pacer: Pacer;
   readonly registryWrites: CallLimit;
   readonly records: WeakMap<SharedRecord, RecordStore>;
-  /** The latest registration of each name, until its `schedule` call has settled. */
+  /**
+   * The latest registration of each schedule name. An entry is removed when its `schedule` call has settled.
+   */
   readonly registrations: Map<string, Registration>;
-  /** For each name, the only runner that may call the job. It can belong to an earlier registration whose job has not ended. */
+  /**
+   * For each name, the only runner that may call the job. The runner can belong to an earlier registration
+   * whose job has not ended.
+   */
   readonly runners: Map<string, { readonly hungFault: JobFault | null }>;
 }
 
@@ -36,7 +41,10 @@ export interface Registration extends ResolvedSchedule {
   readonly job: (context: ScheduleContext) => unknown;
   readonly clock: Clock;
   readonly shared: Shared;
-  /** The longest delay that is attributed to a failover: a handover, then a few election rounds. */
+  /**
+   * The longest delay that a failover is assumed to cause. It allows for a handover and a few election
+   * rounds.
+   */
   readonly failoverMs: number;
   /** The term of the current leader, or null if there is none. */
   readonly leaderTerm: () => number | null;
@@ -51,7 +59,10 @@ export interface Registration extends ResolvedSchedule {
   isOver: boolean;
 }
 
-/** The limit on concurrent registry writes. It keeps commits small, because every node applies a whole commit in one turn of its event loop. */
+/**
+ * The limit on concurrent registry writes. It keeps commits small, because every node applies a whole commit
+ * in one turn of its event loop.
+ */
 const MAX_REGISTRY_WRITES = 200;
 
 const sharedByHost = new WeakMap<ScheduleHost, Shared>();

@@ -17,7 +17,7 @@ export class Reports {
   readonly #sinks: ReportSinks;
   /** Why the next run is late, or null if it is on time. */
   #delay: string | null = null;
-  /** A loss that only this node knows of. */
+  /** Lost runs that only this node knows about, because the stored state does not record them. */
   #localLoss: { readonly text: string; readonly isCleared: (state: State) => boolean } | null = null;
 
   constructor(name: string, sinks: ReportSinks) {
@@ -52,7 +52,8 @@ export class Reports {
     const condition = result === 'timedOut' && retryAtMs !== null ? ' once the job has returned' : '';
     const summary = `${action} the run for ${iso(scheduledAtMs)}${condition}`;
     const text = `${summary}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`;
-    // Also keep the loss in memory for `health`. The outage that failed the run may prevent the loss from being stored.
+    // Also keep the loss in memory for `health`. The outage that failed the run may prevent the loss from
+    // being stored.
     const isCleared = (state: State): boolean =>
       state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
     if (retryAtMs === null) this.#localLoss ??= { text: summary, isCleared };
@@ -64,7 +65,9 @@ export class Reports {
     this.warn('SCHEDULE_SKIPPED', `skipped the missed ${runsOf(loss)}; ${reason}`);
   }
 
-  /** Reports a loss that is not in the stored state. It remains a health fault until `isCleared` returns true. */
+  /**
+   * Reports a loss that is not in the stored state. It remains a health fault until `isCleared` returns true.
+   */
   lostLocally(code: RaftWarning['code'], text: string, isCleared: (state: State) => boolean): void {
     this.#localLoss = { text, isCleared };
     this.warn(code, text);
@@ -76,7 +79,10 @@ export class Reports {
     this.warn(code, text);
   }
 
-  /** Emits an error because the leader cannot read or write the state, and lists a health fault until `onTime` is called. */
+  /**
+   * Emits an error because the leader cannot read or write the state, and lists a health fault until `onTime`
+   * is called.
+   */
   stateUnavailable(cause: unknown): void {
     this.#delay = `is paused until its state can be read and written: ${reasonOf(cause)}`;
     this.#stateError(this.#delay, cause);

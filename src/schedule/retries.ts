@@ -4,8 +4,9 @@ import type { Run } from './state.js';
 type Limit = Pick<ResolvedSchedule, 'maxAttempts' | 'excusesHandovers'>;
 
 /**
- * Returns how many attempts `run` gets. Unless the application has set `maxAttempts`, handovers do not count, so a rolling deploy cannot exhaust the attempts. Once the next run is
- * due, handovers count like failures, so that a run that can never finish does not block the schedule.
+ * Returns how many attempts `run` gets. Unless the application has set `maxAttempts`, handovers do not count,
+ * so a rolling deploy cannot exhaust the attempts. Once the next run is due, handovers count like failures,
+ * so that a run that can never finish does not block the schedule.
  */
 export function attemptLimit({ maxAttempts, excusesHandovers }: Limit, run: Run, isNextDue: boolean): number {
   return maxAttempts + (excusesHandovers && !isNextDue ? (run.handovers ?? 0) : 0);

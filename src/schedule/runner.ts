@@ -4,11 +4,14 @@
 //                                 ^   └────> failed | timedOut | interrupted ──> (no attempts left: wait for the next tick)
 //                                 └──── after backoff ────┘
 //
-// An attempt that was recorded but never started, because leadership ended in between, becomes `pending` and does not count.
+// If leadership ends after an attempt is recorded but before it starts, the attempt becomes `pending` and
+// does not count.
 //
 // Every due run either completes, or is reported by an event and a health fault:
-// - The leader reports failed and skipped runs, and stores the loss for every node's health (`Planner`, `Attempt`).
-// - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`), and its own attempt that hangs (`HungWatch`).
+// - The leader reports failed and skipped runs, and stores the loss for every node's health (`Planner`,
+//   `Attempt`).
+// - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`).
+// - A node whose own attempt hangs reports that attempt (`HungWatch`).
 import { RaftError, type RaftErrorCode } from '../core/errors.js';
 import type { LeaderContext, Task, TaskHooks } from '../runtime/jobs/types.js';
 import type { JobFault } from '../wire/metrics-reply.js';
@@ -21,17 +24,26 @@ import type { Registration } from './registration.js';
 import { decodeState, INITIAL, isSameWrite, isState, type Run, type State, withOutcome } from './state.js';
 import { Sleeper } from './timers.js';
 
-/** This many conflicts in a row are reported as an error. Fewer are normal around a failover, when the former leader records its result. */
+/**
+ * This many conflicts in a row are reported as an error. Fewer conflicts are normal around a failover, when
+ * the former leader records its result.
+ */
 const MAX_QUIET_CONFLICTS = 3;
 
 const PREDECESSOR_POLL_MS = 100;
 
-/** How long a step may wait for an unresponsive record after the node has stopped. The process cannot exit during that wait. */
+/**
+ * How long a step may wait for an unresponsive record after the node has stopped. The process cannot exit
+ * during that wait.
+ */
 const STOPPED_STEP_MS = 5_000;
 
 const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures - 1), 5_000);
 
-/** Executes one `schedule` call. All work happens in a single loop, so the job runs in the async context of that call. */
+/**
+ * Executes one `schedule` call. All work happens in a single loop, so the job runs in the async context of
+ * that call.
+ */
 export class Runner implements Task {
   readonly #schedule: Registration;
   readonly #hooks: TaskHooks;
@@ -46,14 +58,20 @@ export class Runner implements Task {
   #state: State | null = null;
   /** The state that the store last passed to `#onChange`. */
   #announced: State | null = null;
-  /** False while an earlier registration of the name may still be running its job. */
+  /**
+   * Whether this runner may call the job. False while an earlier registration of the same name may still be
+   * running its job.
+   */
   #hasTurn = false;
   #isWriting = false;
   /** The last write whose outcome is unknown. */
   #inDoubt: Write | null = null;
   /** How many steps in a row have failed, and since when. */
   #failures: { count: number; readonly since: number } | null = null;
-  /** Set when a former leader has stopped trying to record its attempt. If it becomes the leader again, it resumes trying. */
+  /**
+   * Set when a former leader has stopped trying to record its attempt. The node tries again if it is
+   * re-elected.
+   */
   #hasGivenUp = false;
   #releaseHandover: (() => void) | null = null;
   #isInStep = false;
@@ -68,10 +86,14 @@ export class Runner implements Task {
     this.#hung = new HungWatch(schedule, hooks.options.handoverMs);
   }
 
-  /** Runs the schedule until it is closed. Errors are reported instead of thrown, because a rejection would end the `schedule` call. */
+  /**
+   * Runs the schedule until it is closed. Errors are reported instead of thrown, because a rejection would
+   * end the `schedule` call.
+   */
   async run(): Promise<void> {
     const { name, signal, shared, store } = this.#schedule;
-    // Listen on a derived signal: Node warns about more than ten listeners, and many schedules may share one signal.
+    // Listen on a derived signal: Node warns about more than ten listeners, and many schedules may share one
+    // signal.
     const cancelled = signal && AbortSignal.any([signal]);
     const close = (): void => this.close();
     if (signal?.aborted === true) return;
@@ -105,9 +127,13 @@ export class Runner implements Task {
     this.#limitStep();
   }
 
-  /** Returns the fault of a hung job that blocks this schedule, even if an earlier registration started the job. Only the latest registration of a name returns it. */
+  /**
+   * Returns the fault of a hung job that blocks this schedule, even if an earlier registration started the
+   * job. Only the latest registration of a name returns the fault.
+   */
   fault(): JobFault | null {
-    // Return early in the common case, because every heartbeat calls this for what may be thousands of schedules.
+    // Return early in the common case, because every heartbeat calls this for what may be thousands of
+    // schedules.
     if (this.#hasTurn && this.#attempt === null) return null;
     const { name, shared } = this.#schedule;
     const fault = shared.runners.get(name)?.hungFault ?? null;
@@ -131,7 +157,10 @@ export class Runner implements Task {
     return this.#isClosed ? null : this.#hooks.leadership();
   }
 
-  /** Whether a result still has to be recorded. It is recorded even after leadership ends, so that the next leader does not repeat a finished run. */
+  /**
+   * Whether a result still has to be recorded. Results are recorded even after leadership ends, so that the
+   * next leader does not repeat a finished run.
+   */
   get #hasUnsaved(): boolean {
     return !this.#hasGivenUp && (this.#inDoubt !== null || (this.#attempt?.unsaved ?? null) !== null);
   }
@@ -152,7 +181,10 @@ export class Runner implements Task {
     }
   }
 
-  /** After the node has stopped, limits how long the current step may wait. Closing the store makes its pending calls reject with `NOT_RUNNING`. */
+  /**
+   * After the node has stopped, limits how long the current step may wait. Closing the store makes its
+   * pending calls reject with `NOT_RUNNING`.
+   */
   #limitStep(): void {
     const { clock, store } = this.#schedule;
     if (this.#isInStep && this.#isClosed && !this.#hooks.isRunning())
@@ -165,7 +197,10 @@ export class Runner implements Task {
     this.#cancelStepLimit = null;
   }
 
-  /** Makes one transition and returns null, or returns the wall-clock time until which there is nothing to do. */
+  /**
+   * Makes one state transition and returns null. If there is nothing to do, returns the wall-clock time to
+   * sleep until.
+   */
   async #step(): Promise<number | null> {
     const planner = this.#currentPlanner();
     if (planner === null && !this.#hasUnsaved) return this.#watch(false);
@@ -179,7 +214,8 @@ export class Runner implements Task {
     if (this.#attempt !== null) return this.#watch(true);
     this.#overdue.reset();
     if (this.#failures === null) this.#schedule.reports.onTime();
-    // Show `state` to the history again. The history may have seen another version since, and the plan must match the version that it will replace.
+    // Pass `state` to the history again, because the history may have seen another version in the meantime.
+    // The next write replaces `state`, so the write must be planned from `state`.
     this.#observe(state);
     this.#adoption.check();
     const next = await planner.next(state);
@@ -198,7 +234,10 @@ export class Runner implements Task {
     return this.#planner;
   }
 
-  /** Stores the current attempt again if the state was deleted while it ran. Returns whether it wrote anything. */
+  /**
+   * Stores the current attempt again if the state was deleted while it ran. Returns whether it wrote
+   * anything.
+   */
   async #restoreAttempt(planner: Planner, state: State): Promise<boolean> {
     const run = this.#attempt?.runUnder(planner.leader) ?? null;
     if (run === null) return false;
@@ -208,7 +247,10 @@ export class Runner implements Task {
     return resetAtMs !== null;
   }
 
-  /** Completes a write whose reply was lost, or stores the latest update to the attempt. Returns whether it did either. */
+  /**
+   * Follows up on a write that took effect although its reply was lost. If there is no such write, stores the
+   * latest update to the attempt. Returns false if there was nothing to do.
+   */
   async #recordAttempt(state: State): Promise<boolean> {
     const attempt = this.#attempt;
     if (this.#inDoubt?.state.writeId === state.writeId) {
@@ -239,7 +281,8 @@ export class Runner implements Task {
     const state = decodeState(await this.#schedule.store.read());
     this.#observe(state);
     this.#planner?.onRead(state);
-    // Do not cache the result if the store announced a different version during the read, because that version may be newer.
+    // Do not cache the result if the store announced a different version during the read, because the
+    // announced version may be newer.
     if (isSameWrite(this.#announced ?? state, state)) this.#state = state;
     // Yield to the pacer, because thousands of reads can complete at once.
     await this.#schedule.shared.pacer.turn();
@@ -252,7 +295,8 @@ export class Runner implements Task {
 
   async #write(next: Write): Promise<void> {
     const write = { ...next, state: { ...next.state, writeId: crypto.randomUUID() } };
-    // Set `#state` before writing, so that `#onChange` recognizes this write. If someone else's write follows, `#onChange` clears it.
+    // Set `#state` before writing, so that `#onChange` recognizes this write. If someone else's write
+    // follows, `#onChange` clears `#state`.
     this.#state = write.state;
     this.#isWriting = true;
     this.#holdHandover();
@@ -317,7 +361,10 @@ export class Runner implements Task {
     if (!this.#hasGivenUp) await this.#sleep({ forMs });
   }
 
-  /** Makes a handover wait while there is something to record. A handover already waits for the job function itself. */
+  /**
+   * Makes a handover wait while there is something to record. A handover already waits for the job function
+   * itself.
+   */
   #holdHandover(): void {
     if (this.#isWriting || this.#hasUnsaved) this.#releaseHandover ??= this.#hooks.running.hold();
     else {

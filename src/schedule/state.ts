@@ -4,12 +4,18 @@ import type { ScheduleRunStatus } from '../wire/metrics-reply.js';
 
 export const FORMAT_VERSION = 1;
 
-/** How long a replaced definition is remembered. If it were kept forever, a rollback would catch up on every run since its replacement. */
+/**
+ * How long a replaced definition is remembered. Without this limit, a rollback to an old definition would
+ * catch up on every run since that definition was replaced.
+ */
 const DEPLOY_WINDOW_MS = 3_600_000;
 
 export interface State {
   readonly version: typeof FORMAT_VERSION;
-  /** Identifies a leader's write, so that the leader can recognize it if the reply is lost. An operator's writes leave it unchanged. */
+  /**
+   * Identifies a leader's write, so that the leader can recognize it if the reply is lost. An operator's
+   * writes leave the id unchanged.
+   */
   readonly writeId: string;
   /** Every tick up to this time has been claimed or skipped, under any definition. Never decreases. */
   readonly cursorMs: number;
@@ -17,7 +23,7 @@ export interface State {
   readonly definitions: readonly Definition[];
   readonly run: Run | null;
   readonly lastSuccessAtMs: number | null;
-  // Version 0.3.0 ignores the remaining fields, and preserves them.
+  // raftbeat 0.3.0 ignores the fields below, but preserves them when it writes the state.
   readonly pausedAtMs?: number | undefined;
   readonly resumedAtMs?: number | undefined;
   /** The `scheduledAt` of a manual run that has yet to start. */
@@ -25,12 +31,18 @@ export interface State {
   readonly loss?: Loss | undefined;
 }
 
-/** The most recent runs that will never complete. They are stored in the state, so that every node's health shows them, even after a deploy. */
+/**
+ * The most recent runs that will never complete. They are stored in the state, so that every node's health
+ * shows them, even after a deploy.
+ */
 export interface Loss {
   readonly cause: 'failed' | 'skipped';
   readonly firstMs: number;
   readonly lastMs: number;
-  /** A successful run clears the loss if it was due at or after this time, or was started manually. */
+  /**
+   * The loss is cleared by the success of a run that was due at or after this time. The success of any manual
+   * run also clears the loss.
+   */
   readonly clearedFromMs: number;
 }
 
@@ -93,12 +105,18 @@ export function isState(value: unknown): value is State {
   );
 }
 
-/** Returns the time after which ticks are still to run, or null if `id` is not the current definition. */
+/**
+ * Returns the time from which the schedule resumes: only later ticks still have to run. Returns null if `id`
+ * is not the current definition.
+ */
 export function resumeAfter({ definitions: [current], cursorMs }: State, id: string): number | null {
   return current?.id === id ? Math.max(cursorMs, current.firstSeenAtMs) : null;
 }
 
-/** Makes `id` the current definition. If it was replaced only recently, it keeps its original first-seen time. */
+/**
+ * Makes `id` the current definition. A definition that was replaced only recently keeps its original
+ * `firstSeenAtMs`.
+ */
 export function withDefinition(state: State, id: string, seenAtMs: number, now: number): State {
   const recent = state.definitions
     .map((definition) => ({ ...definition, replacedAtMs: definition.replacedAtMs ?? now }))
@@ -113,14 +131,17 @@ export function isUnfinished(run: Run | null): run is Run {
   return run !== null && (run.result === 'running' || run.retryAtMs !== null);
 }
 
-/** Whether two versions of the state are the same write. */
+/** Whether two copies of the state come from the same write. */
 export function isSameWrite(a: State, b: State): boolean {
   return (
     a.writeId === b.writeId && a.pausedAtMs === b.pausedAtMs && a.requestedRunAtMs === b.requestedRunAtMs
   );
 }
 
-/** Records the latest attempt, along with the loss that it causes or clears. */
+/**
+ * Records the latest attempt. Also sets `loss` if the run has failed for good, or clears `loss` if a success
+ * supersedes it.
+ */
 export function withRun(state: State, run: Run): State {
   const { result, scheduledAtMs, isManual = false } = run;
   if (result === 'succeeded') {
@@ -132,15 +153,20 @@ export function withRun(state: State, run: Run): State {
   return { ...state, run, loss: { cause: 'failed', ...times } };
 }
 
-/** Returns the state with an attempt's outcome or handover applied, or null if the update is already recorded or has been superseded. */
+/**
+ * Returns the state with an attempt's outcome or handover applied, or null if the update is already recorded
+ * or has been superseded.
+ */
 export function withOutcome(state: State, outcome: Run): State | null {
   const { run } = state;
   if (run?.scheduledAtMs !== outcome.scheduledAtMs || run.isManual !== outcome.isManual) return null;
   if (run.result === 'succeeded') return null;
-  // A success counts even after a successor has begun a retry: it prevents further retries.
+  // Store a success even if a later leader has already begun a retry, because the success prevents further
+  // retries.
   if (outcome.result === 'succeeded') return withRun(state, outcome);
   if (run.attemptId !== outcome.attemptId || (outcome.result === 'running' && run.term === null)) return null;
-  // Let `pending` replace `interrupted`. A successor records an attempt as interrupted because it cannot know that the job never started.
+  // Let `pending` replace `interrupted`. The next leader records an unfinished attempt as `interrupted`,
+  // because that leader cannot know that the job never started.
   const isOpen = run.result === 'running' || (run.result === 'interrupted' && outcome.result === 'pending');
   return isOpen ? withRun(state, outcome) : null;
 }

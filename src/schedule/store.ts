@@ -3,13 +3,20 @@ import type { DatumListener } from '../node/registry/watchers.js';
 import type { CallLimit } from '../replicas/call-limit.js';
 import type { State } from './state.js';
 
-/** A handle on the stored state of one schedule, used by a runner or a control. The value is undefined while no state exists. */
+/**
+ * A handle on the stored state of one schedule, used by a runner or a control. The value is undefined while
+ * no state exists.
+ */
 export interface StateStore {
-  /** Calls `listener` with the value that this process already knows, if any, and then with each change. Values may be skipped or repeated. */
+  /**
+   * Calls `listener` with the value that this process already knows, if any, and then with each change.
+   * Values may be skipped or repeated.
+   */
   watch(listener: (value: unknown) => void): void;
   read(): Promise<unknown>;
   /**
-   * Writes `state` if the stored value is still the one that this handle last read or wrote. Writing undefined deletes the state.
+   * Writes `state` if the stored value is still the one that this handle last read or wrote. Writing
+   * undefined deletes the state.
    *
    * @throws RaftError `CONFLICT` if nothing was written. After any other error the outcome is unknown
    */

@@ -2,8 +2,8 @@ import type { Clock } from '../runtime/clock.js';
 import type { Pacer } from './pacer.js';
 
 /**
- * Lets one loop sleep until a time or an event. An event that arrives while the loop is busy ends its next sleep. One event can wake
- * thousands of loops, so they resume through the pacer.
+ * Lets one loop sleep until a time or an event. If an event arrives while the loop is busy, the loop's next
+ * sleep ends immediately. One event can wake thousands of loops, so they resume through the pacer.
  */
 export class Sleeper {
   readonly #clock: Clock;
@@ -33,7 +33,10 @@ export class Sleeper {
     resume?.();
   }
 
-  /** Discards earlier wakeups. The loop calls this before a step, which handles whatever caused them. */
+  /**
+   * Discards earlier wakeups. The loop calls this method before each step, because the step handles whatever
+   * caused those wakeups.
+   */
   reset(): void {
     this.#isWoken = false;
   }
@@ -60,8 +63,9 @@ export class Sleeper {
 }
 
 /**
- * Waits for wall-clock times. Timers follow the monotonic clock, so the wall clock has to be polled to notice a step or a suspended
- * machine. All schedules of a node share one timer, which makes the idle cost independent of their number.
+ * Waits for wall-clock times. Timers follow the monotonic clock, so the wall clock has to be polled to notice
+ * a clock jump or a suspended machine. All schedules of a node share one timer, so the idle cost does not
+ * depend on the number of schedules.
  */
 export class WallTimer {
   readonly #clock: Clock;

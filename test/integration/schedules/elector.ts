@@ -2,7 +2,10 @@ import { fromEnv } from 'raftbeat/env';
 import { Replica } from 'raftbeat/replicas';
 import { connect } from '../records/open.js';
 
-/** Starts a replica if DATABASE_URL is set, and otherwise a node with a registry. It prints `ready` once there is a leader, and stops on SIGTERM. */
+/**
+ * Starts a replica if DATABASE_URL is set, and otherwise a node with a registry. It prints `ready` once there
+ * is a leader, and stops on SIGTERM.
+ */
 export async function startElector() {
   const url = process.env['DATABASE_URL'];
   const records = url ? connect(url) : undefined;

@@ -9,7 +9,10 @@ import type { LogEntry } from './instance.js';
 
 const program = await compiled(new URL('instance.ts', import.meta.url));
 
-/** Puts three instances through restarts, SIGKILL and SIGSTOP. They are replicas that use `databaseUrl`, or nodes if it is empty. */
+/**
+ * Puts three instances through restarts, SIGKILL and SIGSTOP. The instances are replicas that use
+ * `databaseUrl`. If `databaseUrl` is empty, they are nodes instead.
+ */
 export async function checkUnderFaults(databaseUrl: string): Promise<void> {
   const fleet: Fleet = new Fleet(
     await freeAddresses(3),

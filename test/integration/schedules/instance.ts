@@ -1,4 +1,5 @@
-// One instance of a service with an every-second schedule: a replica if DATABASE_URL is set, otherwise a node with a registry.
+// One instance of a service with an every-second schedule: a replica if DATABASE_URL is set, otherwise a node
+// with a registry.
 import { appendFileSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -37,7 +38,8 @@ await schedule(
   async ({ scheduledAt, attempt }) => {
     const tick = scheduledAt.getTime();
     log('started', tick, attempt, lastRun()?.startedAtMs);
-    // The test requests a fault with a file, so that it always strikes in the middle of a run.
+    // The test requests a fault by creating a file. The job checks for the file here, so the fault always
+    // occurs in the middle of a run.
     for (const fault of ['SIGTERM', 'SIGKILL', 'SIGSTOP'] as const) {
       if (!existsSync(join(directory, fault))) continue;
       rmSync(join(directory, fault));

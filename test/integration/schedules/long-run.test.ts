@@ -11,7 +11,7 @@ import { Fleet } from './fleet.js';
 const program = await compiled(new URL('long-run.ts', import.meta.url));
 
 const INSTANCES = [0, 1, 2];
-/** How often the run is handed over. This exceeds the default of three attempts. */
+/** How many times the run is handed over. The number exceeds the default of three attempts. */
 const HANDOVERS = 4;
 
 test('three nodes complete a long run through a rolling deploy', () => checkDeploy(''));

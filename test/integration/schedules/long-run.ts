@@ -1,4 +1,5 @@
-// One instance of a service whose single run lasts until a file appears. Every schedule option has its default.
+// One instance of a service whose single run lasts until a file appears. Every schedule option has its
+// default.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -10,7 +10,10 @@ import { delay, fail, ScheduleCluster, START } from './schedule-cluster.js';
 
 const NAMES = ['first', 'second'];
 
-/** Runs two schedules under seeded faults. Even seeds keep their state in the registry, and odd seeds in an unreliable record. */
+/**
+ * Runs two schedules under seeded faults. Even seeds keep their state in the registry, and odd seeds in an
+ * unreliable record.
+ */
 export class FaultyRun {
   readonly #cluster = new ScheduleCluster([A, B, C], { handoverMs: 1_000 });
   readonly #random: SimRandom;

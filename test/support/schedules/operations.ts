@@ -6,7 +6,10 @@ import { fail, START } from './schedule-cluster.js';
 import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
 
 const PERIOD_MS = 12_000;
-/** The cron expression in each version of the service. All match every multiple of `PERIOD_MS`. Null is a version without the schedule. */
+/**
+ * The cron expression in each version of the service. Each expression matches every multiple of `PERIOD_MS`.
+ * Null stands for a version without the schedule.
+ */
 const VERSIONS = ['*/12 * * * * *', '*/12 * * * * *', '*/6 * * * * *', null] as const;
 const OPERATIONS = [
   'deploy',
@@ -29,8 +32,9 @@ function rangeIn(message: string): readonly [number, number] {
 }
 
 /**
- * Puts one schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances with different versions. It checks
- * that every due run either completes or is reported by an event and a health fault, and that no attempt starts twice.
+ * Puts one schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances with
+ * different versions. It checks that every due run either completes or is reported by an event and a health
+ * fault, and that no attempt starts twice.
  */
 export class Operations {
   readonly #service: Service;
@@ -88,7 +92,10 @@ export class Operations {
     expect(service.codes).not.toContain('SCHEDULE_CONFLICT');
   }
 
-  /** Waits without injecting faults. After that, a run may only be pending if an instance has warned about the delay and lists it in its health. */
+  /**
+   * Waits without injecting faults. Then checks that no run is still pending, unless an instance has warned
+   * about the delay and lists a health fault for it.
+   */
   async #checkAfterCalm(): Promise<void> {
     const service = this.#service;
     const since = START + service.world.now;
@@ -109,7 +116,8 @@ export class Operations {
     const losses = this.#service.problems.filter(({ message }) => /gave up on|skipped the/.test(message));
     for (const { at, message, instance } of losses) {
       const hasStopped = (this.#lives.get(instance)?.until ?? 0) < START + at + 2 * L;
-      // The fault need not be listed if a success has cleared it. That includes a success that a former leader recorded late.
+      // The fault need not be listed if a success has cleared it. A success that a former leader recorded
+      // late also counts.
       const isCleared = [...this.#completed].some(
         ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
       );
@@ -134,7 +142,10 @@ export class Operations {
     );
   }
 
-  /** Whether the run at `tick` must be accounted for. It must if the state already existed then, or if an instance that had the schedule then is still running. */
+  /**
+   * Whether the run at `tick` must complete or be reported. This is required if the stored state already
+   * existed at `tick`. It is also required if an instance that had the schedule at `tick` is still running.
+   */
   #isDue(tick: number): boolean {
     const [first] = this.#service.starts;
     return this.#isWatched(tick) || (first !== undefined && START + first.at < tick && !this.#hasDeleted);
@@ -193,7 +204,10 @@ export class Operations {
     this.#register(service.launch(instance.ip));
   }
 
-  /** Makes the record unreachable for a while or, on nodes, partitions the network so that the registry has no quorum. */
+  /**
+   * Makes the record unreachable for a while. If the instances are nodes, also partitions the network so that
+   * the registry has no quorum.
+   */
   async #outage(): Promise<void> {
     const service = this.#service;
     const heals =

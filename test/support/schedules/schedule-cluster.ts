@@ -25,7 +25,10 @@ export interface Attempt extends ScheduleContext {
 
 export type Job = (context: ScheduleContext, peer: Peer) => unknown;
 
-/** Nodes with a registry on virtual time. Records every attempt of their schedules. */
+/**
+ * A cluster of nodes that have a registry and run on virtual time. It records every attempt of their
+ * schedules.
+ */
 export class ScheduleCluster extends NodeCluster {
   readonly attempts: Attempt[] = [];
   readonly warnings: RaftWarning[] = [];
@@ -64,7 +67,10 @@ export class ScheduleCluster extends NodeCluster {
     return promise;
   }
 
-  /** Stops the node of a one-node cluster for `downMs`, and starts it again. The test must then register its schedules again. */
+  /**
+   * Stops the node of a one-node cluster for `downMs`, and starts it again. The test must then register its
+   * schedules again.
+   */
   async restart(downMs: number): Promise<void> {
     await this.finish(this.node(A).stop());
     await this.advance(downMs);

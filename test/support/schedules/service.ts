@@ -21,7 +21,7 @@ export const KINDS = ['nodes', 'groups', 'replicas'] as const;
 export type Kind = (typeof KINDS)[number];
 
 export const HANDOVER_MS = L;
-/** The longest delay that a schedule attributes to a failover. */
+/** The longest delay that a schedule assumes a failover can cause. */
 export const FAILOVER_MS = HANDOVER_MS + 4 * L;
 
 export type Job = (context: ScheduleContext, instance: Instance) => unknown;
@@ -108,7 +108,10 @@ export class Instance {
       : new RaftHost(options as never);
   }
 
-  /** Wraps `record` in a simulated connection. A request and its reply each take a millisecond, and fail during an outage. */
+  /**
+   * Wraps `record` in a simulated connection. A request and its reply each take a millisecond, and fail
+   * during an outage.
+   */
   #connect(record: SharedRecord, isDown: () => boolean): SharedRecord {
     const travel = async (): Promise<void> => {
       await this.work(1);
@@ -126,7 +129,10 @@ export class Instance {
   }
 }
 
-/** A service of three instances on virtual time. Nodes keep schedule state in the registry; groups and replicas keep it in a record. */
+/**
+ * A service of three instances on virtual time. Nodes keep schedule state in the registry; groups and
+ * replicas keep it in a record.
+ */
 export class Service {
   readonly kind: Kind;
   readonly world: World;

@@ -11,13 +11,19 @@ const ESTABLISHED: State = {
   definitions: [{ id: '*/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: null }],
 };
 
-/** A record whose state of `report` a test can read, and can change as another process would. */
+/**
+ * A record that lets a test read the stored state of the `report` schedule, and change that state as another
+ * process would.
+ */
 export class ScheduleRecord extends MemoryRecord {
   get state(): State {
     return JSON.parse(this.value ?? '').schedules.report;
   }
 
-  /** Applies `change` to the stored state. An empty record first gets the state of a schedule that is up to date. */
+  /**
+   * Applies `change` to the stored state. If the record is empty, `change` is applied to the state of a
+   * schedule that has missed no runs.
+   */
   edit(change: Partial<State> = {}): this {
     const report = {
       ...(this.value === null ? ESTABLISHED : this.state),
@@ -29,7 +35,9 @@ export class ScheduleRecord extends MemoryRecord {
   }
 }
 
-/** Returns another process's first attempt at the run that is due at `seconds`. By default it has succeeded. */
+/**
+ * Returns another process's first attempt at the run that is due at `seconds`. By default it has succeeded.
+ */
 export function storedRun(seconds: number, change: Partial<Run> = {}): Run {
   const ms = wallMs(seconds);
   const times = { scheduledAtMs: ms, startedAtMs: ms, finishedAtMs: ms, retryAtMs: null };
@@ -37,8 +45,8 @@ export function storedRun(seconds: number, change: Partial<Run> = {}): Run {
 }
 
 /**
- * Registers `report` on a single node that has not started yet, with its state in a record. The record is polled on
- * every whole second, and a delay of up to five seconds counts as a failover.
+ * Registers `report` on a single node that has not started yet, with its state in a record. The record is
+ * polled on every whole second, and a delay of up to five seconds counts as a failover.
  */
 export function singleNode(options: Partial<ScheduleOptions> = {}, job?: Job, record = new ScheduleRecord()) {
   const cluster = new ScheduleCluster([A], { registry: false, handoverMs: 1_000 });

@@ -56,20 +56,23 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
   test.each([
     ['gives up on', 1, [10, 20], ['JOB_FAILED']],
     ['retries', 3, [10, 10, 20], []],
-  ])('%s a run whose leader crashes, if maxAttempts is %d', async (_, maxAttempts, ticks, errors) => {
-    const { cluster, record } = setUp();
-    void cluster.add({ record, maxAttempts }, (_, { host }) => {
-      if (cluster.attempts.length > 1) return;
-      host.stall();
-      return hang();
-    });
-    await cluster.runTo(21);
-    expect(cluster.ticks()).toEqual(ticks);
-    expect(cluster.errorCodes).toEqual(errors);
-    expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
-  });
+  ])(
+    '%s a run after the leader crashes during that run (maxAttempts: %d)',
+    async (_, maxAttempts, ticks, errors) => {
+      const { cluster, record } = setUp();
+      void cluster.add({ record, maxAttempts }, (_, { host }) => {
+        if (cluster.attempts.length > 1) return;
+        host.stall();
+        return hang();
+      });
+      await cluster.runTo(21);
+      expect(cluster.ticks()).toEqual(ticks);
+      expect(cluster.errorCodes).toEqual(errors);
+      expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
+    },
+  );
 
-  test('repeats a job only once if it blocks the event loop until the lease expires', async () => {
+  test('repeats a run only once if the job blocks the event loop until the lease expires', async () => {
     const { cluster, record } = setUp();
     const outside = cluster.world.host();
     void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
@@ -151,7 +154,7 @@ test('failing and hanging schedules affect neither leadership nor other schedule
   expect(cluster.ticks('hangs')).toHaveLength(1);
 });
 
-test('a shutdown aborts only the current attempt, which is retried if it throws', async () => {
+test('a shutdown aborts only the signal of the current attempt, and the run is retried if the job then throws', async () => {
   const cluster = new ScheduleCluster();
   const aborted: number[] = [];
   void cluster.add({}, ({ signal }) => {
@@ -165,7 +168,7 @@ test('a shutdown aborts only the current attempt, which is retried if it throws'
   await cluster.restart(0);
   void cluster.add();
   await cluster.runTo(25);
-  // A finished attempt that still received the event would be a memory leak.
+  // If a finished attempt still received the `abort` event, that would indicate a memory leak.
   expect(aborted).toEqual([2]);
   expect(cluster.ticks()).toEqual([10, 20, 20]);
   expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(1);
@@ -177,7 +180,7 @@ test.each([
   ['times out', 2, hang, `will retry the run for ${iso(10)} once the job has returned; attempt 1 of 2`],
   ['times out', 1, hang, `gave up on the run for ${iso(10)}; attempt 1 of 1 failed: timed out`],
 ])(
-  'the error says what happens next when a job %s with maxAttempts: %d',
+  'when a job %s, the error says whether the run will be retried (maxAttempts: %d)',
   async (_, maxAttempts, job, text) => {
     const { cluster } = singleNode({ maxAttempts, timeoutMs: 100 }, job);
     await cluster.runTo(10.5);
@@ -207,7 +210,7 @@ test('does not lengthen the backoff if a node with a fast clock has planned the 
   expect(cluster.attempts).toMatchObject([{ attempt: 2, at: 1_000 }]);
 });
 
-test('claims an attempt again if the node was re-elected while the claim was being stored', async () => {
+test('an attempt starts under the new term if its node was re-elected while storing the claim for that attempt', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });

@@ -21,7 +21,7 @@ describe('a schedule that misses runs', () => {
     [2, [40, 220, 280, 340], 160],
     [9, [40, 100, 160, 220, 280, 340], null],
   ] as const)(
-    'makes up the runs that catchUp: %s allows after an outage, and reports the rest',
+    'makes up as many as catchUp allows after an outage, and reports the rest as skipped (catchUp: %s)',
     async (catchUp, ticks, lastSkipped) => {
       const cluster = new ScheduleCluster();
       void cluster.add({ cron: '* * * * *', catchUp });
@@ -35,7 +35,7 @@ describe('a schedule that misses runs', () => {
     },
   );
 
-  test('finds the newest ticks after a year without enumerating the others', async () => {
+  test('finds the newest missed runs after a gap of a year, without enumerating the older runs', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND, catchUp: 150 });
     await cluster.runTo(1.5);
@@ -56,7 +56,7 @@ describe('a schedule that misses runs', () => {
     },
   );
 
-  test('during a long run applies catchUp to them instead of overlapping', async () => {
+  test('because a long run is in progress applies catchUp to the missed runs, and never overlaps runs', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
     await cluster.runTo(8);
@@ -67,8 +67,8 @@ describe('a schedule that misses runs', () => {
 
 describe('a schedule on a single node', () => {
   test.each([
-    ['makes up every run if its node starts within the time of a failover', 4_500, [1, 2, 3, 4]],
-    ['applies catchUp if its node starts later than that', 6_500, [6]],
+    ['makes up every missed run if the node starts no later than a failover would take', 4_500, [1, 2, 3, 4]],
+    ['applies catchUp to the missed runs if the node starts later than a failover would take', 6_500, [6]],
   ])('%s', async (_, ms, ticks) => {
     const { cluster } = singleNode({ cron: EVERY_SECOND });
     await cluster.advance(ms);
@@ -86,7 +86,7 @@ describe('a schedule on a single node', () => {
     expect(cluster.ticks()).toEqual([1, 4]);
   });
 
-  test('lists skipped runs as a fault until a run succeeds that was due after they were skipped', async () => {
+  test('lists skipped runs as a health fault, which only the success of a run due after the skip clears', async () => {
     const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(-20) }));
     await cluster.runTo(9);
     expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining('raise catchUp')]);

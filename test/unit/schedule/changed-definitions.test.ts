@@ -16,7 +16,7 @@ forbidUnhandledRejections();
 
 describe.each(KINDS)('on %s,', (kind) => {
   describe('a new schedule', () => {
-    test('is reported as overdue by the followers while the leader lacks it, and catches up after a handover', async () => {
+    test('is reported as overdue by the followers while the leader has not registered it, and catches up after a handover', async () => {
       const service = await elected(kind);
       const { leader, followers } = service;
       service.add({ catchUp: 2 }, undefined, followers);
@@ -67,7 +67,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
-    'changing the expression to %s reports an added run as skipped only if it precedes the last run',
+    'a run that only the new expression has is reported as skipped only if it was due before the last run (new expression: %s)',
     async (cron, expected) => {
       const service = await elected(kind);
       const { leader, followers } = service;
@@ -125,7 +125,11 @@ describe('a schedule whose expression changes', () => {
   });
 
   test.each([
-    ['catches up on the old expression if it is restored during the deploy', 20_000, [10, 20, 30]],
+    [
+      'makes up the missed runs of the old expression if that expression is restored during the deploy',
+      20_000,
+      [10, 20, 30],
+    ],
     ['treats a rollback on the next day as a new expression', DAY, [10]],
   ])('%s', async (_, awayMs, ticks) => {
     const cluster = new ScheduleCluster();
@@ -170,7 +174,7 @@ describe('a node that replaces the stored expression', () => {
     expect(cluster.faults()).toHaveLength(faults);
   });
 
-  test('reports only the runs that its own expression has missed since it was last in use', async () => {
+  test('with an earlier expression reports only the runs missed since the earlier expression was last in use', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));
     record.edit({ definitions: [other, ...own], cursorMs: wallMs(25) });

@@ -27,7 +27,7 @@ describe('a schedule', () => {
     ['30 * * * *', '2024-03-31', ['00:30', '01:30', '02:30']],
     ['30 * * * *', '2024-10-27', ['00:30', '01:30', '02:30']],
   ])(
-    'runs %j at the right times across the daylight saving change of %s, even when catching up',
+    'with the expression %j runs at the right times across the daylight saving change on %s, even when catching up',
     async (cron, day, times) => {
       for (const isLive of [true, false]) {
         const cluster = quietCluster();
@@ -77,7 +77,7 @@ describe('a schedule', () => {
     expect(cluster.ticks()).toEqual([10, 20]);
   });
 
-  test('warns about a stored time far in the future, on this leader and the next', async () => {
+  test('warns about a stored time far in the future, and warns again after the node restarts', async () => {
     const cluster = new ScheduleCluster();
     const { host } = cluster.peer(A);
     host.stepWall(3_650 * DAY);
@@ -95,23 +95,26 @@ describe('a schedule', () => {
   test.each([
     ['the registry', undefined],
     ['a record', new MemoryRecord()],
-  ])('keeps warning about a future time in %s, and resumes once the state is deleted', async (_, record) => {
-    const cluster = new ScheduleCluster();
-    const { host, node } = cluster.peer(A);
-    void cluster.add({ cron: '* * * * *', record });
-    await cluster.runTo(2);
-    host.stepWall(365 * DAY);
-    await cluster.runTo(5);
-    host.stepWall(-365 * DAY);
-    await cluster.runTo(70);
-    expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
-    if (record) record.value = null;
-    else await cluster.finish(node.remove('raftbeat/schedules/report'));
-    await cluster.runTo(161);
-    expect(cluster.ticks().at(-1)).toBe(160);
-    expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
-    expect(cluster.errorCodes).toEqual([]);
-  });
+  ])(
+    'keeps warning while the time stored in %s is in the future, and resumes once the state is deleted',
+    async (_, record) => {
+      const cluster = new ScheduleCluster();
+      const { host, node } = cluster.peer(A);
+      void cluster.add({ cron: '* * * * *', record });
+      await cluster.runTo(2);
+      host.stepWall(365 * DAY);
+      await cluster.runTo(5);
+      host.stepWall(-365 * DAY);
+      await cluster.runTo(70);
+      expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+      if (record) record.value = null;
+      else await cluster.finish(node.remove('raftbeat/schedules/report'));
+      await cluster.runTo(161);
+      expect(cluster.ticks().at(-1)).toBe(160);
+      expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+      expect(cluster.errorCodes).toEqual([]);
+    },
+  );
 
   test.each([-3, 3])('runs each tick once when the next leader has a clock offset of %d s', async (skew) => {
     const cluster = new ScheduleCluster([A, B]);
@@ -125,7 +128,7 @@ describe('a schedule', () => {
   });
 });
 
-test('a schedule whose stored time is ahead clears its fault once the clock is within a failover of it', async () => {
+test('the fault for a stored time in the future clears once that time is no more than `failoverMs` away', async () => {
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(10) }));
   await cluster.runTo(4.9);
   expect(cluster.faults()).toMatchObject(fault('retrying', iso(10)));

@@ -94,7 +94,7 @@ describe.each(['the registry', 'a record'])('with the state in %s,', (place) => 
     expect(node.metrics().schedules).toMatchObject([{ pausedAtMs: START }]);
   });
 
-  test('a control does not overwrite a change that is stored just after its read', async () => {
+  test('runNow does not overwrite a change that is stored just after runNow has read the state', async () => {
     const { cluster, node, record, changeState } = await running();
     const thenPause = async <T>(read: Promise<T>): Promise<T> => {
       const outdated = await read;
@@ -122,7 +122,7 @@ test('processes that write different schedules in one record do not conflict', a
   expect(JSON.parse(record.value ?? '').schedules).toEqual({ first: INITIAL, second: INITIAL });
 });
 
-test('the leader acts on a request that is stored while it is reading the state', async () => {
+test('the leader acts on a runNow request that is stored while the leader is reading the state', async () => {
   const cluster = new ScheduleCluster();
   const node = cluster.node(A);
   void cluster.add();

@@ -10,7 +10,9 @@ import { singleNode } from '../../support/schedules/stored-state.js';
 forbidUnhandledRejections();
 
 describe.each(KINDS)('on %s,', (kind) => {
-  /** Starts a service whose schedule runs every ten seconds, and returns it with the controls of one follower. */
+  /**
+   * Starts a service whose schedule runs every ten seconds, and returns it with the controls of one follower.
+   */
   async function running(options = {}, job?: Job) {
     const service = new Service(kind).add(options, job);
     await service.runTo(5);
@@ -45,7 +47,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.ticks.toSorted()).toEqual([10, 10.001]);
     });
 
-    test('redoes a lost run with fresh attempts, which clears the fault', async () => {
+    test('redoes a lost run starting from attempt 1, and its success clears the health fault', async () => {
       const { service, control } = await running(
         { cron: '30 * * * * *' },
         () => service.starts.length <= 4 && fail(),
@@ -96,7 +98,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[30.5], []]);
     });
 
-    test('lets a started run finish its retries, and stops a run that is due 20 ms later', async () => {
+    test('lets a started run finish its retries, and prevents a run that is due 20 ms after the call', async () => {
       const { service, control } = await running({}, ({ attempt }) => attempt === 1 && fail());
       await service.runTo(10.5);
       await service.finish(control.pause());
@@ -112,16 +114,19 @@ describe.each(KINDS)('on %s,', (kind) => {
       ['none', [40]],
       ['latest', [30, 40]],
       [9, [10, 20, 30, 40]],
-    ])('is followed on resume by the missed runs that catchUp: %s allows', async (catchUp, ticks) => {
-      const { service, control } = await running({ catchUp });
-      await service.finish(control.pause());
-      await service.runTo(30.5);
-      await service.finish(Promise.all([control.resume(), control.resume()]));
-      await service.runTo(39);
-      expect(service.instances.flatMap(({ faults }) => faults)).toEqual([]);
-      await service.runTo(41);
-      expect([service.ticks, service.codes]).toEqual([ticks, catchUp === 9 ? [] : ['SCHEDULE_SKIPPED']]);
-    });
+    ])(
+      'defers runs until resume, which makes up as many as catchUp allows (catchUp: %s)',
+      async (catchUp, ticks) => {
+        const { service, control } = await running({ catchUp });
+        await service.finish(control.pause());
+        await service.runTo(30.5);
+        await service.finish(Promise.all([control.resume(), control.resume()]));
+        await service.runTo(39);
+        expect(service.instances.flatMap(({ faults }) => faults)).toEqual([]);
+        await service.runTo(41);
+        expect([service.ticks, service.codes]).toEqual([ticks, catchUp === 9 ? [] : ['SCHEDULE_SKIPPED']]);
+      },
+    );
   });
 
   describe('deleteState', () => {
@@ -241,7 +246,7 @@ describe('on a single node,', () => {
   });
 
   test.each([10, 11])(
-    "catchUp: 'none' skips a run without a fault if a pause ends at %d s",
+    "catchUp: 'none' skips a run that was due during a pause, and lists no fault (due at 10 s, resumed at %d s)",
     async (seconds) => {
       const { cluster } = singleNode({ catchUp: 'none' });
       await cluster.runTo(1);
@@ -285,9 +290,9 @@ describe('on a single node,', () => {
   });
 
   test.each([
-    ['gives up after 50 retries of a conflict', async () => false, 51],
+    ['gives up after retrying a conflicting write 50 times', async () => false, 51],
     ['does not retry a write whose outcome is unknown', fail, 1],
-  ])('a control %s', async (_, answer, calls) => {
+  ])('pause() %s', async (_, answer, calls) => {
     const { cluster, record } = singleNode();
     const swap = vi.spyOn(record, 'swap').mockImplementation(answer);
     await expect(cluster.finish(cluster.control.pause())).rejects.toThrow();

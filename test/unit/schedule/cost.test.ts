@@ -33,7 +33,7 @@ test('spreads the runs that are due together over turns of the event loop', asyn
   expect(Math.max(...startsPerTurn.values())).toBeLessThanOrEqual(6);
 });
 
-test('warns once if a record holds more than 500 schedules, and then reads it less often', async () => {
+test('warns once if a record holds more than 500 schedules, and polls that record less often', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
   const add = (at: number) => void cluster.add({ name: `tenant ${at}`, cron: '@daily', record });

@@ -79,7 +79,7 @@ test('a job counts as hung one election timeout after it times out, even if hand
   expect(cluster.faults()).toMatchObject(fault('hung', `${iso(10)} has not ended`));
 });
 
-test('a hung job is listed instead of the lost run that it has caused', async () => {
+test('when a hung job causes a lost run, health lists only the hung job', async () => {
   const { cluster } = singleNode({ timeoutMs: 500, maxAttempts: 1 }, hang);
   await cluster.runTo(12);
   expect(cluster.faults()).toMatchObject([{ state: 'hung' }]);
@@ -99,7 +99,7 @@ describe('a former leader whose job still hangs', () => {
     return { cluster, leader };
   }
 
-  test('warns after a further handoverMs, and then every minute', async () => {
+  test('warns handoverMs after the job starts to count as hung, and then every minute', async () => {
     const { cluster, leader } = await hanging();
     await cluster.finish(leader.node.resign());
     const counts: number[] = [];

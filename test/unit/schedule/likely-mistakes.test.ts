@@ -49,7 +49,7 @@ test.each([
   ['report', (options: object) => new RaftNode({ ip: 'a', ...options })],
   ['jobs/report', (options: object) => new RaftHost({ ip: 'a', ...options }).group('jobs')],
   ['report', (options: object) => new Replica({ label: 'a', record: new MemoryRecord(), ...options })],
-])('logs the next run of %s when it is registered', (name, create) => {
+])('registering the schedule %s logs the time of its next run', (name, create) => {
   const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
   const options = {
     name: 'report',

@@ -40,7 +40,7 @@ describe.each(['groups', 'replicas'] as const)('on %s with a record,', (kind) =>
     ]);
   });
 
-  test('restoring the record from a backup repeats nothing', async () => {
+  test('restoring the record from a backup repeats no run', async () => {
     const service = new Service(kind).add({ catchUp: 9 });
     await service.runTo(10.003);
     const backup = service.record.value;
@@ -83,7 +83,8 @@ describe('a run that has used up its attempts', () => {
   test('is a health fault even if the loss was never stored, until a later run succeeds', async () => {
     const { cluster, record } = singleNode({ maxAttempts: 1 }, (_, peer) => {
       if (cluster.attempts.length !== 2) return;
-      // A successor's verdict takes precedence over this attempt's, and it stores no loss.
+      // Simulate a later leader that records the attempt as interrupted without storing a loss. That result
+      // takes precedence over the attempt's own failure.
       record.edit({ run: storedRun(20, { result: 'interrupted' }) });
       return delay(peer, 100).then(fail);
     });
@@ -93,7 +94,7 @@ describe('a run that has used up its attempts', () => {
     expect(cluster.faults()).toEqual([]);
   });
 
-  test('is listed with the advice to use runNow once the loss is stored', async () => {
+  test('has a health fault that suggests runNow, once the loss is stored', async () => {
     const { cluster } = singleNode({ maxAttempts: 1 }, fail);
     await cluster.runTo(11);
     expect(cluster.faults()).toMatchObject(fault('failed', 'use runNow()'));
@@ -104,7 +105,7 @@ describe('when another process writes to the same record, the leader', () => {
   const takeRun = (change: Partial<Run> = {}) => ({ cursorMs: wallMs(10), run: storedRun(10, change) });
 
   test.each(['succeeded', 'failed', 'timedOut'] as const)(
-    'warns once about a foreign run with the result %s, and lists it until its own run succeeds',
+    'warns once about a run by that process, and lists a fault until a run by the leader succeeds (result: %s)',
     async (result) => {
       const { cluster, record } = singleNode();
       await cluster.runTo(9.5);
@@ -121,7 +122,7 @@ describe('when another process writes to the same record, the leader', () => {
 
   test.each([
     ['a run that was interrupted', takeRun({ result: 'interrupted' })],
-    ['a run that started before its leadership', takeRun({ startedAtMs: wallMs(-1) })],
+    ['a run that started before it became the leader', takeRun({ startedAtMs: wallMs(-1) })],
     ['a late result for a run that was already claimed', { run: storedRun(0, { startedAtMs: wallMs(1) }) }],
   ])('reports no conflict for %s', async (_, change) => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());

@@ -30,7 +30,7 @@ test.each(
     record: [{}, null],
     signal: [new AbortController()],
   }).flatMap(([option, values]) => values.map((value) => [option, value] as const)),
-)('rejects the option %s: %j without waiting for a leader', async (option, value) => {
+)('rejects an invalid option without waiting for a leader (%s: %j)', async (option, value) => {
   const options = { [option]: value } as Partial<ScheduleOptions>;
   await expect(new ScheduleCluster([A, B, C]).add(options)).rejects.toMatchObject(badOption(option));
 });

@@ -9,7 +9,10 @@ import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/s
 forbidUnhandledRejections();
 
 describe('a follower whose leader lacks the schedule', () => {
-  /** Registers the schedule on one follower after a second. A delay of up to five seconds counts as a failover. */
+  /**
+   * Registers the schedule on one follower after a second. A delay of up to five seconds counts as a
+   * failover.
+   */
   async function onFollower(members = [A, B]) {
     const cluster = new ScheduleCluster(members, { registry: false, handoverMs: 1_000 });
     const { leader, followers } = await cluster.elect();
@@ -19,9 +22,9 @@ describe('a follower whose leader lacks the schedule', () => {
     return { cluster, record, leader, follower: followers[0], other: followers[1] };
   }
 
-  test('warns once when a run is 1.25 failovers late, and lists a fault until the run starts', async () => {
+  test('warns once when a run is late by 1.25 times `failoverMs`, and lists a fault until the run starts', async () => {
     const { cluster, record, follower } = await onFollower();
-    // Unrelated writes wake the follower, and must not move the warning.
+    // Unrelated writes wake the follower, but must not change when it warns.
     for (const seconds of [8.5, 12.5]) {
       await cluster.runTo(seconds);
       record.edit();
@@ -38,7 +41,7 @@ describe('a follower whose leader lacks the schedule', () => {
     expect(cluster.faults(follower)).toEqual([]);
   });
 
-  test('does not warn about a run that has started since it last polled the record', async () => {
+  test('does not warn about a run that has started since the last poll of the record', async () => {
     const { cluster, record } = await onFollower();
     await cluster.runTo(16.1);
     record.edit({ cursorMs: wallMs(10), run: storedRun(10) });
@@ -46,7 +49,7 @@ describe('a follower whose leader lacks the schedule', () => {
     expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
   });
 
-  test('says that the run may have started if it cannot read the record', async () => {
+  test('warns that the overdue run may have started, if the record cannot be read', async () => {
     const { cluster, record } = await onFollower();
     vi.spyOn(record, 'read').mockRejectedValue(new Error('ECONNREFUSED'));
     await cluster.runTo(17);
@@ -66,24 +69,27 @@ describe('a follower whose leader lacks the schedule', () => {
     expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(warnings);
   });
 
-  test.each(['attempt', 'leader'])('restarts its wait for a retry when there is a new %s', async (change) => {
-    const { cluster, record, leader, other } = await onFollower(change === 'leader' ? [A, B, C] : [A, B]);
-    const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(-2) });
-    record.edit({ run });
-    await cluster.runTo(2.5);
-    if (change === 'leader') await cluster.finish(leader.node.resign(other.ip));
-    else record.edit({ run: { ...run, attempt: 2 } });
-    await cluster.runTo(7);
-    expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
-    await cluster.runTo(8.5);
-    expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(1);
-  });
+  test.each(['attempt', 'leader'])(
+    'waits the full time again before reporting a retry as overdue when there is a new %s',
+    async (change) => {
+      const { cluster, record, leader, other } = await onFollower(change === 'leader' ? [A, B, C] : [A, B]);
+      const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(-2) });
+      record.edit({ run });
+      await cluster.runTo(2.5);
+      if (change === 'leader') await cluster.finish(leader.node.resign(other.ip));
+      else record.edit({ run: { ...run, attempt: 2 } });
+      await cluster.runTo(7);
+      expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
+      await cluster.runTo(8.5);
+      expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(1);
+    },
+  );
 
   test.each([
     [10, `run for ${iso(10)};`],
     [21, `runs from ${iso(10)} through ${iso(20)};`],
   ])(
-    'reports the skipped runs if the leader gets it after %d s, until a run succeeds',
+    'reports skipped runs when the leader registers the schedule late (at %d s), and lists a fault until a run succeeds',
     async (seconds, runs) => {
       const { cluster, record, leader, follower } = await onFollower();
       await cluster.runTo(seconds);
@@ -98,7 +104,7 @@ describe('a follower whose leader lacks the schedule', () => {
   );
 });
 
-test('the leader reports a run that the previous run delays, until that run ends', async () => {
+test('the leader lists a fault while a due run is waiting for the previous run to end', async () => {
   const job = gate();
   const { cluster } = singleNode({}, () => job.shut);
   await cluster.runTo(27);

@@ -14,7 +14,7 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 
 forbidUnhandledRejections();
 
-describe('while its record fails, the leader', () => {
+describe('when calls to the record fail, the leader', () => {
   test('retries with a backoff of 50 ms to 5 s, and lists a fault until a write succeeds', async () => {
     const { cluster, record } = singleNode(
       {},
@@ -58,8 +58,8 @@ describe('while its record fails, the leader', () => {
   });
 
   test.each([
-    ['stays quiet about two conflicts in a row', 2, []],
-    ['reports the third conflict in a row', 3, ['SCHEDULE_STATE_FAILED']],
+    ['does not report two write conflicts in a row', 2, []],
+    ['reports the third write conflict in a row', 3, ['SCHEDULE_STATE_FAILED']],
   ])('%s', async (_, conflicts, errors) => {
     const { cluster, record } = singleNode(
       {},
@@ -74,7 +74,10 @@ describe('while its record fails, the leader', () => {
 });
 
 describe('a node that shuts down', () => {
-  /** Returns a node whose job started at time 0, and returns when its signal is aborted. */
+  /**
+   * Returns a node with a job that has been running since time 0. The job ends successfully when its signal
+   * is aborted.
+   */
   async function inRun() {
     const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
     const fixture = singleNode({}, (context) => untilAborted(context).catch(() => {}), record);
@@ -89,7 +92,7 @@ describe('a node that shuts down', () => {
     expect([record.state.run?.result, cluster.errorCodes]).toEqual(['succeeded', []]);
   });
 
-  test('records a job that ends long afterwards despite a failed write, and leaves no timer', async () => {
+  test('records a run that ends long after the shutdown, even if the first write fails, and leaves no timer', async () => {
     const job = gate();
     const { cluster, record, done } = singleNode(
       {},
@@ -123,25 +126,28 @@ describe('a node that shuts down', () => {
     expect(cluster.peer(A).errors).toMatchObject([{ cause: { code: 'NOT_RUNNING' } }]);
   });
 
-  test.each(['is slow', 'is lost'])('first releases a claim whose reply %s', async (reply) => {
-    const { cluster, record } = singleNode(
-      {},
-      undefined,
-      new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
-    );
-    vi.spyOn(record, 'swap').mockImplementationOnce(async (...args) => {
-      await record.swap(...args);
-      await delay(cluster.peer(A), 500);
-      return reply === 'is slow' || fail();
-    });
-    await cluster.runTo(0.2);
-    await cluster.finish(cluster.node(A).stop());
-    expect(record.state.run).toMatchObject({ result: 'pending', attempt: 0 });
-    expect([cluster.ticks(), cluster.errorCodes]).toEqual([[], []]);
-  });
+  test.each(['is slow', 'is lost'])(
+    'while claiming a run releases the claim without starting the job (the reply to the claim %s)',
+    async (reply) => {
+      const { cluster, record } = singleNode(
+        {},
+        undefined,
+        new ScheduleRecord().edit({ cursorMs: wallMs(-10) }),
+      );
+      vi.spyOn(record, 'swap').mockImplementationOnce(async (...args) => {
+        await record.swap(...args);
+        await delay(cluster.peer(A), 500);
+        return reply === 'is slow' || fail();
+      });
+      await cluster.runTo(0.2);
+      await cluster.finish(cluster.node(A).stop());
+      expect(record.state.run).toMatchObject({ result: 'pending', attempt: 0 });
+      expect([cluster.ticks(), cluster.errorCodes]).toEqual([[], []]);
+    },
+  );
 });
 
-test('a node that could not record a run does so when it becomes the leader again', async () => {
+test('a node that failed to store the result of a run stores the result when it becomes the leader again', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });

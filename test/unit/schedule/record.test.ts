@@ -86,7 +86,7 @@ test.each([
   expect(cluster.node(A).metrics().schedules).toHaveLength(1);
 });
 
-test('shares timers and calls among the schedules of a record', async () => {
+test('schedules in the same record share their timers, reads and writes', async () => {
   const { cluster, record, swap } = await setUp();
   const { timers } = cluster.peer(A).host;
   const emitWarning = vi.spyOn(process, 'emitWarning');
@@ -124,7 +124,7 @@ test('lets groups with different leaders share a record and a schedule name', as
   });
 });
 
-test('runs on replicas, but refuses to keep its state in the record that holds their lease', async () => {
+test('a schedule runs on replicas, but rejects the record that holds their lease as the place for its state', async () => {
   const world = new World();
   const lease = new MemoryRecord();
   const options = { name: 'report', cron: '*/20 * * * * *', record: new MemoryRecord() };
@@ -168,7 +168,7 @@ test('polls a record at most once a second, even with a shorter election timeout
   expect(read).toHaveBeenCalledTimes(3);
 });
 
-test('a schedule that joins a record in use shows its stored status, even on a follower', async () => {
+test('a new schedule shows its stored status at once if its record is already being polled, even if the node is not the leader', async () => {
   const record = new ScheduleRecord().edit({ lastSuccessAtMs: START });
   const { cluster } = singleNode({ name: 'other' }, undefined, record);
   await cluster.advance(500);

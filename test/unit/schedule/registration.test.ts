@@ -34,7 +34,7 @@ describe.each(KINDS)('on %s,', (kind) => {
 });
 
 describe('aborting a schedule', () => {
-  test('lets a new schedule take its name, which waits for the old job and lists it once as hung', async () => {
+  test('frees its name for a new schedule, which waits for the old job while health lists that job once as hung', async () => {
     const aborter = new AbortController();
     const oldJob = gate();
     const { cluster, record, done } = singleNode({ signal: aborter.signal }, () => oldJob.shut);
@@ -50,7 +50,7 @@ describe('aborting a schedule', () => {
     expect(cluster.status?.cron).toBe('*/4 * * * * *');
   });
 
-  test('that is waiting for an old job does not let a third schedule overlap that job', async () => {
+  test('while it waits for the job of an earlier registration does not let a third registration overlap that job', async () => {
     const [first, second] = [new AbortController(), new AbortController()];
     const { cluster, record } = singleNode({ signal: first.signal }, hang);
     await cluster.runTo(10.5);
@@ -64,14 +64,14 @@ describe('aborting a schedule', () => {
     expect(cluster.ticks()).toEqual([10]);
   });
 
-  test('before it is registered resolves the call without a run, and leaves its name free', async () => {
+  test('before it is registered resolves schedule() without a run, and leaves its name free', async () => {
     const { cluster, record, done } = singleNode({ cron: EVERY_SECOND, signal: AbortSignal.abort() });
     void cluster.add({ record });
     await cluster.runTo(11);
     expect([cluster.ticks(), await outcome(done)]).toEqual([[10], 'resolved']);
   });
 
-  test('while it reads its state resolves the call without waiting for the next run', async () => {
+  test('while it reads its state resolves schedule() without waiting for the next run', async () => {
     const aborter = new AbortController();
     const { cluster, record, done } = singleNode(
       { signal: aborter.signal },

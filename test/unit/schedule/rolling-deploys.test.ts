@@ -112,7 +112,7 @@ describe('on a single node,', () => {
     return cluster;
   }
 
-  test('each graceful restart adds one attempt, and does not lengthen the backoff', async () => {
+  test('each graceful restart raises the attempt limit by one, and does not lengthen the backoff', async () => {
     const cluster = await restartAt([11, 13, 15]);
     expect(cluster.attempts.map(({ at }) => at)).toEqual([10_000, 12_000, 14_000, 16_000]);
     expect(cluster.warned('SCHEDULE_INTERRUPTED').at(-1)).toContain('attempt 3 of 6');

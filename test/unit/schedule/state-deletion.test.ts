@@ -45,7 +45,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('of an aborted schedule reports its last run as lost if that run then fails', async () => {
+    test('of an aborted schedule causes the run in progress to be reported as lost if that run then fails', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -60,7 +60,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     });
 
     test.each(['stop', 'kill'] as const)(
-      'during a run still lets a restarted node retry the run after a %s of the leader',
+      'during a run does not prevent a restarted follower from retrying the run after a failover (leader ended by: %s)',
       async (end) => {
         const service = await elected(kind);
         const job: Job = ({ signal }, instance) => instance.work(12_000, signal);
@@ -75,7 +75,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       },
     );
 
-    test('ends a pause and catches up as resume does, even if every process has restarted since', async () => {
+    test('ends a pause and catches up like resume(), even if every process has restarted during the pause', async () => {
       const service = await elected(kind);
       service.add();
       await service.runTo(11);
@@ -90,7 +90,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       ]);
     });
 
-    test('repeats nothing if the leader then dies before the followers have seen its last run', async () => {
+    test('repeats no run if the leader then dies before the followers have seen the last run', async () => {
       const service = await elected(kind);
       service.add({ catchUp: 99 });
       await service.runTo(20.02);
@@ -109,7 +109,7 @@ describe('a node that becomes the leader after it saw the state disappear', () =
   test.each([
     ['reports nothing if no run was due', {}, 5, null],
     ['reports the run that was in progress', running, 5, `run for ${iso(0)}`],
-    ['skips a run that it may not have seen', {}, 10, `run for ${iso(10)}`],
+    ['skips a due run that another leader may have started in the meantime', {}, 10, `run for ${iso(10)}`],
     ['reports the run in progress and all later runs', running, 25, `runs from ${iso(0)} through ${iso(20)}`],
     ['does not repeat a run that a node with a fast clock has started', { cursorMs: wallMs(10) }, 7, null],
   ])('%s', async (_, state, seconds, runs) => {
@@ -166,7 +166,7 @@ describe('a single leader', () => {
     },
   );
 
-  test('treats deleteState during a pause like resume, even for runs from before it started', async () => {
+  test('treats deleteState during a pause like resume, even for runs that were due before the node started', async () => {
     const record = new ScheduleRecord().edit({ cursorMs: wallMs(-30), pausedAtMs: wallMs(-25) });
     const { cluster } = singleNode({}, undefined, record);
     await cluster.runTo(2);
@@ -178,7 +178,7 @@ describe('a single leader', () => {
     ]);
   });
 
-  test('stores a running attempt again after deleteState, and retries it when it fails', async () => {
+  test('stores a running attempt again after deleteState, and retries the run when that attempt fails', async () => {
     const { cluster, record } = singleNode(
       {},
       ({ attempt }, peer) => attempt === 1 && delay(peer, 1_000).then(fail),

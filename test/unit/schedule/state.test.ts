@@ -55,7 +55,7 @@ test.each([
   );
 });
 
-test('isSameWrite detects another write id, a pause and a changed run request', () => {
+test('isSameWrite is false for states that differ in writeId, pausedAtMs or requestedRunAtMs', () => {
   const changes = [{}, { writeId: 'other' }, { pausedAtMs: 1 }, { requestedRunAtMs: undefined }];
   expect(changes.map((change) => isSameWrite(STATE, { ...STATE, ...change }))).toEqual([
     true,
@@ -69,7 +69,7 @@ test.each([
   [3_599_999, 10],
   [3_600_000, 99],
 ])(
-  'a definition that is restored %d ms after its replacement has the first-seen time %d',
+  'a restored definition keeps its firstSeenAtMs only if it was replaced less than an hour ago (after %d ms, expected: %d)',
   (ms, firstSeenAtMs) => {
     const replaced = withDefinition(STATE, 'new', 50, 2_000);
     expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([
@@ -86,21 +86,29 @@ test.each([
   [{ result: 'running' }, LOSS],
   [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
   [{ result: 'failed' }, { ...LOSS, firstMs: 1_000, lastMs: 1_000 }],
-] as const)('after a run with %j, the stored loss is %j', (change, loss) => {
-  expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
-});
+] as const)(
+  'withRun sets, keeps or clears the stored loss according to the run (run: %j, expected loss: %j)',
+  (change, loss) => {
+    expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
+  },
+);
 
 describe('the outcome of an attempt', () => {
   test.each<[string, Partial<Run>, Partial<Run>, boolean]>([
     ['is stored while the attempt is running', {}, { result: 'failed' }, true],
-    ['is stored after its handover', { term: null }, { result: 'failed' }, true],
+    [
+      'is stored even after a handover has interrupted the attempt',
+      { term: null },
+      { result: 'failed' },
+      true,
+    ],
     ['records a handover', {}, { term: null }, true],
     ['records a handover only once', { term: null }, { term: null }, false],
     ['does not replace a later attempt', { attemptId: 'second' }, { result: 'failed' }, false],
     ['replaces a later attempt if it is a success', { attemptId: 'second' }, { result: 'succeeded' }, true],
     ['does not replace a manual run for the same time', { isManual: true }, { result: 'succeeded' }, false],
     [
-      'does not replace the result that a successor has stored',
+      'does not replace the result that a later leader has stored',
       { result: 'interrupted' },
       { result: 'failed' },
       false,

@@ -1,4 +1,5 @@
-// These samples are the state as release 0.3.0 stores it. Every later release must be able to resume from them, so add samples but never edit them.
+// These samples are the state as release 0.3.0 stores it. Every later release must be able to resume from
+// them, so add samples but never edit them.
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { A } from '../../support/constants.js';
