@@ -96,14 +96,17 @@ function parse(status: number, body: Buffer): unknown {
 export interface View
   extends Omit<StateReply, 'peers' | 'votes' | 'members' | 'health'>,
     Partial<Pick<StateReply, 'votes'>> {
-  /** The member ids known to that node. */
+  /** The ids in the replying node's member list. */
   readonly members: readonly string[];
   readonly health?: ReportedHealth;
 }
 
 const MAX_MEMBERS = 1_000;
 
-/** Decodes a `state` reply. @throws RaftError the node's own error, `UNSUPPORTED` or `BAD_REPLY` */
+/**
+ * Decodes a `state` reply.
+ * @throws RaftError `UNSUPPORTED`, `BAD_REPLY`, or the error that the node replied with
+ */
 export function readView(raw: unknown): View {
   const fields = replyFields(raw);
   if (fields.has('groups'))

@@ -9,8 +9,9 @@ import { openScreen } from './demo/screen.js';
 import { EMULATES_SIGNALS } from './demo/signals.js';
 
 /**
- * Runs a three-process cluster over HTTP with file stores. Successive leaders receive SIGTERM,
- * SIGKILL and SIGSTOP in the middle of a job step, and the demo checks that each failover is safe.
+ * Runs a three-process cluster over HTTP with file stores. Each of three successive leaders receives a signal
+ * in the middle of a job step: SIGTERM, then SIGKILL, then SIGSTOP. The demo checks that each failover is
+ * safe.
  */
 export const demo: Command = {
   usage: 'demo',
@@ -66,8 +67,7 @@ async function runScenes(cluster: DemoCluster): Promise<void> {
   for (const member of members) start(member);
   const first = await cluster.until('a leader', () => ledger.steps[0]);
   log(`${first.ip} is the leader and runs the job`);
-  // The stores start empty, so the cluster tolerates a failure only after every node has seen a
-  // leader.
+  // The stores start empty, so the cluster cannot tolerate a failure until every node has seen a leader.
   await cluster.until('every node to see the leader', () =>
     members.every(({ report }) => typeof report?.leader === 'string'),
   );

@@ -119,7 +119,7 @@ async function warnIfUnelectable(
   if (warning) console.error(`raftbeat: warning: ${warning.message}`);
 }
 
-/** Retries `act` on retryable errors until the deadline `end`. */
+/** Calls `act`, and retries it after each retryable error until the time `end`. */
 async function retryUntil<T>(
   end: number,
   isRetryable: (error: unknown) => boolean,
@@ -138,8 +138,8 @@ async function retryUntil<T>(
 /** Whether the error is transient and the change was definitely not applied. */
 function isSafeToRetry(error: unknown): boolean {
   if (!(error instanceof RaftError)) return false;
-  // An UNREACHABLE error without an `ip` comes from the member that we contacted. It means that the member
-  // could not reach the node that is being added.
+  // An UNREACHABLE error without an `ip` is a reply from the member that the CLI contacted. The error means
+  // that this member could not reach the new node.
   return RETRYABLE.has(error.code) || (error.code === 'UNREACHABLE' && error.ip === undefined);
 }
 

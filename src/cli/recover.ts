@@ -66,8 +66,8 @@ function statOf(path: string): Stats {
 }
 
 /**
- * When run as root, returns the store's files to the service user. Does not follow symlinks, which
- * that user could have planted.
+ * If the command runs as root, changes the owner of the store's files back to the service user. Symlinks are
+ * not followed, because the service user could have planted them.
  */
 function restoreOwner(path: string, { uid, gid }: Stats): void {
   if (process.geteuid?.() !== 0) return;

@@ -61,8 +61,8 @@ export interface Agreement {
   /** Empty if the nodes agree. */
   readonly problems: readonly string[];
   /**
-   * The cluster's health as reported by the leader. If there is no leader, the report comes from the first
-   * node that has the newest data. Null if that node does not report health.
+   * The cluster's health as reported by the leader. If there is no leader, the first node with the newest
+   * data supplies the report. The value is null if the chosen node does not report health.
    */
   readonly health: ReportedHealth | null;
 }
@@ -79,8 +79,8 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   );
   const [only] = viewsWithLeader;
   const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
-  // Prefer the node with the newest data. A node with an outdated member list could advise recovering the
-  // wrong node.
+  // Prefer the node with the newest data. A node with an outdated member list could recommend the wrong node
+  // for recovery.
   const newestFirst = views.toSorted((a, b) =>
     compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION),
   );
@@ -94,8 +94,8 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
 }
 
 /**
- * Describes a node that knows of no leader. If the node is missing from the leader's member list, the
- * description is the node's own health text, because only that text can explain the cause.
+ * Describes a node that knows of no leader. If the leader does not list the node as a member, this returns
+ * the node's own health text, which is the only text that explains the cause.
  */
 function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
   if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;
@@ -119,8 +119,8 @@ function agreementOfVoters(findings: readonly Finding[]): Agreement {
 }
 
 /**
- * Whether every member responds to the leader. A voter that lost its disk counts as responding. The runbook
- * depends on this: it readmits such a voter only after a plain `raftbeat state` succeeds.
+ * Whether every member responds to the leader. A voter that lost its disk must count as responding, because
+ * the runbook waits for a plain `raftbeat state` to succeed before it readmits such a voter.
  */
 function allRespond(health: ReportedHealth | null): boolean {
   return health?.missing === undefined ? health?.ok !== false : health.missing.length === 0;
@@ -179,8 +179,8 @@ const HEAD = ['peer', 'role', 'term', 'leader', 'lease left', 'revision', 'reach
 function print(findings: readonly Finding[], { leader, problems, health }: Agreement): void {
   process.stdout.write(tableOf([HEAD, ...findings.map(rowOf)]));
   for (const problem of problems) console.error(sanitize(problem));
-  // Print the problems of observers too, because the leader cannot tell that an observer's data is no longer
-  // being updated.
+  // Also print the problems that observers report about themselves. The leader cannot tell when an observer
+  // has stopped receiving updates.
   for (const { view } of health?.ok ? findings : [])
     if (view?.leader && view.votes === false && view.health?.ok === false)
       console.error(sanitize(`${view.ip}: ${view.health.text}`));

@@ -18,9 +18,9 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
  * Returns a problem description for each voter that cannot vote yet. `raftbeat state --voters` succeeds only
  * if the result is empty.
  *
- * Each voter must report that it can vote, because the leader takes an election timeout to notice a stopped
- * voter. The leader must also confirm each voter, because a voter cannot tell whether the leader counts its
- * replies.
+ * Both the voter and the leader are checked. The leader's report alone is not enough, because the leader
+ * takes an election timeout to notice a stopped voter. The voter's report alone is not enough either, because
+ * a voter cannot tell whether the leader counts its replies.
  */
 export function voterProblems(statuses: readonly VotingStatus[]): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];

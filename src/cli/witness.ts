@@ -98,8 +98,8 @@ function warnOfEmptySecrets(hasSecret: boolean): void {
 const HAS_REGISTRY = 'a witness cannot join a cluster with a registry; run a third server instead';
 
 /**
- * Rejects traffic from a cluster with a registry. A witness stores no data, so its vote could elect a leader
- * that lacks committed writes.
+ * Wraps `transport` so that it rejects requests from a cluster that uses a registry. A witness stores no
+ * data, so its vote could elect a leader that lacks committed writes.
  */
 function withoutRegistry(transport: Transport, onRegistryDetected: () => void): Transport {
   return {

@@ -27,7 +27,8 @@ export interface Leaderships {
  */
 export function planTransfers({ ip, able, steady, counts, led }: Leaderships): readonly PlannedTransfer[] {
   const followers = new Map(steady.map((host) => [host.ip, host]));
-  // The busiest hosts sort first, so they keep the remainder of an uneven split.
+  // Among hosts of equal priority, sort those that lead the most groups first. If the groups do not divide
+  // evenly, these hosts keep the extra groups.
   const hosts = able
     .filter((member) => member.ip === ip || followers.has(member.ip))
     .map((member) => ({ ...member, count: counts.get(member.ip) ?? 0 }))
@@ -38,7 +39,7 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
   const surplus = hosts.map(({ count }, at) => count - (at < equals ? shareOf(at) : 0));
 
   // Build a list of receivers, in which a host appears once for each group that it should gain. Each host
-  // that leads too many groups takes its own consecutive range of this list.
+  // that leads too many groups picks its receivers from a separate range of this list.
   const lacking = hosts.flatMap((host, at) => Array<string>(Math.max(0, -(surplus[at] ?? 0))).fill(host.ip));
   const own = hosts.findIndex((host) => host.ip === ip);
   const from = surplus.slice(0, own).reduce((sum, above) => sum + Math.max(0, above), 0);

@@ -12,7 +12,7 @@ export class DeadlineHeap<Item extends HeapItem> {
   /** A contiguous copy of the deadlines, which avoids a cache miss per comparison. */
   readonly #dues: number[] = [];
 
-  /** When the first item is due; infinity when there is none. */
+  /** The earliest deadline, or Infinity if the heap is empty. */
   get first(): number {
     return this.#dues[0] ?? Infinity;
   }
@@ -41,7 +41,10 @@ export class DeadlineHeap<Item extends HeapItem> {
     return first;
   }
 
-  /** Sifts the empty slot at index `from` up or down to where `due` belongs, and puts `item` in the slot. */
+  /**
+   * Puts `item` at the correct heap position for the deadline `due`, by sifting up or down from the empty
+   * slot at index `from`.
+   */
   #settle(item: Item, due: number, from: number): void {
     let gap = from;
     for (let next = this.#towards(due, gap); next !== gap; next = this.#towards(due, gap)) {

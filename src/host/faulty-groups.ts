@@ -22,7 +22,7 @@ export class FaultyGroups {
     return this.#groups.size === 0;
   }
 
-  /** The faults of up to `MAX_FAULTY_GROUPS` groups. */
+  /** Returns the faults of up to `MAX_FAULTY_GROUPS` groups. */
   faults(): readonly JobFault[] {
     return this.#select((group) => group.jobFaults().length > 0).flatMap((group) =>
       group.jobFaults().map((fault) => ({ ...fault, group: group.name })),
@@ -36,7 +36,10 @@ export class FaultyGroups {
     return { ...(faulty.length > 0 && { faulty }), ...(failed.length > 0 && { failed }) };
   }
 
-  /** Returns the first `MAX_FAULTY_GROUPS` groups that match. Also removes recovered groups from the set. */
+  /**
+   * Returns the first `MAX_FAULTY_GROUPS` groups that match. It also forgets the groups that no longer have a
+   * fault.
+   */
   #select(matches: (group: HostedGroup) => boolean): readonly HostedGroup[] {
     const selected: HostedGroup[] = [];
     for (const group of this.#groups) {

@@ -25,8 +25,8 @@ export class GroupPeers extends RaftPeerSet {
   }
 
   /**
-   * Drops a state request to a former leader that is known to be down. Otherwise, after a host crashes,
-   * thousands of groups would each send it a request.
+   * Drops a state request if it is addressed to a former leader that is known to be down. Otherwise thousands
+   * of groups would each send a request to a crashed host.
    */
   override output(output: Output): void {
     const isForFormerLeader = output.type === 'fetchPeer' && output.id === undefined;
@@ -35,7 +35,7 @@ export class GroupPeers extends RaftPeerSet {
   }
 }
 
-/** The running host, as its group drivers, outboxes and heartbeats see it. */
+/** The parts of a running host that its group drivers, outboxes and heartbeats use. */
 export interface RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
@@ -46,13 +46,13 @@ export interface RunningHost {
     isDown(ip: string): boolean;
     readonly isAnyDown: boolean;
   };
-  /** False once the host has stopped or failed. */
+  /** False after the host has stopped or failed. */
   readonly isRunning: boolean;
   readonly lease: SharedLease;
   now(): number;
   /** Sends a core's requests. */
   send(groupDriver: GroupDriver, output: Output): void;
-  /** Called after each input of a core, and after each save. */
+  /** Called after a group's core has processed an input, and after each save. */
   changed(groupDriver: GroupDriver): void;
   /** Applies the heartbeats that an idle group has skipped, and gives the group its own deadline again. */
   wake(groupDriver: GroupDriver): void;
@@ -93,8 +93,8 @@ export class GroupDriver extends Mailbox implements HeapItem {
   /** The host whose coalesced heartbeats cover this group, if any. */
   follows: RemoteLeader | null = null;
   /**
-   * The version at which this group was added to the list of groups that this host leads
-   * (`CoalescedHeartbeats.led`). It is 0 if this host does not lead the group.
+   * The version that the list of led groups (`CoalescedHeartbeats.led`) had when this group was added. The
+   * value is 0 if this host does not lead the group.
    */
   ledVersion = 0;
   pendingRequests = 0;
@@ -137,12 +137,15 @@ export class GroupDriver extends Mailbox implements HeapItem {
     return this.#group.hasFailedJob;
   }
 
-  /** Transfers leadership to `to` once the group's jobs have ended. */
+  /** Waits for the group's jobs to end, and then transfers leadership to the host `to`. */
   rebalanceTo(to: string): void {
     this.#group.rebalanceTo(to);
   }
 
-  /** Passes a core event to the group, after the saves and sends that the event depends on. */
+  /**
+   * Queues a core event. The group receives the event after the related state has been saved and the related
+   * requests have been sent.
+   */
   queueEvent(name: keyof RaftEvents, event: unknown): void {
     if (name === 'leaderLost') this.#group.onLeaderLost();
     // If the successor is elected, it must have accepted the transfer, even if its reply was lost.

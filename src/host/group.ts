@@ -85,8 +85,8 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
    * jobs' signals are aborted at once, and the transfer begins when the jobs have ended, or after
    * `handoverMs`.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
-   * step.
+   * If a job calls this method, the handover does not wait for that job, even if the job does not await the
+   * call. The call should therefore be the job's last step.
    *
    * @returns the id of the host that accepted
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, or `BAD_TARGET` if the target is not another voter with
@@ -100,11 +100,11 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   /**
    * Hands over leadership and leaves the group on this host. The store keeps the group's state, so
    * `RaftHost.group` can rejoin it. If you call `RaftHost.group` while the host is still leaving, the host
-   * rejoins as soon as it has left. The host does not rejoin if the group's own jobs or listeners call
-   * `RaftHost.group` only to look up the group. Idempotent.
+   * rejoins as soon as it has left. A mere lookup with `RaftHost.group` from the group's own jobs or
+   * listeners does not cause a rejoin. Idempotent.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
-   * step.
+   * If a job calls this method, the handover does not wait for that job, even if the job does not await the
+   * call. The call should therefore be the job's last step.
    */
   leave(): Promise<void> {
     return this.#backend.leave();

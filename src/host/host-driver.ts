@@ -53,7 +53,7 @@ export class HostDriver implements RunningHost {
   readonly faultyGroups: FaultyGroups = new FaultyGroups();
   isRunning = true;
   readonly monitor: HealthMonitor;
-  /** When the number of groups that this host leads last rose above zero. */
+  /** The last time at which this host went from leading no groups to leading at least one. */
   leadingSince = 0;
   readonly #counters: Counters;
   readonly #metrics: () => HostMetrics;
@@ -149,8 +149,9 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Transfers all led groups before a shutdown, and resolves once every transfer is accepted or rejected.
-   * Groups stop campaigning, because unanswered requests could otherwise delay the shutdown indefinitely.
+   * Hands over every group that this host leads, before a shutdown. Resolves when every transfer is accepted
+   * or rejected. The host also stops campaigning in all groups, because unanswered election requests could
+   * delay the shutdown indefinitely.
    */
   async resignAll(): Promise<void> {
     this.#isStopping = true;
@@ -276,8 +277,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * How many more groups may start an election. The number is limited by the free capacity of the outboxes to
-   * the peers that are needed for a quorum. It is zero during shutdown.
+   * Returns how many more groups may start an election. An election needs a quorum, so the limit is the free
+   * outbox capacity toward enough peers to form a quorum. The result is 0 during a shutdown.
    */
   #electionCapacity(now: number): number {
     if (this.#isStopping) return 0;
@@ -343,8 +344,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * How long a group whose deadline has passed still waits for outstanding replies. The wait is bounded,
-   * because a host that is down never replies.
+   * Returns how long a group keeps waiting for outstanding replies after its election deadline. The wait is
+   * bounded, because a host that is down never replies.
    */
   #replyGraceMs(groupDriver: GroupDriver): number {
     const waits = groupDriver.pendingRequests > 0 && groupDriver.deadlines === this.#elections;

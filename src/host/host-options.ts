@@ -19,8 +19,8 @@ export interface RaftHostOptions extends RuntimeOptions {
    */
   readonly store?: GroupStore;
   /**
-   * Sets the election timeout and the timing derived from it. `service` (5 s) suits a process that also
-   * serves requests, `lan` (500 ms) a mostly idle one, and `wan` (5 s) a slow network.
+   * Sets the election timeout and the timing derived from it. Use `service` (5 s) for a process that also
+   * serves requests, `lan` (500 ms) for a mostly idle process, and `wan` (5 s) for a slow network.
    * @default 'lan'
    */
   readonly preset?: 'lan' | 'service' | 'wan';

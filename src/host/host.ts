@@ -46,8 +46,8 @@ export interface RaftHostEvents {
 interface Departure {
   readonly left: Waiters<void>;
   /**
-   * Set if the group was opened again while the host was leaving it. Calls on the group use these waiters to
-   * wait until the host has rejoined.
+   * Set if the group was opened again while the host was leaving it. Calls on the group then wait here until
+   * the host has rejoined the group.
    */
   rejoined: Waiters<void> | null;
   /** Whether `group()` has returned the group since the last `leave()`. */
@@ -156,7 +156,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   /**
    * Opens the store, starts the transport and joins the elections of all open groups. Idempotent.
    *
-   * @throws RaftError from the store or the transport; both are left closed
+   * @throws RaftError if the store or the transport fails to start; both are then left closed
    */
   start(): Promise<void> {
     return this.#lifecycle.start(() => this.#start());
@@ -167,12 +167,14 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * and transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and
    * the transport and store are closed.
    *
-   * Idempotent, and safe to call before `start`. A `start` during the shutdown waits for it to finish.
+   * Idempotent, and safe to call before `start`. If you call `start` during the shutdown, it waits for the
+   * shutdown to finish.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
-   * step.
+   * If a job calls this method, the handover does not wait for that job, even if the job does not await the
+   * call. The call should therefore be the job's last step.
    *
-   * @throws the first error from closing the transport and the store; both are always attempted
+   * @throws the first error from closing the transport or the store; an error in one does not prevent closing
+   *   the other
    */
   stop(): Promise<void> {
     const stopped = this.#lifecycle.stop((started) => this.#stop(started));
@@ -240,8 +242,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * If `group()` has returned this group since `leave()` was called, schedules a rejoin and returns the
-   * waiters for the rejoin. Otherwise returns null.
+   * Schedules a rejoin if the application has looked up this group with `group()` since it called `leave()`.
+   * Returns the waiters for the rejoin, or null if there was no such lookup.
    */
   #rejoinIfLookedUp(group: HostedGroup): Waiters<void> | null {
     const departure = this.#departures.get(group);
@@ -271,8 +273,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#driver?.faultyGroups.delete(group);
     if (rejoined === null) this.#groups.delete(group.name);
     else if (this.#driver !== null) this.#open(this.#driver, group);
-    // A graceful stop rejects the calls that wait for the rejoin. If a failure stopped the host, those calls
-    // resume instead, and then reject with that failure.
+    // Settle the calls that are waiting for the rejoin. On a graceful stop, reject them here. If a failure
+    // stopped the host, let them resume, and they will reject with that failure.
     if (this.#isStopping) rejoined?.rejectAll(notRunning('host'));
     else rejoined?.resolveAll();
     left.resolveAll();
@@ -337,7 +339,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been
+    // Stop the jobs before the first `await`, so that no leader-only work starts after `stop()` has been
     // called.
     void this.#stopJobs();
     await started?.catch(() => {});
@@ -349,8 +351,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #stopJobs(): Promise<void> {
     this.#isStopping = true;
-    // If any group has to wait for its jobs to end, make every group wait for its own jobs. During the wait,
-    // the host could be elected in another group whose job from an earlier term is still running.
+    // If one group has to wait for its jobs to end, make all groups wait for their jobs. While the host
+    // waits, it could be elected in a second group, where a job from an earlier term may still be running.
     const groups = [...this.#groups.values()];
     const drains = groups.some((group) => group.drainsOnStop);
     await Promise.all(groups.map((group) => group.beginStop(drains)));
@@ -382,8 +384,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * Stops after a failed save or assertion. Continuing without a saved vote, or without a saved promise not
-   * to vote, could cause split brain (protocol rule D4).
+   * Stops after a failed save or assertion. If a vote, or a promise not to vote, has not reached the store,
+   * continuing could cause split brain (protocol rule D4).
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));

@@ -32,8 +32,8 @@ export interface GroupHost {
 }
 
 /**
- * The host's side of one open group: its driver, its jobs and its leader. It lasts across restarts of the
- * host. The application gets only `facade`.
+ * The internal state of one open group: its driver, its jobs and its leader. This object survives restarts of
+ * the host. The application sees only the public `RaftGroup` in `facade`.
  */
 export class HostedGroup implements GroupBackend, GroupCallbacks {
   readonly name: string;
@@ -174,8 +174,8 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
   }
 
   /**
-   * Emits an event of the core. The driver calls this once everything that the event depends on is saved and
-   * sent.
+   * Emits an event of the core. The driver calls this after the related state has been saved and the related
+   * requests have been sent.
    */
   dispatch(name: keyof RaftEvents, event: unknown): void {
     this.view.onEvent(name, event);

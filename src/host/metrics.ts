@@ -13,7 +13,7 @@ import type { ResolvedHostOptions } from './host-options.js';
 
 const MAX_NAMED_GROUPS = 3;
 
-/** The part of `HostDriver` that metrics read. */
+/** The part of `HostDriver` that is needed to compute the metrics. */
 export interface DriverState extends Pick<RunningHost, 'options' | 'groupDrivers'> {
   readonly heartbeats: CoalescedHeartbeats;
   readonly monitor: HealthMonitor;

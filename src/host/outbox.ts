@@ -26,8 +26,9 @@ const MAX_WINDOW = 1_000;
 /** The lower bound of the flow-control window. */
 const MIN_WINDOW = 50;
 /**
- * The window during a failover. It is larger so that this host can campaign within one election timeout in
- * every group where it ranks first. Otherwise the next host in rank would also campaign and split the vote.
+ * The flow-control window during a failover. It is larger than usual, so that within one election timeout
+ * this host can campaign in every group in which it is the first-ranked candidate. Otherwise the
+ * second-ranked host would also campaign and split the vote.
  */
 const FAILOVER_WINDOW = 2_500;
 
@@ -54,17 +55,17 @@ export class Outbox {
   readonly #host: RunningHost;
   #waiting: QueuedRequest[] = [];
   /**
-   * When `MAX_MESSAGES` first delayed a request that is still queued, or null if no queued request was
-   * delayed.
+   * The time since which the `MAX_MESSAGES` limit has been holding back queued requests, or null if it is not
+   * holding any back.
    */
   #heldSince: number | null = null;
   /** Requests from groups recovering from an empty store. They are not urgent and use only spare capacity. */
   readonly #rejoinRequests = new Map<GroupDriver, QueuedRequest>();
   #isFlushing = false;
   /**
-   * Covers only the messages sent since the last heartbeat, so that older messages cannot block new ones.
-   * `messages` counts the messages that are still in flight. `isUnreachable` is true if the last message to
-   * complete failed with `UNREACHABLE`.
+   * Tracks the messages sent since the last heartbeat: how many are still in flight, and whether the most
+   * recent outcome was an `UNREACHABLE` error. Older messages are ignored, so that they cannot block new
+   * messages.
    */
   #recent = { messages: 0, isUnreachable: false };
   /** The number of requests in flight. */
@@ -80,8 +81,8 @@ export class Outbox {
   }
 
   /**
-   * Whether the host is responding. It is false from a failed message until the next reply, and while
-   * heartbeats to the host are failing.
+   * Whether the host is responding. It becomes false when a message fails, until the next reply arrives. It
+   * is also false while heartbeats to the host are failing.
    */
   get isResponsive(): boolean {
     return !this.#hasFailed && !this.#host.heartbeats.isDown(this.#to);
@@ -95,7 +96,7 @@ export class Outbox {
     return this.#inFlight === 0 && this.#waiting.length === 0;
   }
 
-  /** How many more requests fit in the window at `now`. */
+  /** Returns how many more requests fit in the flow-control window at the time `now`. */
   capacityAt(now: number): number {
     const window =
       this.#window === MAX_WINDOW && this.#host.heartbeats.isAnyDown ? FAILOVER_WINDOW : this.#window;
@@ -237,14 +238,14 @@ export class Outbox {
 }
 
 /**
- * Whether this is a state request or a pre-vote. Those start an exchange and can be postponed, unlike a vote
- * or a transfer.
+ * Whether this is a state request or a pre-vote. These two requests start an exchange, so they can be
+ * postponed. A vote request or a leadership transfer cannot.
  */
 function isOpening({ request }: QueuedRequest): boolean {
   return request.type === 'peer' || (request.type === 'vote' && request.preVote === true);
 }
 
-/** Whether the election round or term that the request belongs to ended while the request was queued. */
+/** Whether the request became obsolete in the queue, because its election round or term has ended. */
 function isOutdated({ groupDriver, request }: QueuedRequest): boolean {
   if (request.type === 'peer') return false;
   const { self, state } = groupDriver.core;

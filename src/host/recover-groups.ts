@@ -3,9 +3,9 @@ import { emptyStore, recover } from '../runtime/store/recovery.js';
 import type { GroupStore } from './group-store.js';
 
 /**
- * Like `recoverCluster`, for all groups of a `RaftHost`. The groups continue from the store of the host `ip`,
- * with the members given in the host's options. A group that only the lost hosts knew starts from scratch, so
- * its fencing tokens also restart.
+ * Does what `recoverCluster` does, for all groups of a `RaftHost`. The groups continue from the store of the
+ * host `ip`, with the members given in the host's options. If a group was stored only on the lost hosts, it
+ * starts from scratch, so its fencing tokens also restart.
  *
  * @returns the new contents of the store, by group name
  * @throws RaftError `BAD_TARGET` if the store is empty, `STORE_IN_USE`, or any other store error; safe to

@@ -132,7 +132,7 @@ export class RaftController {
     return this.#submit((core, now) => core.receivedBeat(beat, now));
   }
 
-  /** Returns this node's state, echoing the request's `id`. */
+  /** Returns this node's state. The reply repeats the request's `id`. */
   async getPeer(id?: number, sender?: string): Promise<PeerReply> {
     return this.#submit((core, now) => core.getPeer(now, id, sender));
   }
@@ -259,9 +259,9 @@ export class RaftController {
 }
 
 /**
- * Wraps `receive` to reject admin commands. A flag argument to `receive` would be unsafe: an application that
- * wraps `receive` could forget to pass the flag on, which would allow the commands. Requests without a valid
- * type pass through, and `receive` rejects them.
+ * Wraps `receive` to reject admin commands. Passing a flag to `receive` instead would be unsafe: an
+ * application's own wrapper could forget to forward the flag, and admin commands would then be allowed.
+ * Requests without a valid type pass through, and `receive` rejects them.
  */
 export function withoutAdminCommands(receive: Receive): Receive {
   return (raw, from, gone) =>
@@ -279,7 +279,7 @@ const TOO_MANY: ErrorReply = { code: 'BUSY', message: `more than ${MAX_FORWARDED
 const DONE: NacosDoneReply = { done: true };
 const done = (): NacosDoneReply => DONE;
 
-/** The known leader. A node reports itself only while it holds the lease. */
+/** Returns the known leader. A node reports itself as the leader only while it holds the lease. */
 function knownLeader(core: RaftCore, now: number): PeerSnapshot | null {
   const { leader, self } = core.peers;
   if (leader === null || (leader.ip === self.ip && !core.isLeader(now))) return null;
@@ -291,7 +291,7 @@ function lease(core: RaftCore, now: number): Pick<StateReply, 'leaseMs'> {
   return leaseMs > 0 && Number.isFinite(leaseMs) ? { leaseMs } : {};
 }
 
-/** @throws RaftError `UNSUPPORTED` if `part` is missing */
+/** Returns `part`. @throws RaftError `UNSUPPORTED` if `part` is missing */
 function requireFeature<T>(part: T | null | undefined, refusal: string): T {
   if (part === null || part === undefined) throw new RaftError('UNSUPPORTED', refusal);
   return part;

@@ -17,9 +17,9 @@ export interface DisconnectWatchOptions {
 const HELD: HoldReply = { held: true };
 
 /**
- * Detects a crash from a closed connection (section 3, release on disconnect; D17). Each follower keeps a
- * long-poll request open, which the leader answers only when it stops. If the connection drops, each side
- * assumes that the other has died.
+ * Detects a crash from a closed connection (see "Release on disconnect" and rule D17 in protocol.md). Each
+ * follower keeps a long-poll request open, which the leader answers only when it stops. If the connection
+ * drops, each side assumes that the other has died.
  */
 export class DisconnectWatch {
   readonly #options: DisconnectWatchOptions;

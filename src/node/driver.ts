@@ -29,10 +29,13 @@ import { PendingCalls } from './registry/pending-calls.js';
 const debug = createDebug('raftbeat:node');
 
 export interface DriverHooks {
-  /** Emits a core event, after the saves and sends that the event depends on. */
+  /**
+   * Emits a core event. It is called after the related state has been saved and the related requests have
+   * been sent.
+   */
   readonly emit: <Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]) => void;
   readonly changed: (changes: readonly DatumChange[]) => void;
-  /** Like `changed`, for Nacos data. */
+  /** Called with each local change to the Nacos data. */
   readonly nacosChanged: (change: NacosChange) => void;
   /** Called under the Nacos rules when some of the leader's data cannot be fetched. */
   readonly nacosLacks: (message: string) => void;
@@ -93,8 +96,9 @@ export class NodeDriver extends Mailbox {
         this.deliver((core, now) => core.disconnected(ip, now));
       },
     });
-    // Skip the tick while a save is in progress. After a process pause, a queued tick would run before the
-    // heartbeats that are still unread. The timer is re-armed when the save completes.
+    // Skip the tick while a save is in progress, instead of queuing it. After a process pause, a queued tick
+    // would run before the node has read the heartbeats that arrived during the pause. The timer is re-armed
+    // when the save completes.
     this.#timer = new DeadlineTimer(clock, this.now, () => {
       if (!this.isSaving) this.deliver(tick);
     });
@@ -129,8 +133,9 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * @throws RaftError `NOT_LEADER` if a forwarded call was meant for the cluster that this node led before it
-   *   lost its store
+   * Checks that a forwarded call is meant for this node's current cluster.
+   * @throws RaftError `NOT_LEADER` if the call is meant for the cluster that this node led before it lost its
+   *   store
    */
   checkFounder(founder: Founder): void {
     if (this.core.registry?.founder.isOriginalCluster(founder))
@@ -150,12 +155,12 @@ export class NodeDriver extends Mailbox {
     this.#dispatcher.onQuery(sender, id);
   }
 
-  /** Leader only. @throws RaftError like `PendingCalls.write` */
+  /** Performs writes as the leader. @throws any RaftError that `PendingCalls.write` throws */
   write(writes: readonly Omit<Write, 'id'>[]): readonly Promise<WriteReply>[] {
     return this.calls.write(writes);
   }
 
-  /** Leader only. @throws RaftError like `PendingCalls.read` */
+  /** Performs a linearizable read as the leader. @throws any RaftError that `PendingCalls.read` throws */
   read(key: string): Promise<ReadReply> {
     return this.calls.read(key);
   }
@@ -164,7 +169,7 @@ export class NodeDriver extends Mailbox {
    * Changes the membership. This node must be the leader in the requested term. A leader that removes itself
    * waits for its jobs first and then transfers leadership.
    *
-   * @throws RaftError like `PendingCalls.changeMembers`
+   * @throws any RaftError that `PendingCalls.changeMembers` throws
    */
   changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
     const { action, ip } = asked.change;
@@ -208,7 +213,7 @@ export class NodeDriver extends Mailbox {
    * Sends a request without involving the core, and resolves with the unvalidated reply. The deadline is two
    * election timeouts plus `longerMs`.
    *
-   * @throws RaftError like `RpcClient.ask`
+   * @throws any RaftError that `RpcClient.ask` throws
    */
   ask(to: string, request: RaftRequest, longerMs = 0): Promise<unknown> {
     // Leave the caller's async context, because the transport may open a connection that outlives the call.
@@ -218,8 +223,8 @@ export class NodeDriver extends Mailbox {
   /**
    * Waits for the jobs to end, transfers leadership, and resolves with the successor's id.
    *
-   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request. The node steps down even
-   *   if the transfer request fails
+   * @throws any RaftError that `RaftCore.resign` throws, or the error of the transfer request. The node steps
+   *   down even if the transfer request fails
    */
   async resign(to?: string): Promise<string> {
     this.core.successor(to);

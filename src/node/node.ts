@@ -59,7 +59,7 @@ export interface RaftNodeEvents extends RaftEvents {
  * A cluster node that runs inside your service.
  *
  * `isLeader()` is never true on two nodes at once, provided that every clock runs within `clockDrift` of real
- * time (protocol, section 3, lease).
+ * time (see "Lease" in protocol.md).
  */
 export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /** The data shared with Nacos servers. Requires `rules: 'nacos'`. */
@@ -159,7 +159,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /**
    * Opens the store, starts the transport and joins elections. It does not wait for a leader. Idempotent.
    *
-   * @throws RaftError from the store or the transport; both are left closed
+   * @throws RaftError if the store or the transport fails to start; both are then left closed
    */
   start(): Promise<void> {
     return this.#lifecycle.start(() => this.#start());
@@ -170,13 +170,14 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * and transfers leadership. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport
    * and store are closed.
    *
-   * Idempotent, and safe to call before `start` or from inside a job. A `start` during the shutdown waits for
-   * it to finish.
+   * Idempotent, and safe to call before `start` or from inside a job. If you call `start` during the
+   * shutdown, it waits for the shutdown to finish.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
-   * step.
+   * If a job calls this method, the handover does not wait for that job, even if the job does not await the
+   * call. The call should therefore be the job's last step.
    *
-   * @throws the first error from closing the transport and the store; both are always attempted
+   * @throws the first error from closing the transport or the store; an error in one does not prevent closing
+   *   the other
    */
   stop(): Promise<void> {
     return this.#jobs.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
@@ -200,8 +201,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * Transfers leadership to `to`, or by default to the voter with the newest data. The jobs' signals are
    * aborted immediately, and the transfer begins when the jobs have ended, or after `handoverMs`.
    *
-   * The handover does not wait for a job that makes this call, awaited or not, so make it the job's last
-   * step.
+   * If a job calls this method, the handover does not wait for that job, even if the job does not await the
+   * call. The call should therefore be the job's last step.
    *
    * @returns the id of the successor, which becomes the leader about two round trips later
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED` (Nacos rules), or `BAD_TARGET` if the target
@@ -218,9 +219,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * the write to the leader. Use `ifTimestamp` to make retries safe.
    *
    * @param value any JSON-serializable value
-   * @throws RaftError `OUTCOME_UNKNOWN` if the write may have been committed, or may still be. Nothing was
-   *   written after `NO_LEADER`, `NOT_LEADER`, `BUSY`, `TOO_LARGE`, `CONFLICT` (`ifTimestamp` did not match),
-   *   `BAD_REQUEST`, `NOT_RUNNING` or `UNSUPPORTED` (no registry)
+   * @throws RaftError `OUTCOME_UNKNOWN` if the write may have been committed, or may still be. These codes
+   *   mean that nothing was written: `NO_LEADER`, `NOT_LEADER`, `BUSY`, `TOO_LARGE`, `CONFLICT`
+   *   (`ifTimestamp` did not match), `BAD_REQUEST`, `NOT_RUNNING` and `UNSUPPORTED` (no registry)
    */
   async publish(key: string, value: unknown, options: WriteOptions = {}): Promise<Published> {
     return this.#counters.writes.track(this.#requireRegistry().publish(key, value, options));
@@ -230,7 +231,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * Removes `key`, and resolves once a quorum has stored the removal.
    *
    * @returns whether the key existed
-   * @throws RaftError like `publish`
+   * @throws RaftError with the same codes as `publish`
    */
   async remove(key: string, options: WriteOptions = {}): Promise<boolean> {
     return this.#counters.writes.track(this.#requireRegistry().remove(key, options));
@@ -259,9 +260,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Watches a key or a prefix. `listener` is called synchronously with the current data, then once for each
-   * committed change, in order, with null for a removal. It stays registered across `stop` and `start`. If it
-   * throws or rejects, the node emits `error`.
+   * Watches a key or a prefix. `listener` is called synchronously with the current data, and then with each
+   * committed change, in order. It receives null for a removal. The listener stays registered across `stop`
+   * and `start`. If the listener throws or rejects, the node emits `error`.
    */
   listen(pattern: KeyPattern, listener: DatumListener): void {
     detached(() => this.#watchers.add(pattern, listener));
@@ -274,7 +275,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
 
   /**
    * Whether this node's heartbeats omit data, as in Nacos. New writes are still replicated immediately, but a
-   * follower that misses a few does not catch up until the next write.
+   * follower that has missed a few writes does not catch up until the next write.
    */
   get sendBeatOnly(): boolean {
     return this.#sendBeatOnly;
@@ -429,7 +430,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
-    // Stop the jobs before the first `await`, so that no leader-only work starts once `stop()` has been
+    // Stop the jobs before the first `await`, so that no leader-only work starts after `stop()` has been
     // called.
     void this.#jobs.beginStop();
     await started?.catch(() => {});
@@ -461,8 +462,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Stops after a failed save or assertion. Continuing without a saved vote, or without a saved promise not
-   * to vote, could cause split brain (protocol rule D4).
+   * Stops after a failed save or assertion. If a vote, or a promise not to vote, has not reached the store,
+   * continuing could cause split brain (protocol rule D4).
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));

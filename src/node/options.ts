@@ -28,9 +28,9 @@ export interface RaftNodeOptions extends RuntimeOptions {
    */
   readonly nacosDatums?: NacosDatumStore;
   /**
-   * Sets the election timeout and the timing derived from it. `service` (5 s) suits a process that also
-   * serves requests, `lan` (500 ms) a mostly idle one, and `wan` (5 s) a slow network. `nacos` selects the
-   * timing (15 s) and rules of Nacos.
+   * Sets the election timeout and the timing derived from it. Use `service` (5 s) for a process that also
+   * serves requests, `lan` (500 ms) for a mostly idle process, and `wan` (5 s) for a slow network. `nacos`
+   * selects the timing (15 s) and rules of Nacos.
    * @default 'lan'
    */
   readonly preset?: PresetName;
@@ -54,9 +54,9 @@ export interface RaftNodeOptions extends RuntimeOptions {
    */
   readonly readmit?: boolean;
   /**
-   * With a registry, makes `removePeer` reject with `BAD_TARGET` for the last voter with a priority above 0.
-   * Without such a voter, no leader can be elected. The leader's setting applies, so use the same value on
-   * all nodes.
+   * With a registry, prevents the removal of the last voter whose priority is above 0: `removePeer` rejects
+   * with `BAD_TARGET`. Without such a voter, no leader can be elected. The leader's setting applies, so use
+   * the same value on all nodes.
    * @default false
    */
   readonly requireElectable?: boolean;

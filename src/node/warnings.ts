@@ -82,7 +82,11 @@ export class NodeWarnings {
       this.#warn('LEARNING', learningText(ip, readmit));
   }
 
-  /** @param voter see `RaftCore.followsWithoutData` */
+  /**
+   * Warns if this observer's data is no longer updated.
+   * @param voter the id of the cluster's only voter, if that voter has lost its store (see
+   *   `RaftCore.followsWithoutData`)
+   */
   checkStaleData(voter: string | undefined): void {
     if (voter !== undefined && !this.#isDataStale)
       this.#warn('SECOND_CLUSTER', staleObserverText(this.#options.ip, voter));
@@ -90,8 +94,9 @@ export class NodeWarnings {
   }
 
   /**
-   * Compares the `members` option with the stored list once per start. The comparison is postponed on a
-   * learner (a node that lost its store), because a learner replays outdated lists while it catches up.
+   * Compares the `members` option with the stored member list, at most one time after each start. The
+   * comparison is postponed on a learner (a node that lost its store), because a learner replays outdated
+   * lists while it catches up.
    */
   #compareMembers(): void {
     const core = this.#node.core();
@@ -101,7 +106,9 @@ export class NodeWarnings {
     if (warning !== null) this.#node.emit(warning);
   }
 
-  /** Warns at half the size limit, and again each time the size doubles. */
+  /**
+   * Warns when the registry reaches half of its size limit, and again each time the registry doubles in size.
+   */
   #checkSize(): void {
     const { maxDataSize = Number.MAX_SAFE_INTEGER } = this.#options.registry ?? {};
     const size = this.#node.datums()?.size ?? 0;
@@ -112,9 +119,9 @@ export class NodeWarnings {
   }
 
   /**
-   * Warns if this node founded a second cluster and has yielded to the original leader. The check runs at
-   * startup and on data changes. It warns only once per start, because such a node's data never changes
-   * again.
+   * Warns if this node founded a second cluster and has yielded to the leader of the original cluster. The
+   * check runs at startup and on data changes. It warns only once per start, because such a node's data never
+   * changes again.
    */
   #checkSuperseded(): void {
     const leader = this.#node.core()?.supersededBy;

@@ -37,8 +37,9 @@ function captureContext(): AsyncResource | undefined {
 }
 
 /**
- * An async context without values. It must be cleared explicitly, because a lazy `import()` can load this
- * module inside a request. Every heartbeat would otherwise join that request's trace.
+ * An async context without values. A lazy `import()` can load this module while the application is handling a
+ * request, so the captured context must be cleared explicitly. Otherwise every heartbeat would join that
+ * request's trace.
  */
 const emptyContext = captureContext();
 if (emptyContext !== undefined) clearAsyncContext(emptyContext);

@@ -6,9 +6,9 @@ export interface Clock {
   now(): number;
   /** Wall clock time, in ms since the epoch. It may jump. */
   wallNow(): number;
-  /** Calls `run` once, after about `ms`. Returns a function that cancels it. */
+  /** Schedules one call to `run` in about `ms` milliseconds. Returns a function that cancels the call. */
   setTimer(run: () => void, ms: number): () => void;
-  /** Calls `run` once, after pending I/O has been processed, like `setImmediate`. */
+  /** Schedules one call to `run` after pending I/O has been processed, like `setImmediate`. */
   afterMail(run: () => void): void;
 }
 
@@ -38,8 +38,8 @@ const JITTER_MS = 2;
 
 /**
  * Returns a monotonic time function that detects system suspend. The monotonic clock may stop during a
- * suspend, which would stretch a lease (section 3, lease). Whenever the wall clock has advanced further than
- * the monotonic clock, `onJump` receives the difference in ms.
+ * suspend, which would stretch a lease (see "Lease" in protocol.md). Whenever the wall clock has advanced
+ * further than the monotonic clock, `onJump` receives the difference in ms.
  */
 export function suspendAwareNow(clock: Clock, onJump: (ms: number) => void): () => number {
   let offsetMs = -clock.now() + clock.wallNow();

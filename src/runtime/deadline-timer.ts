@@ -20,7 +20,7 @@ export class DeadlineTimer {
     this.#onDue = onDue;
   }
 
-  /** When the timer fires next; -Infinity once it is stopped. */
+  /** The time at which the timer fires next, or -Infinity after the timer has been stopped. */
   get at(): number {
     return this.#at;
   }

@@ -11,7 +11,7 @@ import type { RpcClient } from './rpc-client.js';
 
 const debug = createDebug('raftbeat:node');
 
-/** Called once the core has processed the outcome of a request; `error` is null on success. */
+/** Called after the core has processed the outcome of a request; `error` is null on success. */
 type OnSettled = (error: RaftError | null) => void;
 
 /** Sends a core's requests, and feeds replies and failures back to it. */
@@ -49,9 +49,9 @@ export class Dispatcher {
   }
 
   /**
-   * Fetches a peer's state. A joining core repeats this request, so at most one such request per peer is in
-   * flight. A joining core's request also gets a longer deadline, because processes that start together on a
-   * slow machine can take seconds to reply.
+   * Fetches a peer's state. A node that is joining repeats this request, so it is limited to one request in
+   * flight per peer. The request of a joining node also gets a longer deadline, because processes that start
+   * together on a slow machine can take seconds to reply.
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
     if (id === undefined) {
@@ -72,10 +72,10 @@ export class Dispatcher {
   }
 
   /**
-   * Handles a state request from a peer. If `id` shows that the peer has just started, this node stops
-   * waiting for the reply to its own earlier state request, so that the next request goes out at once. A
-   * broker or firewall may have dropped the earlier request, and waiting for its deadline would delay the
-   * first election by several timeouts.
+   * Handles a state request from a peer. If `id` shows that the peer has just started, this node gives up on
+   * its own pending state request to that peer, so that a new request can be sent immediately. A broker or
+   * firewall may have dropped the pending request. Waiting for that request to time out would delay the first
+   * election by several election timeouts.
    */
   onQuery(sender: string, id: number): void {
     const { peers } = this.#mailbox.core;
@@ -151,7 +151,7 @@ export class Dispatcher {
   }
 }
 
-/** Decodes a reply into an input for the core. @throws RaftError for an error reply or a malformed one */
+/** Decodes a reply into an input for the core. @throws RaftError if the reply is an error or is malformed */
 export function inputOf(from: string, request: RaftRequest, raw: unknown): Input<void> {
   switch (request.type) {
     case 'vote': {

@@ -55,11 +55,11 @@ export interface Elector {
   waitForLeader(options?: WaitOptions): Promise<PeerSnapshot>;
 
   /**
-   * Resolves once this process is the leader: `const { signal, fencingToken } = await raft.elect()`. The
+   * Resolves when this process is the leader: `const { signal, fencingToken } = await raft.elect()`. The
    * returned signal is aborted when that leadership ends; call `elect` again to wait until this process is
    * re-elected. A node or a replica is started first if necessary.
    *
-   * @throws RaftError like `waitForLeader`, or an error from `start`
+   * @throws any RaftError that `waitForLeader` or `start` throws
    */
   elect(options?: WaitOptions): Promise<LeaderContext>;
 
@@ -70,7 +70,7 @@ export interface Elector {
    *
    * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits
    * `error` instead and runs the job again. If the job throws after its signal was aborted, the error is only
-   * emitted as an event, and an abort error is ignored.
+   * emitted as an event. If that error is an abort error, it is ignored.
    *
    * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector
    */
@@ -78,8 +78,8 @@ export interface Elector {
 
   /**
    * Gives up leadership. The jobs' signals are aborted immediately, and leadership moves when the jobs have
-   * ended, or after `handoverMs`. The handover does not wait for a job that makes this call, awaited or not,
-   * so make it the job's last step.
+   * ended, or after `handoverMs`. If a job calls this method, the handover does not wait for that job, even
+   * if the job does not await the call. The call should therefore be the job's last step.
    *
    * @returns the id of the successor for a node or a group, and nothing for a replica
    * @throws RaftError `NOT_LEADER`, `NOT_RUNNING`, `BAD_TARGET` (no successor) or `UNSUPPORTED` (Nacos

@@ -95,8 +95,8 @@ class SignalHandler {
 
   delete(stop: Stop): void {
     this.#stops.delete(stop);
-    // Keep the listener once a signal has arrived. Many programs re-raise the signal after their cleanup, and
-    // a process with PID 1 would ignore the signal if it had no listener.
+    // Do not remove the listener after a signal has arrived. Many programs re-raise the signal after their
+    // cleanup, and a process with PID 1 would ignore the signal if it had no listener.
     if (this.#stops.size === 0 && !this.#wasSignaled) this.#unlisten();
   }
 
@@ -136,7 +136,8 @@ class SignalHandler {
         128 + (this.#process.getBuiltinModule('node:os').constants.signals[this.#name] ?? 0),
       );
     this.#unlisten();
-    // The kernel discards unhandled signals for PID 1.
+    // Exit explicitly if this process has PID 1, because the kernel discards unhandled signals for that
+    // process.
     if (pid === 1) exit();
     else this.#process.kill(pid, this.#name);
     // Any remaining listeners belong to the signal-exit package. Force the exit after a second, because two

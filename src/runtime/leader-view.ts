@@ -47,8 +47,8 @@ export class LeaderView {
    */
   isLeader(): boolean {
     const isHandingOver = this.#isStopping() || this.jobs?.isHandingOver === true;
-    // A leader that is being removed starts no more work, because it hands over once its removal is
-    // committed.
+    // A leader that is being removed from the cluster starts no more work, because it will hand over as soon
+    // as its removal is committed.
     if (!isHandingOver && this.#source?.isLeader() === true && this.#source.core.votes) return true;
     this.jobs?.onLeadershipLost();
     return false;

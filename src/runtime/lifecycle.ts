@@ -25,8 +25,8 @@ export class Lifecycle {
   }
 
   /**
-   * Runs `work` after any stop in progress. If already started or starting, returns the promise of that
-   * start.
+   * Starts the node or host by running `work`, after any stop in progress has finished. If a start has
+   * already been requested or completed, returns the promise of that start instead.
    */
   start(work: () => Promise<void>): Promise<void> {
     return this.#starting ?? detached(() => this.#start(work));
@@ -54,8 +54,8 @@ export class Lifecycle {
   }
 
   /**
-   * Runs `work` to stop. `work` receives the promise of the latest start, if any, and must await that
-   * promise. Concurrent stops share one promise.
+   * Stops the node or host by running `work`. The function receives the promise of the latest start, if any,
+   * and must await that promise. Concurrent stops share one promise.
    */
   stop(work: (started: Promise<void> | null) => Promise<void>): Promise<void> {
     const started = this.#starting;
@@ -77,8 +77,9 @@ export class Lifecycle {
   }
 
   /**
-   * Runs `work` to stop after a failure. Does nothing if a stop is already in progress. A new start may be
-   * queued behind that stop, and a failure from before the stop must not cancel the new start.
+   * Stops the node or host after a failure, by running `work`. Does nothing if a stop is already in progress.
+   * A new start may be queued behind that stop, and a failure from before the stop must not cancel the new
+   * start.
    */
   fail(work: () => Promise<void>): void {
     if (this.#stopping !== null) return;

@@ -11,8 +11,7 @@ const MAX_QUEUED = 1_000;
 export type Input<T> = (core: RaftCore, now: number) => T;
 
 /**
- * Queues an input for the core. Resolves with the input's result once the state that the result depends on is
- * durable.
+ * Queues an input for the core. Resolves with the input's result after the related state has been saved.
  */
 export type Submit = <T>(input: Input<T>) => Promise<T>;
 
@@ -60,7 +59,10 @@ export abstract class Mailbox {
   /** Whether the core holds a valid lease right now. */
   abstract isLeader(): boolean;
 
-  /** The outcome of the latest transfer request: null if it was accepted, or if there was none. */
+  /**
+   * Resolves with the error of the latest leadership transfer request, or with null if the request was
+   * accepted or no request was made.
+   */
   protected abstract lastTransfer(): Promise<RaftError | null>;
 
   /** Applies any clock jump or deferred heartbeat to the core, and returns the current time. */
@@ -78,7 +80,7 @@ export abstract class Mailbox {
   /** Called when a save or an assertion fails. The state can no longer be trusted, so the owner must stop. */
   protected abstract failed(cause: unknown): void;
 
-  /** The error for inputs that arrive after a stop. */
+  /** Returns the error for inputs that arrive after a stop. */
   protected abstract notRunning(): RaftError;
 
   /**
@@ -93,7 +95,7 @@ export abstract class Mailbox {
   }
 
   /**
-   * Queues an input, and resolves with its result once its outputs are saved and sent.
+   * Queues an input, and resolves with its result after its outputs have been saved and sent.
    *
    * @throws RaftError `NOT_RUNNING`, `BUSY`, `STORE_FAILED`, or the input's own error
    */
@@ -104,14 +106,17 @@ export abstract class Mailbox {
   }
 
   /**
-   * Like `submit`, without the queue limit. Use it for local inputs, because their callers already limit how
-   * many are pending.
+   * Queues an input like `submit`, but without the queue limit. Use it for local inputs, because their
+   * callers already limit how many are pending.
    */
   post<T>(input: Input<T>): Promise<T> {
     return this.submit(input, Infinity);
   }
 
-  /** The callback form of `post`. Exactly one of the callbacks is called, once. */
+  /**
+   * Queues an input like `post`, but reports the outcome through callbacks. Exactly one callback is called,
+   * and only one time.
+   */
   deliver<T>(
     input: Input<T>,
     resolve: (result: T) => void = ignore,
@@ -135,10 +140,11 @@ export abstract class Mailbox {
   }
 
   /**
-   * Transfers leadership without waiting for jobs. Resolves with the successor once it has accepted.
+   * Transfers leadership without waiting for jobs. Resolves with the successor's id when the successor has
+   * accepted the transfer.
    *
-   * @throws RaftError like `RaftCore.resign`, or the error of the transfer request. The core steps down even
-   *   if the transfer request fails
+   * @throws any RaftError that `RaftCore.resign` throws, or the error of the transfer request. The core steps
+   *   down even if the transfer request fails
    */
   async transferLeadership(to?: string): Promise<string> {
     const successor = await this.post((core, now) => core.resign(now, to));
@@ -147,7 +153,10 @@ export abstract class Mailbox {
     return successor;
   }
 
-  /** Resolves when any leadership transfer caused by the inputs so far has been accepted or has failed. */
+  /**
+   * Waits until the inputs queued so far have been processed, and any leadership transfer that they started
+   * has been accepted or has failed.
+   */
   async transferSettled(): Promise<void> {
     await this.post(ignore).catch(ignore);
     await this.lastTransfer();

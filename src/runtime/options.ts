@@ -35,8 +35,8 @@ export interface RuntimeOptions extends Partial<Timing> {
    */
   readonly bootstrap?: boolean;
   /**
-   * Whether a node with an empty store must hear from a majority of its peers, or from all (`strict`), before
-   * it votes.
+   * How many peers a node with an empty store must hear from before it votes: a majority (`majority`) or all
+   * of them (`strict`).
    * @default 'majority'
    */
   readonly rejoin?: 'majority' | 'strict';
@@ -49,8 +49,8 @@ export interface RuntimeOptions extends Partial<Timing> {
   readonly stopOnSignals?: boolean | readonly string[];
   /**
    * How long a planned handover (`stop`, `resign`, `stopOnSignals`) waits for running jobs, in ms, from 0 to
-   * 2^31 - 1. A job that takes longer can overlap with the next leader's. Keep it below your platform's kill
-   * timeout (10 s for `docker stop`).
+   * 2^31 - 1. A job that takes longer can overlap with the next leader's job. Keep the value below your
+   * platform's kill timeout (10 s for `docker stop`).
    * @default 5000
    */
   readonly handoverMs?: number;
@@ -100,7 +100,10 @@ const RUNTIME_KEYS: readonly (keyof RuntimeOptions | 'preset')[] = [
   'random',
 ];
 
-/** @throws RaftError `BAD_OPTION` unless `options` is an object with only shared options and `ownKeys` */
+/**
+ * Checks that `options` is an object, and that each key is either a shared option or listed in `ownKeys`.
+ * @throws RaftError `BAD_OPTION`
+ */
 export function checkOptionNames(options: object, ownKeys: readonly string[]): void {
   checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
   const keys = [...RUNTIME_KEYS, ...ownKeys];
@@ -166,8 +169,8 @@ function timingOf(preset: PresetName, options: Partial<Timing>): Timing {
   const given = TIMING_KEYS.filter((key) => options[key] !== undefined).map((key) => [key, options[key]]);
   const timing = resolveTiming({ ...PRESETS[preset], ...Object.fromEntries(given) });
   if (preset !== 'service' || options.staggerMs !== undefined) return timing;
-  // Stagger candidates widely, because a busy node needs several event loop turns for its pre-vote. If the
-  // next candidate started meanwhile, the two would split the vote.
+  // Leave a long gap between candidates, because a busy node needs several event loop turns for its pre-vote.
+  // If the next candidate started meanwhile, the two would split the vote.
   return resolveTiming({ ...timing, staggerMs: 0.3 * timing.leaderTimeoutMs });
 }
 
@@ -201,7 +204,8 @@ function resolveMembers(
   const hasVoter = members.some((member) => typeof member === 'string' || member?.observer !== true);
   checkOption('members', hasVoter, 'at least one voting member', members);
   if (members.some((member) => (typeof member === 'string' ? member : member?.ip) === ip)) return members;
-  // Give this node's entry the spelling of `ip`, so that the two can be compared with `===`.
+  // The member list may spell this node's id differently from the `ip` option. Use the spelling of `ip`, so
+  // that the ids can be compared with `===`.
   return members.map((member) => {
     if (!isOwn(member)) return member;
     return typeof member === 'string' ? ip : { ...member, ip };

@@ -7,8 +7,8 @@ import { reasonOf } from './reason.js';
 import type { Transport } from './transport.js';
 
 /**
- * How many peers of one request share an abort signal. Node.js warns when a signal has more than ten
- * listeners, and a transport may add two for each request.
+ * When a request goes to several peers, at most this many peers share one abort signal. Node.js warns when a
+ * signal has more than ten listeners, and a transport may add two for each request.
  */
 const MAX_PEERS_PER_SIGNAL = 5;
 
@@ -20,8 +20,8 @@ export class RpcClient {
   readonly #rpcStats: RpcStats;
   readonly #members: () => readonly string[];
   /**
-   * The peers that do not list this node. Requests to these peers include this node's member list, so that
-   * the peers can report the mismatch.
+   * The peers whose member list lacks this node. Requests to these peers carry this node's own member list,
+   * so that the peers can report the mismatch.
    */
   readonly #unlistedBy = new Set<string>();
   readonly #open = new Set<OpenRequest>();
@@ -160,7 +160,7 @@ export class RpcClient {
 }
 
 function withFormat(request: RaftRequest): RaftRequest & { readonly v: number } {
-  // `v` comes first, because adding a property after a spread is ten times slower.
+  // Put the `v` property before the spread, because adding a property after a spread is ten times slower.
   return { v: MESSAGE_FORMAT, ...request };
 }
 
@@ -207,8 +207,8 @@ class OpenRequest {
 }
 
 /**
- * Whether a reply, not yet decoded, says that the peer does not list this node. For a batch from a host, only
- * the first reply is checked, because a host gives the same answer for all groups.
+ * Whether an undecoded reply says that this node is missing from the peer's member list. For a batch from a
+ * host, only the first reply is checked, because a host gives the same answer for all groups.
  */
 function saysUnlisted(reply: unknown): boolean {
   const first = (reply as { readonly replies?: readonly unknown[] } | null)?.replies?.[0] ?? reply;

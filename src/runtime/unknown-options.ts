@@ -8,8 +8,8 @@ const MAX_REPORTED = 100;
 const reported = new Set<string>();
 
 /**
- * Reports ignored fields once. It uses a process warning, because an object has no listeners while it is
- * being constructed. The fields' values are never shown.
+ * Reports the fields that an API ignores, without repeating a report. It uses a process warning, because an
+ * object has no listeners while it is being constructed. The fields' values are never shown.
  *
  * @param owner the API that received the fields
  * @param unknown the fields that remain after the known options are removed
@@ -55,8 +55,8 @@ function describe(owner: string, names: readonly string[]): string {
 export function isMisspelling(name: string, intended: string): boolean {
   const fold = (text: string): string => text.toLowerCase().replace(/[\s_-]/g, '');
   const [given, wanted] = [fold(name), fold(intended)];
-  // A very short option name such as `tls` is one letter away from unrelated words (`tld`, `ts`). A
-  // misspelling of a short name must therefore contain all of its letters.
+  // A very short option name such as `tls` is one letter away from unrelated words (`tld`, `ts`). A word
+  // therefore counts as a misspelling of a short name only if it contains every letter of that name.
   if (wanted.length <= 3 && ![...wanted].every((letter) => given.includes(letter))) return false;
   // A name that lacks the option's first two letters is a different word, not a typo: `timestamp` does not
   // mean `ifTimestamp`.

@@ -1,7 +1,7 @@
 /**
- * Returns how many listeners per signal belong to signal-exit, a dependency of packages such as
- * `proper-lockfile`. Those listeners exit only if there is no other listener, so they do not count as
- * application handlers.
+ * Returns how many of each signal's listeners were added by signal-exit, a dependency of packages such as
+ * `proper-lockfile`. Those listeners end the process only if the signal has no other listener, so they do not
+ * count as application handlers.
  *
  * This reads two private counters of signal-exit: versions 2 and 3 share one counter, and version 4 has its
  * own. If signal-exit changes these counters, a process may stay alive after a signal.

@@ -30,7 +30,7 @@ export interface Member {
   readonly ip: string;
   /** Null while the member is down. */
   process: ChildProcess | null;
-  /** The signal injected into the current process. */
+  /** The signal that was injected into this member's current process, or null. */
   injectedSignal: Injection['signal'] | null;
   report: Extract<Message, { readonly type: 'report' }> | null;
 }
@@ -59,7 +59,7 @@ export class DemoCluster {
     this.members = ips.map((ip) => ({ ip, process: null, injectedSignal: null, report: null }));
   }
 
-  /** Makes current and future `until` calls throw. */
+  /** Makes all pending and future calls to `until()` throw `error`. */
   fail(error: Error): void {
     this.#failure ??= error;
   }

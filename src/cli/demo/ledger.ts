@@ -90,7 +90,8 @@ export function judge({
     if (signal === 'SIGTERM' && overlapMs > 0)
       faults.push(`after SIGTERM two jobs overlapped for ${inMs(overlapMs)}`);
   }
-  // If an earlier step had a higher fencing token, the later step must have started without the lease.
+  // Find the steps that started without the lease. Such a step has a lower fencing token than a step that
+  // began before it.
   const late = inOrder.filter((step, at) =>
     inOrder.slice(0, at).some((former) => former.fencingToken > step.fencingToken),
   );

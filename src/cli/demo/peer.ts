@@ -1,6 +1,6 @@
 /**
- * A demo node. It runs a job while it is the leader, and reports each step's start and write to the
- * parent.
+ * A demo node. It runs a job while it is the leader, and notifies the parent process whenever a step starts
+ * or writes.
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from '../../node/node.js';
@@ -12,8 +12,8 @@ import { raise } from './signals.js';
 
 const STEP_MS = 100;
 /**
- * The extra duration of the step during which a signal arrives. If the shutdown did not wait for the job,
- * this step would overlap with the next leader's first step.
+ * How much longer a job step lasts if a signal arrives during the step. If the shutdown did not wait for the
+ * job, the long step would overlap with the next leader's first step.
  */
 const LONG_STEP_MS = 400;
 
@@ -33,7 +33,10 @@ function now(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }
 
-/** Resolves once the message is flushed, so that a SIGKILL afterwards cannot lose it. */
+/**
+ * Sends a message to the parent process. Resolves after the message is flushed, so that a later SIGKILL
+ * cannot lose the message.
+ */
 function report(message: Message): Promise<void> {
   return new Promise((resolve) => process.send?.(message, undefined, undefined, () => resolve()));
 }
@@ -66,8 +69,8 @@ await raft.whileLeader(async ({ signal: leadership, fencingToken }) => {
       const signal: Injection['signal'] = pendingSignal;
       await report({ type: 'injects', at: now(), fencingToken, signal });
       raise(signal, file);
-      // SIGSTOP pauses the process inside `raise`. On resuming, no timer or message has been
-      // handled yet, so only a clock check can detect that the lease has expired.
+      // SIGSTOP pauses the process inside `raise`. When the process resumes here, it has not handled any
+      // timer or message yet. Only a clock check can therefore detect that the lease has expired.
       const isLeader = !leadership.aborted || raft.isLeader();
       if (signal === 'SIGSTOP') await report({ type: 'wakes', isLeader });
       await delay(LONG_STEP_MS);

@@ -1,4 +1,7 @@
-/** The demo's signals. Windows has no SIGSTOP and cannot catch SIGTERM, so both are emulated there. */
+/**
+ * Sends the demo's signals. Windows has no SIGSTOP and cannot catch SIGTERM, so both signals are emulated on
+ * Windows.
+ */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
 import { detached } from '../../runtime/async-context.js';
@@ -8,8 +11,8 @@ export const EMULATES_SIGNALS: boolean = process.platform === 'win32';
 const POLL_MS = 10;
 
 /**
- * Sends `signal` to this process. For SIGSTOP, returns once the parent has called {@link resume} with the
- * same store path.
+ * Sends `signal` to this process. For SIGSTOP, it does not return until the parent has called {@link resume}
+ * with the same store path.
  */
 export function raise(signal: Injection['signal'], storePath: string): void {
   if (!EMULATES_SIGNALS || signal === 'SIGKILL') process.kill(process.pid, signal);

@@ -7,14 +7,14 @@ import { RemoteFollower } from './remote-follower.js';
 import { RemoteLeader } from './remote-leader.js';
 
 /**
- * How many groups receive a heartbeat before the host yields to I/O. With smaller batches, the host's reply
- * would miss its deadline.
+ * How many groups the host delivers an incoming heartbeat to before it yields to I/O. With a lower limit, the
+ * host would reply to the heartbeat too late.
  */
 const MAX_AT_ONCE = 2_000;
 
 /**
- * Limits the backlog of changes to the `led` list that is kept for an unresponsive peer. If the backlog
- * exceeds the length of the list by more than this number, the whole list is sent instead.
+ * Limits how many changes to the list of led groups are kept for an unresponsive peer. If the number of
+ * changes exceeds the list's length plus this constant, the peer is sent the whole list instead.
  */
 const SPARE_CHANGES = 100_000;
 
@@ -31,9 +31,10 @@ const MANY_CHANGES = 50;
 const DOWN_AFTER_FAILURES = 3;
 
 /**
- * Exchanges heartbeats between hosts (section 3, groups). One message covers all groups that its sender
- * leads, and one reply acknowledges them all, so idle groups cost nothing. A core receives only the latest
- * heartbeat or replies, just before its next input or deadline.
+ * Exchanges heartbeats between hosts (see "Groups" in protocol.md). One message covers all groups that its
+ * sender leads, and one reply acknowledges them all, so idle groups cost nothing. A group's core does not see
+ * every message. Just before its next input or deadline, the core receives only the latest heartbeat, or the
+ * latest replies.
  *
  * Skipping the earlier messages is safe: within a term they only move deadlines, and the latest one moves
  * them furthest. This is true only for a group whose core has accepted a heartbeat from the sender and still
@@ -61,8 +62,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Applies the latest heartbeat or replies to a core. If the core rejects them, that is a bug and stops the
-   * host.
+   * Brings a group's core up to date. A follower's core gets the latest heartbeat, and a leader's core gets
+   * the latest replies. A rejection by the core indicates a bug, and stops the host.
    */
   sync(groupDriver: GroupDriver): void {
     try {
@@ -79,8 +80,8 @@ export class CoalescedHeartbeats {
       if (follows.sequence > syncedSequence)
         core.receivedBeat(follows.heartbeatFor(groupDriver.name), follows.receivedAt);
     } else if (groupDriver.ledVersion > 0) {
-      // Update the lease of an idle group first. The group may have skipped replies for longer than a lease
-      // lasts, so with only the latest replies it would step down.
+      // Extend an idle group's lease before applying the replies. An idle group skips replies, so the lease
+      // in its core may look expired. Without the extension, the group would step down.
       if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
         if (follower.sequence <= syncedSequence || follower.unconfirmed.has(groupDriver)) continue;
@@ -199,7 +200,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Applies the heartbeats received so far to `group`. Later coalesced heartbeats no longer cover the group.
+   * Detaches `group` from the coalesced heartbeats of `leader`. The heartbeats that have already arrived are
+   * applied to the group first.
    */
   #detach(leader: RemoteLeader, group: string): void {
     const groupDriver = this.#host.groupDrivers.get(group);
@@ -308,8 +310,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Resends the whole `led` list to a follower. The follower's replies do not count for a group until the
-   * follower has received the part of the list that names the group.
+   * Resends the whole list of led groups to a follower, possibly in several parts. The follower's replies
+   * count for a group only after the follower has received the part that contains the group.
    */
   #resendList(follower: RemoteFollower): void {
     follower.resetList();
@@ -368,7 +370,10 @@ function isLarge(beats: Beats | null): boolean {
   return beats !== null && beats.led.length > MANY_CHANGES;
 }
 
-/** Whether the group is on the `led` list, and was already on it when this heartbeat was sent. */
+/**
+ * Whether the group is on the list of led groups, and was already on the list when the given heartbeat was
+ * sent.
+ */
 function isListed({ version }: Beats, { ledVersion }: GroupDriver): boolean {
   return ledVersion > 0 && ledVersion <= version;
 }

@@ -5,9 +5,9 @@ import type { RemoteLeader } from './remote-leader.js';
 
 /**
  * Tracks the idle groups, which share a deadline instead of having their own in a heap. A group can be idle
- * in two cases: it follows another host, or this host leads it and every peer has accepted its heartbeat.
- * Without the shared deadline, each group would be processed once per election timeout just to move its
- * deadline.
+ * if another host leads it. A group that this host leads can be idle if every peer has accepted the group's
+ * heartbeat. Without the shared deadline, each group would be processed once per election timeout just to
+ * move its deadline.
  */
 export class IdleGroups {
   readonly #host: RunningHost;

@@ -4,7 +4,7 @@ import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
 
 /**
- * The maximum size of the changes to the led-group list that one heartbeat carries, in UTF-16 code units.
+ * Limits how much of one heartbeat the changes to the led-group list may take up, in UTF-16 code units.
  * This limit keeps a heartbeat below the 1 MiB message limit, whatever characters the group names contain.
  */
 const MAX_TEXT = 2 ** 18;
@@ -39,9 +39,9 @@ export class RemoteFollower {
   upSince: number = Infinity;
   /** Consecutive failed heartbeats. */
   failures = 0;
-  /** The groups that rejected the heartbeat, according to the follower's latest reply. */
+  /** The groups that rejected this host's heartbeat, according to the follower's latest reply. */
   rejections: readonly RefusedBeat[] = [];
-  /** The latest heartbeat sent to the follower, or null once it has been answered or has failed. */
+  /** The latest heartbeat sent to the follower, or null after it has been answered or has failed. */
   inFlight: Beats | null = null;
   /**
    * Whether the heartbeat was already resent because the follower reported a different version of the
@@ -129,7 +129,10 @@ export class RemoteFollower {
     return version === sentVersion && sentAt >= this.sentAt;
   }
 
-  /** Records an acknowledgement, which applies to every led group that is not in `unconfirmed`. */
+  /**
+   * Records an acknowledgement, which applies to every group that this host leads, except the groups in
+   * `unconfirmed`.
+   */
   record(sentAt: number, at: number, sequence: number): void {
     this.sentAt = sentAt;
     this.repliedAt = at;

@@ -17,7 +17,7 @@ interface Waiter {
   readonly reject: (error: RaftError) => void;
 }
 
-/** @throws RaftError `UNSUPPORTED` without `rules: 'nacos'` */
+/** Returns the core's Nacos datums. @throws RaftError `UNSUPPORTED` unless the node has `rules: 'nacos'` */
 export function nacosDatums(core: RaftCore): NacosDatums {
   if (core.nacosDatums !== null) return core.nacosDatums;
   throw new RaftError('UNSUPPORTED', `Nacos data requires rules: 'nacos'`);
@@ -41,13 +41,13 @@ export class NacosRegistry {
     this.#ask = ask;
   }
 
-  /** @throws RaftError `UNSUPPORTED` without `rules: 'nacos'` */
+  /** The core's Nacos datums. @throws RaftError `UNSUPPORTED` unless the node has `rules: 'nacos'` */
   get datums(): NacosDatums {
     return nacosDatums(this.#core);
   }
 
   /**
-   * Resolves once a quorum has the value.
+   * Publishes a value, and resolves when a quorum has the value.
    *
    * @throws RaftError `BAD_REQUEST`, `BUSY`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the
    *   leader), `TIMEOUT` (no quorum; the value is rolled back), or a transport error
@@ -59,7 +59,7 @@ export class NacosRegistry {
   }
 
   /**
-   * Resolves once the leader has removed `key`, without waiting for the followers.
+   * Removes `key`. Resolves as soon as the leader has removed the key, without waiting for the followers.
    *
    * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER` (forwarded to a node that is not the leader),
    *   or a transport error
@@ -117,14 +117,17 @@ export class NacosRegistry {
     return changed;
   }
 
-  /** @returns the leader to forward to, or null once a quorum has the value */
+  /**
+   * Publishes a value if this node is the leader, and resolves with null when a quorum has the value. On a
+   * follower, resolves with the id of the leader to forward the write to.
+   */
   async #publish(key: string, value: NacosValue): Promise<string | null> {
     const outcome = await this.#submit((core, now) => {
       const datums = nacosDatums(core);
       const previous = datums.get(key);
       const write = datums.publish(key, value, now);
-      // Wrap the `written` promise in an object. If it were returned directly, `submit` would wait for it
-      // before the core output that resolves it had been processed.
+      // Wrap the `written` promise in an object. If the promise were returned directly, `submit` would wait
+      // for it too early: the core output that resolves the promise has not been processed yet.
       return 'write' in write
         ? { previous, datum: datums.get(key) as NacosDatum, written: this.#written(write.write) }
         : write;

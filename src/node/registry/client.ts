@@ -139,8 +139,8 @@ export class RegistryClient {
     if (text.length > maxValueLength)
       throw tooLarge(`value is ${text.length} characters long as JSON; the limit is ${maxValueLength}`);
     this.#checkBytes(key + text);
-    // Apply the JSON complexity limits of forwarded writes to local writes too, so that the result does not
-    // depend on which node is the leader.
+    // Forwarded writes are subject to JSON complexity limits. Apply the same limits to local writes, so that
+    // the result does not depend on which node is the leader.
     if (isShort(text) || tryParseJson(text) !== null) return text;
     throw tooLarge(
       'value is too complex: it is nested too deeply, or has too many property names, arrays, objects or short strings',

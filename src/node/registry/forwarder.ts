@@ -50,13 +50,13 @@ export function otherLeader({ self, leader }: RaftPeerSet): Leader | null {
 }
 
 /**
- * Forwards writes to the leader (section 4, writes). Writes are batched while the pipeline is full. Each
- * write is sent at most once, to the node that is the leader when the write leaves the queue.
+ * Forwards writes to the leader (see "Writes" in protocol.md). Writes are batched while the pipeline is full.
+ * Each write is sent at most once, to the node that is the leader when the write leaves the queue.
  */
 export class Forwarder {
   readonly #driver: NodeDriver;
   readonly #maxSize: number;
-  /** A random process id, which the leader uses with the write's number to detect duplicates. */
+  /** A random process id, which the leader combines with a write's number to detect duplicate writes. */
   readonly #process: number;
   #waiting: QueuedWrite[] = [];
   #inFlight = 0;
@@ -69,7 +69,11 @@ export class Forwarder {
     this.#process = Math.floor(driver.options.random() * 2 ** 48);
   }
 
-  /** @throws RaftError from the leader, or `BUSY`, `NO_LEADER`, `NOT_RUNNING`, `OUTCOME_UNKNOWN` */
+  /**
+   * Forwards one write.
+   * @throws RaftError `BUSY`, `NO_LEADER`, `NOT_RUNNING`, `OUTCOME_UNKNOWN`, or the error that the leader
+   *   replied with
+   */
   write(write: OwnWrite): Promise<WriteReply> {
     if (this.#waiting.length >= MAX_WAITING)
       return Promise.reject(
@@ -83,7 +87,7 @@ export class Forwarder {
     });
   }
 
-  /** Forwards a membership change, without batching. @throws RaftError like `write` */
+  /** Forwards a membership change, without batching. @throws RaftError with the same codes as `write` */
   async changeMembers(change: MemberChange, { ip, term }: Leader): Promise<void> {
     const request = { type: 'member', process: this.#process, number: ++this.#number, term, change } as const;
     // Allow extra time, because a leader waits for its jobs before it removes itself.

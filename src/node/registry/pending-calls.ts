@@ -34,9 +34,9 @@ export class PendingCalls {
   }
 
   /**
-   * Returns one promise per write, which resolves on commit.
+   * Queues writes. Returns one promise per write, which resolves when the write is committed.
    *
-   * @throws RaftError like `RaftCore.write`, `BUSY`, `OUTCOME_UNKNOWN`
+   * @throws RaftError `BUSY`, `OUTCOME_UNKNOWN`, or any error that `RaftCore.write` throws
    */
   write(writes: readonly Omit<Write, 'id'>[]): readonly Promise<WriteReply>[] {
     const isFlushScheduled = this.#writes.length > 0;
@@ -49,14 +49,14 @@ export class PendingCalls {
     return outcomes;
   }
 
-  /** A linearizable read. @throws RaftError like `RaftCore.read`, `BUSY` */
+  /** Performs a linearizable read. @throws RaftError `BUSY`, or any error that `RaftCore.read` throws */
   read(key: string): Promise<ReadReply> {
     return this.#submit<ReadReply>(false, (core, id, now) => core.read(id, key, now));
   }
 
   /**
-   * Resolves when the change is committed.
-   * @throws RaftError like `RaftCore.changeMembers`, `BUSY`, `OUTCOME_UNKNOWN`
+   * Changes the membership, and resolves when the change is committed.
+   * @throws RaftError `BUSY`, `OUTCOME_UNKNOWN`, or any error that `RaftCore.changeMembers` throws
    */
   changeMembers(asked: Omit<MembersWrite, 'id'>): Promise<WriteReply> {
     return this.#submit<WriteReply>(true, (core, id, now) => core.changeMembers({ ...asked, id }, now));

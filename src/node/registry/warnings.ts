@@ -40,7 +40,8 @@ export function ignoredMembersWarning(
 }
 
 /**
- * Warns if no voter can lead after the removal of `removed`. `members` may still include the removed node.
+ * Warns if the removal of a node leaves no voter that can become the leader. `members` may still include the
+ * removed node.
  */
 export function unelectableWarning(
   members: readonly Required<Member>[],
@@ -48,7 +49,8 @@ export function unelectableWarning(
 ): RaftWarning | null {
   const gone = findMember(members, removed);
   const voters = members.filter((member) => member !== gone && !member.observer);
-  // Do not warn if there are no voters at all: a node that is still joining does not know the voters yet.
+  // Skip the warning if the list of voters is empty, because a node that is still joining does not know the
+  // voters yet.
   if (voters.length === 0 || voters.some(canLead)) return null;
   const message =
     `${removed} was the last voter with a priority above 0, so no leader can be elected. To keep using the cluster, run ` +

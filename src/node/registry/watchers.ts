@@ -27,7 +27,7 @@ interface Watcher {
   readonly prefix: string;
   readonly listener: DatumListener;
   /**
-   * The sequence number of the initial data that the listener received. It is Infinity once the listener has
+   * The sequence number of the initial data that the listener received. It is Infinity after the listener has
    * been removed.
    */
   since: number;
@@ -71,8 +71,8 @@ export class Watchers {
   #notifiedSeq = -1;
   #datums: Datums | null = null;
   /**
-   * The data that was visible before the node restarted. It is null once the restarted node has caught up
-   * with that data.
+   * The data that was visible before the node restarted. It is reset to null when the restarted node has
+   * caught up with that data.
    */
   #previous: Base | null = null;
   #isNewCluster: () => boolean = () => false;
@@ -139,7 +139,8 @@ export class Watchers {
     const previous = this.#previous;
     if (this.#isBehind) return;
     this.#previous = null;
-    // Installing a snapshot skips the intermediate changes, so diff the data instead.
+    // When a snapshot is installed, the individual changes are not available. Compare the old data with the
+    // new data instead.
     if (previous === null || this.#datums?.holds(previous.revision) === true) this.#notifyAll(changes);
     else this.#notifyDifferences(previous);
   }

@@ -17,7 +17,7 @@ export interface ClusterView {
   /** How long this process has been sending heartbeats, as a leader. */
   readonly leadingMs: number;
   readonly jobFaults: readonly JobFault[];
-  /** If the cluster may be new, the voters that the first election is waiting for. */
+  /** The voters that the first election is waiting for. This applies only to a cluster that may be new. */
   readonly awaited?: readonly AwaitedVoter[];
   /**
    * The id of the original cluster's leader. It is set only if this node lost its store and founded a second

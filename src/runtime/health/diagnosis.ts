@@ -67,8 +67,8 @@ function canWin({ priority, revision }: MemberStatus, { available, quorum }: Vot
 }
 
 /**
- * Advises how to get a node that can lead. With a registry, editing the `members` option does not help,
- * because the priorities are stored with the data.
+ * Returns advice for a cluster in which no node can become the leader. With a registry, editing the `members`
+ * option does not help, because the priorities are stored with the data.
  */
 function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
   const start = 'Start an up-to-date voter with a priority above 0';

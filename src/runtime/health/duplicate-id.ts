@@ -13,8 +13,8 @@ type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock'
 const DEADLINE_MS = 10_000;
 
 /**
- * Detects another process with this node's id. The node sends a probe to its own id. If the node gets a reply
- * but never received the probe itself, the reply came from another process.
+ * Detects another process with this node's id. The node sends a probe to its own id. If a reply arrives
+ * although the probe never reached this node, another process must have answered.
  */
 export class DuplicateIdDetector {
   readonly #ip: string;

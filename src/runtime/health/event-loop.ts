@@ -7,17 +7,21 @@ import type { Clock } from '../clock.js';
  */
 const TURNS_PER_RENEWAL = 8;
 
-/** Shorter delays are timer jitter: Windows timers have a resolution of 16 ms. */
+/** Delays up to this length are ignored as timer jitter. Windows timers have a resolution of 16 ms. */
 const JITTER_MS = 20;
 
-/** The minimum time between two similar warnings. The health report also includes a delay for this long. */
+/**
+ * The minimum time between two similar warnings. It is also how long a detected delay stays in the health
+ * report.
+ */
 const QUIET_MS = 60_000;
 
 /**
  * Detects event loop delay that threatens a lease: one long block, or many slow turns.
  *
- * A timer samples the loop five times per election timeout. When the timer fires late, the following turns
- * are timed as well, because the two kinds of delay need very different timeouts.
+ * A timer samples the loop five times per election timeout. When the timer fires late, the monitor also times
+ * the next event loop turns, to tell the two kinds of delay apart. They call for very different election
+ * timeouts.
  */
 export class EventLoopMonitor {
   readonly #clock: Clock;
@@ -78,8 +82,8 @@ export class EventLoopMonitor {
     const { leaderTimeoutMs, heartbeatMs } = this.#timing;
     const longestMs = Math.max(...turns);
     const typicalMs = (sum(turns) - longestMs) / Math.max(1, turns.length - 1);
-    // Assume the worst case: the event loop became blocked a whole sampling interval before the timer was
-    // due, and just before a heartbeat.
+    // Assume the worst case in two ways. The block began a whole sampling interval before the timer was due,
+    // and a heartbeat was just about to be sent.
     const blockMs = longestMs + this.#intervalMs;
     const isBlocked = longestMs > JITTER_MS && blockMs >= leaseMs(this.#timing) - heartbeatMs;
     const renewalMs = TURNS_PER_RENEWAL * typicalMs;

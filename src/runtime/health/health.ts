@@ -24,8 +24,8 @@ export function stoppedHealth(ip: string): Health {
 }
 
 /**
- * Removes the messages of job errors from a reply. They may contain credentials, and state and metrics can be
- * read over the network without the secret.
+ * Removes job error messages from a reply, because they may contain credentials. Clients can read state and
+ * metrics replies over the network without the secret.
  */
 export function redactJobErrors<Reply extends { readonly health: Health }>(reply: Reply): Reply {
   const jobFaults = reply.health.jobFaults.map((fault) => ({
@@ -84,7 +84,7 @@ function assessAsLeader(input: HealthInput): Assessment {
 }
 
 /**
- * Whether the leader should report a peer as missing. One lost heartbeat is not enough, unless the peer has
+ * Whether the leader should report a peer as missing. A single lost heartbeat counts only if the peer has
  * never replied to this leader.
  */
 function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: HealthInput): boolean {

@@ -5,7 +5,7 @@ export interface LogFields {
   /** The id of the node, host or replica that logs. */
   readonly node: string;
   readonly event: 'makeLeader' | 'leaderLost' | 'schedule' | 'warning' | 'error';
-  /** The group that the entry is about; only on a host. */
+  /** The group that the log entry is about. Only a host sets this field. */
   readonly group?: string;
   /** The schedule that was registered. */
   readonly schedule?: string;
@@ -35,7 +35,10 @@ export interface MessageLogger {
   error(message: string, stack?: string): unknown;
 }
 
-/** `Options`, with a `logger` that may also be a `MessageLogger`. The constructors accept this type. */
+/**
+ * The options type that the constructors accept. It equals `Options`, except that `logger` may also be a
+ * `MessageLogger`.
+ */
 export type WithAnyLogger<Options> = Omit<Options, 'logger'> & {
   /** pino, `console`, or the `Logger` of NestJS. */
   readonly logger?: Logger | MessageLogger | undefined;

@@ -6,7 +6,7 @@ import type { VotingStatus } from '../../wire/voting-status.js';
 import type { PollResult } from './peer-poller.js';
 import { REJOIN_STEPS } from './warnings.js';
 
-/** Why a member that responds cannot vote. */
+/** The reason why a member cannot vote, even though it is reachable. */
 export type NoVoteReason = 'emptyStore' | 'lostData' | 'groupNotOpen';
 
 /** What this process knows about one member. The member may be this process. */
@@ -79,8 +79,9 @@ function findMismatch(
     ({ ip, observer }) => observer && voters.some((voter) => isSameNodeId(voter.ip, ip)),
   );
   if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
-  // Keep reporting `UNKNOWN_PEER` from a peer that cannot vote, although its configuration matches. A node
-  // that founded a second cluster and then left it rejects requests even from the nodes in its member list.
+  // If the peer cannot vote, keep its earlier `UNKNOWN_PEER` error even though the member lists match. The
+  // peer may have founded a second cluster and then left it. Such a peer rejects requests even from the nodes
+  // that it lists.
   if (votes === false && peer.problem?.code === 'UNKNOWN_PEER') return peer.problem;
   // Keep reporting these rejections, because a peer can reply to a poll and still reject election requests.
   return peer.problem?.code === 'UNSUPPORTED' || peer.problem?.code === 'DUPLICATE_PEER'
@@ -134,8 +135,8 @@ export function describeMissing(peer: MemberStatus, viewpoint: Viewpoint): strin
 }
 
 /**
- * Explains that a peer does not list this node. The advice depends on whether the registry holds data. Once
- * it does, the `members` option no longer changes the member list.
+ * Explains that a peer does not list this node. The advice depends on whether the registry holds data,
+ * because the `members` option cannot change the member list of a registry with data.
  */
 function describeUnlisted({ ip, revision }: MemberStatus, detail: string, { self, role }: Viewpoint): string {
   const cause = `${ip} does not list this node as a member`;
@@ -147,7 +148,7 @@ function describeUnlisted({ ip, revision }: MemberStatus, detail: string, { self
   return `${cause} (${detail}). ${ifRemoved}If ${ip} is new or has lost its store, ${REJOIN_STEPS}`;
 }
 
-/** The local time of day, with the date if it is more than 12 hours ago. */
+/** Formats `ms` as a local time of day. The date is included if the time is more than 12 hours ago. */
 function formatTime(ms: number, now: number): string {
   const pad = (value: number): string => String(value).padStart(2, '0');
   const at = new Date(ms);

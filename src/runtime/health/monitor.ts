@@ -24,7 +24,7 @@ export interface Monitored {
   readonly kind: 'node' | 'nacos' | 'host';
   readonly members: () => readonly Required<Member>[];
   readonly hasRegistry?: boolean;
-  /** If the cluster may be new, the voters that the first election is waiting for. */
+  /** The voters that the first election is waiting for. This applies only to a cluster that may be new. */
   readonly awaited: () => readonly AwaitedVoter[];
   readonly health: () => Health;
   readonly warn: (warning: RaftWarning) => void;
@@ -64,10 +64,10 @@ export class HealthMonitor {
   }
 
   /**
-   * Call this once the transport is running.
+   * Starts the health checks. Call this after the transport has started.
    *
-   * @param promisedMs the longest stored duration for which this node promised a leader not to vote for
-   *   another node. The startup wait lasts at least this long
+   * @param promisedMs the duration of the longest promise in the store. A node promises its leader not to
+   *   vote for another node during that time. The startup wait lasts at least this long
    */
   start(promisedMs: number): void {
     const { clock, timing } = this.#options;

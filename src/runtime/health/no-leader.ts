@@ -6,8 +6,8 @@ const DIAGNOSE_AFTER = 2;
 const WARN_AFTER = 5;
 
 /**
- * How long a node with an empty store waits for its peers' replies before it warns, in election timeouts. The
- * node queries its peers one election timeout after it starts.
+ * How many election timeouts a node with an empty store waits for its peers' replies before it emits a
+ * warning. The node queries its peers one election timeout after it starts.
  */
 const FIRST_START_GRACE = 0.25;
 

@@ -11,9 +11,9 @@ export type PollResult =
   | { readonly status: null; readonly problem: PeerProblem };
 
 /**
- * Asks peers for their state while an election is overdue. Election traffic alone cannot explain the delay: a
- * denied vote carries no reason, and observers, witnesses and nodes that lost their store send no requests.
- * The core never sees these replies.
+ * Asks peers for their state while an election is overdue. Election traffic alone cannot explain the delay. A
+ * denied vote carries no reason, and some nodes send no requests at all (observers, witnesses and nodes that
+ * lost their store). The core never sees these replies.
  */
 export class PeerPoller {
   readonly #clock: Clock;

@@ -10,7 +10,7 @@ const ADVICE: Readonly<Partial<Record<string, string>>> = {
   STORE_FAILED: 'check the disk and restart the process; the node has stopped',
 } satisfies Partial<Record<RaftErrorCode, string>>;
 
-/** Warnings that go to listeners and the logger only. */
+/** The warnings that are never printed to stderr. They go only to listeners and the logger. */
 const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
   'EMPTY_STORE',
   'LARGE_REGISTRY',
@@ -26,7 +26,7 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
  */
 const MAX_PRINTED_PER_CODE = 100;
 
-/** Prints errors and warnings that have no listener, once per cause. */
+/** Prints errors and warnings that have no listener. Each cause is printed only one time. */
 export class StderrFallback {
   readonly #ip: string;
   readonly #printed = new Map<string, Set<string>>();

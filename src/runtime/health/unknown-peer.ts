@@ -9,14 +9,15 @@ import { REJOIN_STEPS } from './warnings.js';
 const MAX_REPORTED = 20;
 
 /**
- * A member that was just added is briefly unknown to some nodes, so the first rejections are not reported.
+ * How many requests from one sender must be rejected before the warning is emitted. The first rejections are
+ * not reported, because a member that was just added is briefly unknown to some nodes.
  */
 const WARN_AT_REJECTION = 3;
 
 const IF_WIPED = `If this node belonged to that cluster and has lost its store, ${REJOIN_STEPS}`;
 
 /**
- * Warns once about each sender that is not a member. The warning shows the sender's member list and this
+ * Emits one warning for each sender that is not a member. The warning shows the sender's member list and this
  * node's member list.
  */
 export class UnknownPeerDetector {
@@ -40,7 +41,7 @@ export class UnknownPeerDetector {
     );
   }
 
-  /** Reports a rejected heartbeat from one of this node's observers. */
+  /** Reports a heartbeat that was rejected because its sender is an observer in this node's member list. */
   onForeignLeader(sender: string): void {
     if (this.#isDue(sender))
       this.#warn(

@@ -9,7 +9,8 @@ export interface RaftWarning {
    * - `JOB_NOT_AWAITED`: a handover was requested from a job's async context, so it did not wait for that
    *   job. The job then kept running.
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
-   *   aborted signal. A follower warns too if that job is a scheduled run.
+   *   aborted signal. A follower also emits this warning if the job that ignores its signal is a scheduled
+   *   run.
    * - `LARGE_RECORD`: too many schedules share one record, and every run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
    * - `LEARNING`: this node has an empty store but the cluster holds data, so the node cannot vote until it
@@ -116,8 +117,8 @@ export function learningText(ip: string, readmit: boolean): string {
 }
 
 /**
- * The operator's steps for returning a node to its cluster, if the node's member list contains only itself
- * and the cluster has since grown.
+ * Tells an operator how to return a node to its cluster. The steps apply to a node that lists only itself as
+ * a member, although its cluster has grown.
  */
 export const REJOIN_STEPS: string = "stop it, move its store's files aside, and start it with `members: []`";
 

@@ -15,8 +15,8 @@ export interface FailedJob {
 }
 
 /**
- * The jobs that threw without `retry`. Each job is reported as a fault until the application registers the
- * job again or aborts the job's signal.
+ * The jobs that threw without `retry`. Each of these jobs is reported as a fault until the application
+ * registers the job again or aborts the job's signal.
  */
 export class FailedJobs {
   #jobs: FailedJob[] = [];
@@ -67,5 +67,5 @@ function isSameCode(a: JobFunction, b: JobFunction): boolean {
   return source === String(b) && (a.name === b.name || !source.includes('[native code]'));
 }
 
-/** Exposes a node's `JobRunner.hasFailedJob` to the replica that wraps the node. */
+/** Lets a replica read `JobRunner.hasFailedJob` from the node that it wraps. */
 export const HAS_FAILED_JOB: HiddenGetter<boolean> = new HiddenGetter('has failed job');

@@ -55,8 +55,8 @@ export class Handover {
   }
 
   /**
-   * Waits for the jobs. Even if `handoverMs` is very short, a schedule gets one heartbeat interval to record
-   * that a handover interrupted its run. Otherwise the interrupted run would count as a crash.
+   * Waits for the jobs. A schedule must record that the handover interrupted its run, or the run would count
+   * as a crash. Schedules therefore get one heartbeat interval to do so, even if `handoverMs` is shorter.
    */
   async #drain(running: RunningJobs, owner: HandoverOwner): Promise<void> {
     const { handoverMs, timing } = this.#options;
@@ -68,7 +68,8 @@ export class Handover {
     const { ip, clock, handoverMs } = this.#options;
     if (handoverMs === 0) return;
     if (!running.isDrained) {
-      // Warn about an exit only on the real clock, because a simulation may abandon its nodes at any point.
+      // Enable the exit warning only when the real clock is in use, because a simulation may abandon its
+      // nodes at any point.
       const cancelExitWarning = clock === systemClock ? warnOnExit(owner.label?.() ?? ip) : null;
       const isDrained = await running.drain(handoverMs);
       cancelExitWarning?.();

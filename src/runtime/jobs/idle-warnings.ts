@@ -15,8 +15,8 @@ export class IdleWarnings {
   readonly #options: JobRunnerOptions;
   readonly #failed: FailedJobs;
   /**
-   * A hung job is not reported until `handoverMs` after the election. The cause of the hang, such as a
-   * database outage, often ends just before the election.
+   * The time until which hung jobs are not reported: `handoverMs` after this node's election. The cause of a
+   * hang, such as a database outage, often ends just before the election, so the job may be about to finish.
    */
   readonly #graceUntil: number;
   readonly #quietUntil = new WeakMap<JobFault, number>();

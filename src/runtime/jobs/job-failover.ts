@@ -2,8 +2,8 @@ import { Turns } from './turns.js';
 import type { Election, JobOwner, JobRunnerOptions } from './types.js';
 
 /**
- * Sets the cooldown between failovers. The cooldown is this factor times the duration of the last failover,
- * during which the other jobs were interrupted.
+ * Sets the cooldown between failovers. A failover interrupts the healthy jobs too, so the cooldown is the
+ * duration of the last failover multiplied by this factor.
  */
 const COOLDOWN_FACTOR = 40;
 
@@ -11,8 +11,8 @@ const COOLDOWN_FACTOR = 40;
 const MAX_COOLDOWN = 60;
 
 /**
- * The initial interval between failovers for a failed job without `retry`, in election timeouts. The interval
- * doubles after each failover.
+ * After a job without `retry` has failed, failovers are initially at least this many election timeouts apart.
+ * The interval doubles after each failover.
  */
 const FIRST_REPEAT = 20;
 
@@ -21,8 +21,8 @@ const MAX_RECENT_LEADERS = 32;
 
 /**
  * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether the cause of a
- * failure is local, so every node gets a turn at running the job. Once a job with `retry` has failed
- * everywhere, leadership stays put, so that the other jobs can finish their work.
+ * failure is local, so every node gets a turn at running the job. After a job with `retry` has failed on
+ * every node, leadership stops moving, so that the other jobs can finish their work.
  */
 export class JobFailover {
   readonly turns: Turns;
@@ -63,7 +63,10 @@ export class JobFailover {
     return election.liveSuccessors().some((ip) => this.#deservesTurn(ip)) && this.#begin();
   }
 
-  /** Like `tryBegin`, but for a node that is the leader again after its job failed without `retry`. */
+  /**
+   * Decides whether to hand over leadership again, when this node is re-elected after a job without `retry`
+   * has failed. If this returns true, the caller must hand over.
+   */
   tryRepeat(election: Election): boolean {
     const { clock, timing } = this.#options;
     const now = clock.now();
@@ -104,8 +107,8 @@ export class JobFailover {
   }
 
   /**
-   * Returns the live peer that was the leader least recently. With the core's default successor, leadership
-   * could bounce between two broken nodes and never reach a healthy third node.
+   * Returns the live peer that has gone the longest without being the leader. With the core's default
+   * successor, leadership could bounce between two broken nodes and never reach a healthy third node.
    */
   #successor(election: Election): string | undefined {
     const rank = (ip: string): number =>

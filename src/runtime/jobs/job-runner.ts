@@ -145,8 +145,8 @@ export class JobRunner {
   }
 
   /**
-   * A counter that changes when the owner begins to stop or to leave its group. Every call that was made
-   * before the counter changed is going to end.
+   * A counter that changes when the owner begins to stop or to leave its group. A change means that all
+   * earlier calls, such as `whileLeader`, are going to end.
    */
   get generation(): number {
     return this.#cancellations + this.#stops;
@@ -163,7 +163,7 @@ export class JobRunner {
     if (this.#state.name === 'failed') this.#enter({ name: 'following' });
   }
 
-  /** A leader has been elected: the owner or a peer. */
+  /** Handles the election of a leader, which may be the owner or a peer. */
   onLeader(leader: PeerSnapshot): void {
     this.#failover.onLeader(leader.ip);
     if (leader.ip === this.#options.ip) this.#onElected(leader.term);
@@ -224,8 +224,9 @@ export class JobRunner {
   }
 
   #onElected(term: number): void {
-    // If this node is re-elected before its transfer request is answered, the handover is over. However, a
-    // handover that is still waiting for jobs continues, and then transfers the leadership of the new term.
+    // If this node is re-elected before its transfer request is answered, the handover is over. If the
+    // handover is still waiting for jobs, it continues instead, and later transfers leadership in the new
+    // term.
     if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
     if (!this.#owner.isLeader()) return;
     const leadership = new Leadership(term, () => this.#owner.isLeader());
@@ -274,8 +275,8 @@ export class JobRunner {
   // ---- Calls of the application
 
   /**
-   * Wraps a call that waits for the jobs to end, such as `stop()`. If a job makes the call, the call does not
-   * wait for that job, which would deadlock.
+   * Wraps a call that waits for the jobs to end, such as `stop()`. If a job makes the call, the call skips
+   * that job, because waiting for it would deadlock.
    */
   exemptCaller<T>(call: Promise<T>): Promise<T> {
     return this.#running.exemptCaller(call);
@@ -291,7 +292,7 @@ export class JobRunner {
     return this.#leaderWaiters.next(signal);
   }
 
-  /** Resolves as soon as the owner is the leader. @throws RaftError like `nextLeader` */
+  /** Resolves as soon as the owner is the leader. @throws RaftError with the same codes as `nextLeader` */
   async elect(signal?: AbortSignal): Promise<LeaderContext> {
     if (this.#owner.pendingStart() !== null) await this.#nextStart(signal);
     this.#failed.onOtherWork();
@@ -399,7 +400,7 @@ export class JobRunner {
   // ---- Supervision
 
   /**
-   * Checks the lease and the jobs of a leader. The check has its own timer, so that no save or message can
+   * Checks the leader's lease and its jobs. The check has its own timer, so that no save or message can
    * delay aborting the jobs when the lease expires.
    */
   #supervise(): void {

@@ -12,9 +12,9 @@ const MIN_BACKOFF = 2;
 const MAX_BACKOFF = 20;
 
 /**
- * The fault of a failed `retry` job expires after this many backoff periods. A follower does not run the job,
- * so it cannot clear the fault by retrying. Without the expiry, load balancing would never move the group
- * back to that follower.
+ * The fault of a failed `retry` job expires after this many backoff periods. A node that has become a
+ * follower does not run the job, so the node cannot clear the fault by retrying. Without the expiry, load
+ * balancing would never move the group back to that follower.
  */
 const FAULT_LIFETIME = 10;
 
@@ -36,7 +36,7 @@ type JobState =
 export interface JobHooks extends TaskHooks {
   /** The job has thrown and will be retried. See `Turns.onFailure`. */
   onRetry(afterMs: number, isFirst: boolean): void;
-  /** The job has thrown and will not be retried. `run` rejects once the returned promise resolves. */
+  /** The job has thrown and will not be retried. `run` rejects after the returned promise resolves. */
   onFailure(cause: unknown): Promise<void>;
   emitError(error: RaftError): void;
 }
@@ -71,8 +71,8 @@ export class Job implements Task {
    * the async context of the `whileLeader` call.
    */
   async run(): Promise<void> {
-    // Listen on a derived signal: Node warns about more than ten listeners, and many jobs may share one
-    // signal.
+    // Listen on a derived signal, because many jobs may share the caller's signal, and Node warns when a
+    // signal has more than ten listeners.
     const cancelled = this.#callerSignal && AbortSignal.any([this.#callerSignal]);
     const close = (): void => this.close();
     cancelled?.addEventListener('abort', close);
@@ -107,8 +107,8 @@ export class Job implements Task {
   }
 
   /**
-   * Returns the fault that keeps this job from running, or null. A job that is still finishing its last step
-   * is not a fault.
+   * Returns the fault that keeps this job from running, or null. A job that is merely finishing its last step
+   * has no fault.
    */
   fault(isLeader: boolean): JobFault | null {
     const state = this.#state;

@@ -4,8 +4,8 @@ import type { Clock } from '../clock.js';
 /** One invocation of a job function. */
 interface Invocation {
   /**
-   * How many `stop()`, `resign()` and similar calls the job has pending. While such a call is pending, a
-   * handover that waited for the job would deadlock.
+   * The number of pending calls from this job that need a handover, such as `stop()` or `resign()`. While
+   * such a call is pending, the handover must not wait for the job, or the two would deadlock.
    */
   handoverCalls: number;
   /**
@@ -25,8 +25,9 @@ const callers = createContextStorage<readonly Invocation[]>();
 const runningInProcess = new Set<Invocation>();
 
 /**
- * Calls `call` as if from outside any job, so that a `stop()`, `resign()`, `leave()` or `removePeer()` in it
- * waits for every job: `await outsideJob(() => raft.stop())`.
+ * Runs the function `call` outside the async context of any job. If the function calls `stop()`, `resign()`,
+ * `leave()` or `removePeer()`, that method waits for every job. Example:
+ * `await outsideJob(() => raft.stop())`.
  *
  * Use it in code that can inherit a job's async context without being part of the job, such as an
  * `unhandledRejection` handler or a server that the job opened. If the job itself awaits such a call, the
@@ -71,8 +72,8 @@ export class RunningJobs {
       await (callers === null ? work() : callers.run([...callersAmong(runningInProcess), invocation], work));
     } finally {
       runningInProcess.delete(invocation);
-      // Disable the storage when no job runs. Before Node 24, an enabled storage slows down every promise in
-      // the process.
+      // Disable the `AsyncLocalStorage` when no job is running. Before Node 24, an enabled
+      // `AsyncLocalStorage` slows down every promise in the process.
       if (runningInProcess.size === 0) callers?.disable();
       this.#running.delete(invocation);
       this.#notify();
@@ -93,7 +94,7 @@ export class RunningJobs {
   }
 
   /**
-   * Until `call` settles, `drain` does not wait for the calling job or the jobs that enclose it. This also
+   * Tells `drain` to ignore the calling job, and the jobs that enclose it, until `call` settles. This also
    * applies to a `drain` that is already in progress.
    */
   exemptCaller<T>(call: Promise<T>): Promise<T> {

@@ -1,11 +1,11 @@
 import type { Timing } from '../../core/timing.js';
 
-/** A run counts as successful once it has lasted for this many election timeouts. */
+/** A run counts as successful after it has lasted for this many election timeouts. */
 const GOOD_RUN = 20;
 
 /**
- * After a failure, a run must also last twice as long as the failed run to count as successful. This constant
- * caps the required duration.
+ * The longest time that a run may need to last to count as successful after a failure. Below this cap, the
+ * run must last twice as long as the failed run did.
  */
 const MAX_SLOW_FAILURE_MS = 600_000;
 
@@ -38,8 +38,8 @@ export class Turns {
   }
 
   /**
-   * Records that a new leader has had its turn in this round. A new round begins if the previous leader was a
-   * peer that led long enough to have run the job successfully.
+   * Records that a new leader has had its turn in this round. If the previous leader was a peer, and led for
+   * long enough that the job must have succeeded, a new round begins.
    */
   onLeader(ip: string, now: number): void {
     const previous = this.#current;

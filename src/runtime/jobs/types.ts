@@ -49,7 +49,7 @@ export interface Election {
   holdsLease(): boolean;
   /** Whether this node is the leader and has a voter that it could transfer leadership to. */
   canTransfer(): boolean;
-  /** The voters that could take over and are responding, best first. */
+  /** Returns the responsive voters that could become the next leader, with the best candidate first. */
   liveSuccessors(): readonly string[];
   /** Gives up leadership without waiting for jobs, preferably to `to`. */
   transfer(to?: string): Promise<unknown>;
@@ -62,7 +62,7 @@ export interface Election {
 
 /** The node or group that a `JobRunner` belongs to. */
 export interface JobOwner {
-  /** The owner's name in messages. It defaults to the node id. */
+  /** Returns the owner's name for use in messages. The name defaults to the node id. */
   label?(): string;
   /** Returns null while the owner is stopped. */
   election(): Election | null;
@@ -74,7 +74,7 @@ export interface JobOwner {
   leaseLeftMs(): number;
   /**
    * Returns the waiters for a start that was requested but has not begun, or null. Calls such as
-   * `whileLeader` use the waiters to wait until the start begins.
+   * `whileLeader` wait on this object until the start begins.
    */
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` is known to have a job fault. */
@@ -110,7 +110,7 @@ export interface Task {
 export interface TaskHooks {
   readonly options: JobRunnerOptions;
   readonly running: RunningJobs;
-  /** The current leadership, if the lease is valid right now. */
+  /** Returns the current leadership if the lease is valid right now, and otherwise null. */
   leadership(): LeaderContext | null;
   /** Whether the node or group has started. */
   isRunning(): boolean;

@@ -5,7 +5,7 @@ import type { RaftStore, Stored } from './store.js';
 
 /**
  * A store that lasts only as long as this object. After a process restart the node has lost its term and
- * vote, so it must learn its peers' terms before it can vote again (protocol, section 3, empty store).
+ * vote, so it must learn its peers' terms before it can vote again (see "Empty store" in protocol.md).
  */
 export class MemoryStore implements RaftStore {
   readonly durable = false;

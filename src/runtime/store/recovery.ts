@@ -7,7 +7,8 @@ import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/m
 
 /**
  * An upper bound on the changes that this store may have missed: ten thousand per second for three years.
- * Recovery adds this number to a counter if the wall clock is not ahead of the counter.
+ * Recovery normally raises a counter to the wall clock time. If the counter has already reached that value,
+ * recovery adds this number instead.
  */
 const MISSED = 2 ** 40;
 
@@ -19,8 +20,8 @@ export interface Recovery {
 }
 
 /**
- * Makes `ip` the only member after a permanent loss of quorum (section 4). All its data is treated as
- * committed, because any of it may have been acknowledged.
+ * Makes `ip` the only member after a permanent loss of quorum (see "Recovery from quorum loss" in
+ * protocol.md). All its data is treated as committed, because any of it may have been acknowledged.
  *
  * The term, revision and timestamps are raised above any value that a lost node or an earlier recovery could
  * have used. The new values come from the wall clock. That is high enough, because no cluster sustains an
@@ -58,7 +59,7 @@ function rewritten(ip: string, term: number, now: number, data: StoredData): Bas
   return { revision, stampFloor: beyond(stampFloor, now), datums: all };
 }
 
-/** A member list with only `ip`, as a voter that is eligible to lead. */
+/** Returns a member list whose only member is `ip`, as a voter that is eligible to lead. */
 function alone(ip: string, list?: StoredDatum): Omit<StoredDatum, 'revision'> {
   const { value = '[]', timestamp = 0 } = list ?? {};
   const priority = findMember(decodeMembers(value), ip)?.priority ?? 1;

@@ -97,14 +97,17 @@ export class RegistryState {
     return (await copyIncrementally({ base: this.#base, tail: this.#tail }, turn)).stored;
   }
 
-  /** @throws RaftError `INTERNAL` if `changes` would remove committed batches, or leave a gap */
+  /**
+   * Validates `changes`.
+   * @throws RaftError `INTERNAL` if they would remove committed batches or leave a gap in the log
+   */
   check(changes: DataChanges): void {
     checkChanges(changes, this.#committedSeq, this.#lastSeq);
   }
 
   /**
-   * Applies changes that have passed `check`. Returns a new instance if they replace the snapshot, otherwise
-   * `this`.
+   * Applies changes that have passed `check`. Returns a new instance if the changes replace the snapshot, and
+   * otherwise returns `this`.
    */
   change({ base, cutFrom, append = [] }: OwnChanges): RegistryState {
     const data = base === undefined ? this : new RegistryState(base);
@@ -113,7 +116,10 @@ export class RegistryState {
     return data;
   }
 
-  /** Applies the log up to `seq` to the snapshot. After `freeze`, the work is deferred until `thaw`. */
+  /**
+   * Updates the snapshot with the log's batches up to `seq`. After `freeze`, the work is deferred until
+   * `thaw`.
+   */
   fold(seq: number): void {
     this.#committedSeq = Math.max(this.#committedSeq, Math.min(seq, this.#lastSeq));
     if (this.#isFrozen) return;
