@@ -1,4 +1,4 @@
-// Runs under Jest, in a project that has installed the packed package.
+// Runs under Jest, in a project that has installed the raftbeat tarball.
 const { mkdtempSync } = require('node:fs');
 const { setTimeout: sleep } = require('node:timers/promises');
 const { MemoryNetwork, RaftNode } = require('raftbeat');
@@ -9,7 +9,7 @@ const { simulate } = require('raftbeat/testing');
 jest.setTimeout(60_000);
 afterEach(() => jest.useRealTimers());
 
-test('a node from fromEnv() aborts its job on stop() without an error, and keeps its data across a restart', async () => {
+test('a node created by fromEnv() aborts its job cleanly on stop(), and keeps its data across a restart', async () => {
   process.env.RAFTBEAT_DATA_DIR = mkdtempSync('data-');
   const errors = [];
   const raft = fromEnv({ registry: true })

@@ -43,7 +43,7 @@ test('the unit tests that the Nest CLI generates still pass with RaftModule', as
   expect(await project.exec('npm', 'test')).toMatch(/Tests: +1 passed, 1 total/);
 });
 
-test('the generated e2e test passes in two parallel suites, and leaves no data directory', async () => {
+test('the e2e test that the Nest CLI generates passes in two parallel suites, and leaves no data directory', async () => {
   project.write('test/copy.e2e-spec.ts', project.read('test/app.e2e-spec.ts'));
   const output = await project.exec('npm', 'run', 'test:e2e', '--', '--maxWorkers=2');
   expect(output).toMatch(/Tests: +2 passed, 2 total/);
@@ -56,7 +56,7 @@ test('Jest finds no open handles after the e2e test', async () => {
   expect(output).not.toContain('open handle');
 });
 
-test("the built service logs through Nest's Logger, and hands its schedule over to another instance on SIGTERM", async () => {
+test("the built NestJS service logs through Nest's Logger, and hands its schedule over to another instance on SIGTERM", async () => {
   await project.exec('npm', 'run', 'build');
   const instances = await project.startCluster([process.execPath, 'dist/main.js'], {
     JEST_WORKER_ID: '1',

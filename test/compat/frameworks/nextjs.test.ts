@@ -47,7 +47,7 @@ test.each([
   },
 );
 
-test('the server exits with the reason if the node cannot start', async () => {
+test('if the node cannot start, the Next.js server prints the reason and exits', async () => {
   const [first] = await project.startCluster(NEXT_START, { RAFTBEAT_MEMBERS: '' });
   expect(await first!.run.ends()).toBe(1);
   expect(first!.run.output).toContain('RAFTBEAT_MEMBERS is required');

@@ -53,7 +53,7 @@ export class Project {
     return stdout + stderr;
   }
 
-  /** Installs the packed package, and `packages` from the npm registry. */
+  /** Installs the raftbeat tarball, and also installs `packages` from the npm registry. */
   async install(...packages: readonly string[]): Promise<void> {
     const tarball = await this.exec('npm', 'pack', ROOT, '--ignore-scripts', '--silent');
     await this.exec(

@@ -54,7 +54,7 @@ describe.each([
   });
 
   test.each(['SIGTERM', 'SIGKILL'] as const)(
-    "the README's program fails its job over to another node when the leader receives %s",
+    "the job in the README's program moves to another node when the leader receives %s",
     async (signal) => {
       const [leader, others] = await splitBy(await project.startCluster([...runtime, 'leader.mjs']), JOB);
       leader.run.signal(signal);

@@ -20,8 +20,8 @@ async function run(cwd: string, command: string, ...args: string[]): Promise<str
 }
 
 /**
- * On Windows, `npm` is a batch file that only a shell can start. This function therefore prefers the npm
- * script file that is running the tests.
+ * On Windows, `npm` is a batch file that only a shell can start. This function therefore runs npm's
+ * JavaScript entry point directly if the tests were started through npm.
  */
 function npm(cwd: string, ...args: string[]): Promise<string> {
   const script = process.env['npm_execpath'];

@@ -19,7 +19,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
  * reordered.
  */
 const DISKS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
-/** A build of raftbeat to use instead of these sources. */
+/** An optional build of raftbeat to test instead of the source code in this repository. */
 const { RAFTBEAT_DIST = '' } = process.env;
 
 /** A cluster of raftbeat nodes and emulated Nacos peers, each with its own process and store. */

@@ -1,7 +1,7 @@
 /**
  * An emulated Nacos peer: `original.ts IP MEMBERS FILE`. It runs the model of Nacos from the trace replay
- * tests, and adds Nacos's HTTP API (with Tomcat's 8 KB header limit), lock and storage. Its clock runs at ten
- * times normal speed.
+ * tests. On top of the model, it emulates Nacos's write lock, storage and HTTP API, including Tomcat's 8 KB
+ * header limit. Its clock runs at ten times normal speed.
  */
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { createServer, type IncomingMessage } from 'node:http';
@@ -22,7 +22,7 @@ const PUBLISH_TIMEOUT_MS = 5_000;
 /** Tomcat uses a thread per request, so requests within this window may be reordered. */
 const THREADS_MS = 20;
 
-/** The disk holds one line for each change of a datum or of the term. */
+/** A line of the peer's storage file. Each line records one change to a datum or to the term. */
 type Line = {
   readonly key: string;
   readonly timestamp: number;

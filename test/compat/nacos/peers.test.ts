@@ -2,7 +2,10 @@ import { expect, test } from 'vitest';
 import { type Kind, META, MixedCluster } from './cluster.js';
 import { Publishers } from './publishers.js';
 
-/** Each publish adds 100 to the term. An election adds 1, which a Nacos peer that was down may miss. */
+/**
+ * Each publish adds 100 to the term. An election adds only 1, and a Nacos peer can miss that increment while
+ * it is down.
+ */
 const TERM_STEP = 100;
 
 /** Returns realistically long keys. A request for 50 such keys exceeds Tomcat's URL limit. */
@@ -10,7 +13,7 @@ const longNames = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => META + `${at}-`.padEnd(120, 'long.name.'));
 
 test.each<Kind>(['raftbeat', 'original'])(
-  'loses no acknowledged write when the %s leader is killed under load and restarted',
+  'a mixed cluster loses no acknowledged write when its leader is killed under load and restarted (leader implementation: %s)',
   async (kind) => {
     await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
     await cluster.start(...cluster.ips);
@@ -54,7 +57,7 @@ test('an empty raftbeat node fetches 1,000 datums with long keys and can become 
   expect(await cluster.settled(keys)).toEqual(all);
 });
 
-test('rejects values that Nacos cannot parse, so that they do not block catch-up', async () => {
+test('a raftbeat leader rejects values that Nacos cannot parse, because they would prevent a Nacos peer from catching up', async () => {
   await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
   const [leader = '', joiner = ''] = cluster.ips;
   await cluster.start(...cluster.ips);

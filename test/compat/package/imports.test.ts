@@ -61,7 +61,7 @@ test('./broadcast imports no Node modules, so that it works in browsers', async 
   expect(outputFiles).toHaveLength(1);
 });
 
-test('a package that only some entry points need is an optional peer dependency', () => {
+test('every package that is needed by only some entry points is declared as an optional peer dependency', () => {
   const optional = Object.values(OPTIONAL).flat().sort();
   expect(Object.keys(peerDependencies).sort()).toEqual(optional);
   expect(peerDependenciesMeta).toEqual(
@@ -69,7 +69,7 @@ test('a package that only some entry points need is an optional peer dependency'
   );
 });
 
-test('typesVersions lists every subpath, because TypeScript 5 ignores exports under "module": "commonjs"', () => {
+test('`typesVersions` lists every subpath, because TypeScript 5 ignores `exports` under "module": "commonjs"', () => {
   const subpaths = entries.filter((name) => name !== '.');
   expect(typesVersions).toEqual({
     '*': Object.fromEntries(subpaths.map((name) => [name.slice('./'.length), [exports[name].types]])),

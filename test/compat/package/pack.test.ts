@@ -25,7 +25,7 @@ const ALLOWED = [
   /^dist\/cjs\/(?:[\w-]+\/)*[\w-]+(?:\.cjs|\.d\.cts)$/,
 ];
 
-test('the package contains only the build and the documents', () => {
+test('the package contains only the build output and the documentation', () => {
   expect(paths.filter((path) => !ALLOWED.some((pattern) => pattern.test(path)))).toEqual([]);
   for (const pattern of ALLOWED) expect(paths.some((path) => pattern.test(path))).toBe(true);
 });

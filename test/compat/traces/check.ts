@@ -17,8 +17,8 @@ export interface Report {
   explained: number;
   unexplained: number;
   /**
-   * The number of steps, among those counted in `identical` or `explained`, in which raftbeat saved a term or
-   * vote. Nacos does not save them (deviation D4).
+   * The number of `identical` or `explained` steps in which raftbeat saved a term or vote. Nacos does not
+   * make these saves (deviation D4).
    */
   saves: number;
   readonly byRule: Map<Rule, number>;
@@ -82,7 +82,7 @@ function judge(
   }
   const saves = ours.saved.length > 0;
   if (looksSame(ours, recorded)) return { kind: 'identical', saves };
-  // A rule explains a step if the model expects a different outcome without that rule.
+  // A deviation rule explains a step if turning that rule off changes the outcome that the model expects.
   const by = [...used].filter((rule) => {
     const other = lacking(rule);
     return typeof other === 'string' || !looksSame(outcome, other.outcome);
@@ -107,7 +107,7 @@ function unexplained(why: string, actual: Expectation | Outcome | string, expect
   return { kind: 'unexplained', why: `${why}\n  actual   ${outcome}\n  expected ${show(expected)}` };
 }
 
-/** Returns the result, or the message of a thrown error. */
+/** Calls `act` and returns its result. If `act` throws, returns the error message instead. */
 function attempt<T extends object>(act: () => T): T | string {
   try {
     return act();

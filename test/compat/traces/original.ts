@@ -32,17 +32,21 @@ const LEADER_TIMEOUT_MS = 15_000;
 export interface Expectation {
   readonly outcome: Outcome;
   /**
-   * The peers whose state this step requested. Each maps to the peer object that Nacos's reply callback
-   * captured.
+   * The peers whose state was requested during this step. Each key is a peer's ip, and its value is the peer
+   * object that Nacos's reply callback holds a reference to.
    */
   readonly asked: ReadonlyMap<string, WorldPeer>;
-  /** The peer objects that Nacos's reply callback for a datum fetch captured. */
+  /**
+   * If this step fetched datums, these are the peer objects that Nacos's reply callback holds references to.
+   */
   readonly beat: BeatParties | null;
   /** The deviations that applied during the step. */
   readonly used: ReadonlySet<Rule>;
 }
 
-/** Applies `step` to `world` in place, as Nacos would with the deviations in `rules`. */
+/**
+ * Applies `step` to `world` in place. The behavior is that of Nacos, modified by the deviations in `rules`.
+ */
 export function expect(world: World, step: Step, rules: ReadonlySet<Rule>): Expectation {
   return new Original(world, step, rules).run();
 }
@@ -136,8 +140,8 @@ class Original {
     const world = this.#world;
     switch (step.op) {
       case 'receivedVote':
-        // Reply with a copy. In a single-node cluster, the save that follows may make the node the leader
-        // (deviation D18), and the reply must show the state before that save.
+        // Reply with a copy, because the reply must show the state before the term and vote are saved. In a
+        // single-node cluster, that save may make the node the leader (deviation D18).
         return this.#input(() => ({ ...this.#receivedVote(step.in.remote) }));
       case 'receivedBeat':
         return this.#input(() => this.#receivedBeat(step.in.beat));
@@ -413,8 +417,8 @@ class Original {
   }
 
   /**
-   * Whether a peer voted for the local candidate in the candidate's current term. With deviation D2, only
-   * such votes count. The same applies to the candidate's own vote.
+   * Whether a peer voted for the local candidate in the candidate's current term. With deviation D2, no other
+   * votes count. The candidate's own vote must pass this check too.
    */
   #isVote({ term, voteFor }: PeerSnapshot): boolean {
     const self = this.#self;
@@ -436,8 +440,8 @@ class Original {
   }
 
   /**
-   * Returns the entry to store when a message describes the state of `peer`. With deviation D14, a node
-   * ignores such descriptions of itself.
+   * Returns the peer object to store after a message reports the state of `peer`. With deviation D14, a node
+   * ignores what messages report about its own state.
    */
   #heard(peer: WorldPeer): WorldPeer {
     const self = this.#self;
@@ -472,8 +476,8 @@ class Original {
   }
 
   /**
-   * Creates the local peer when it is not a member. Nacos gives this peer term 0. With deviation D4, the peer
-   * keeps the stored term.
+   * Creates a peer object for the local node when that node is not a member. Nacos gives this peer term 0.
+   * With deviation D4, the peer keeps the stored term.
    */
   #inventedPeer(): WorldPeer {
     return this.#startedPeer(this.#rule('D4') ? this.#world.localTerm : 0);

@@ -16,7 +16,7 @@ export interface Sent {
   readonly what: What;
   /** The peer in the request: a candidate, a leader, or the source of a change. */
   readonly peer: PeerSnapshot | null;
-  /** The part of the request that is about datums. */
+  /** The datum-related content of the request. */
   readonly about: unknown;
 }
 
@@ -33,9 +33,9 @@ export interface Outcome {
   /** The sent requests. They are sorted by target, because Nacos sends in hash order. */
   readonly sent: readonly Sent[];
   readonly datums: readonly Marked[];
-  /** The changes of stored datums: `write key timestamp` or `delete key`. */
+  /** The changes to stored datums, each in the form `write key timestamp` or `delete key`. */
   readonly stored: readonly string[];
-  /** The calls of datum listeners: `CHANGE key` or `DELETE key`. */
+  /** The calls to datum listeners, each in the form `CHANGE key` or `DELETE key`. */
   readonly notified: readonly string[];
   /** The saved states in order, each in the form `term voteFor`. */
   readonly saved: readonly string[];
@@ -46,7 +46,7 @@ export interface Outcome {
   readonly drawsLeft: number;
 }
 
-/** The recorded outcome of `step`. */
+/** Returns the recorded outcome of `step`. */
 export function recordedOutcome(step: Step): Outcome {
   return {
     result: recordedResult(step),
@@ -99,7 +99,7 @@ export function saveText({ term, voteFor }: { term: number; voteFor: string | nu
   return `${term} ${voteFor}`;
 }
 
-/** Returns the fields of a peer that are compared, in a fixed order. */
+/** Returns only the peer fields that take part in comparisons, in a fixed order. */
 export function clean(peer: Omit<PeerSnapshot, 'voteFor'> & { voteFor?: string | null }): PeerSnapshot {
   const { ip, state, term, voteFor = null, leaderDueMs, heartbeatDueMs } = peer;
   return { ip, state, term, voteFor, leaderDueMs, heartbeatDueMs };
@@ -188,7 +188,7 @@ function datumsOf({ datums = {} }: RecordedState): readonly Marked[] {
 }
 
 /**
- * Returns a step's recorded result. The 0 or 1 that a Nacos reply callback returns is dropped, because
+ * Returns a step's recorded result. Nacos's reply callbacks return 0 or 1. That value is dropped, because
  * raftbeat has no equivalent.
  */
 function recordedResult({ op, outcome }: Step): Result {

@@ -70,7 +70,7 @@ class Replay {
   readonly #saved: string[] = [];
   readonly #stored: string[] = [];
   readonly #notified: string[] = [];
-  /** The outcome of a local publish, once it completes. */
+  /** The outcome of a local publish. Null until the publish completes. */
   #written: NacosWrittenOutput | null = null;
 
   constructor(world: World, step: Step) {
@@ -151,8 +151,8 @@ class Replay {
   }
 
   /**
-   * Loads the local peer into the core. A peer that is not a member is treated as if it had just started. A
-   * leader is loaded as having voted for itself (deviation D2).
+   * Loads the local peer into the core. If the local peer is not a member, it is treated as if it had just
+   * started. If it is the leader, its vote is set to itself (deviation D2).
    */
   #loadSelf(): void {
     const { local, peers } = this.#world;
@@ -187,7 +187,7 @@ class Replay {
     const [leaderDueMs = 0, heartbeatDueMs = 0] = this.#ownDues;
     const draws = [leaderDueMs / TIMING.randomMs, heartbeatDueMs / TIMING.heartbeatMs];
     this.#random = () => draws.shift() ?? 0;
-    // The core starts when it receives its first input. This input has no other effect.
+    // The core starts when it receives its first input, so send an input that has no other effect.
     this.#core.disconnected(this.#world.local, this.#now);
   }
 
@@ -350,8 +350,9 @@ class Replay {
   }
 
   /**
-   * Returns the pending request whose reply a step delivers. A request for a remote peer's state is also
-   * marked as in flight in the core. raftbeat never requests its own state (deviation D14).
+   * Returns the pending request that the current step answers. If the request asks for a remote peer's state,
+   * this method also marks the request as in flight in the core. raftbeat never requests its own state
+   * (deviation D14).
    */
   #pending(request: number): Pending {
     const pending = this.#world.pending.get(request);

@@ -30,7 +30,7 @@ describe('replaying Nacos recordings', () => {
     expect(report.identical).toBeGreaterThan(report.explained);
   });
 
-  test('finds only documented deviations in all Nacos 1.2.1 recordings and in an eighth of the 1.3.2 recordings', (context) => {
+  test('finds no undocumented deviation in the full set of Nacos 1.2.1 recordings or in an eighth of the 1.3.2 recordings', (context) => {
     needsRecordings(context);
     const read = (name: string) => readScenarios(recordingsOf(name));
     const share = [...read('v1.3.2/election.jsonl.gz'), ...read('v1.3.2/datums.jsonl.gz')];
@@ -78,7 +78,7 @@ describe('the replay check', () => {
   });
 
   test.each([...ALL_RULES].filter((rule) => rule !== 'version'))(
-    'reports mismatches if deviation "%s" is removed from the model of Nacos, or is altered',
+    'reports mismatches if the model of Nacos omits or alters deviation "%s"',
     (rule) => {
       const report = check(scenarios);
       const explained = rule === 'D4' ? report.saves : (report.byRule.get(rule) ?? 0);
@@ -168,13 +168,13 @@ function withLocal({ after }: Step, fields: object): Step['after'] {
   return { ...after, peers: { ...after.peers, [local]: { ...after.peers[local], ...fields } as never } };
 }
 
-/** The model without one of its rules. */
+/** Returns a model of Nacos in which `rule` is turned off. */
 function lacking(rule: Rule): Model {
   return (world, step, rules) =>
     expectation(world, step, new Set([...rules].filter((other) => other !== rule)));
 }
 
-/** The model with an extra event wherever `rule` applies. */
+/** Returns a model of Nacos that expects an extra event wherever `rule` applies. */
 function altered(rule: Rule): Model {
   return (world, step, rules) => {
     const expected = expectation(world, step, rules);

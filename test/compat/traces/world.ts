@@ -9,9 +9,15 @@ export interface Pending {
   readonly what: What;
   /** The term of the request if it is a heartbeat, and otherwise 0. */
   readonly term: number;
-  /** For a request for a peer's state, the target's peer object at the time of the request. */
+  /**
+   * If the request asks for a peer's state, this is the object that represented that peer when the request
+   * was sent.
+   */
   readonly captured: WorldPeer | null;
-  /** The peer objects captured when a heartbeat triggered this fetch. */
+  /**
+   * If the request is a datum fetch, these are the sender and receiver of the heartbeat that triggered the
+   * fetch.
+   */
   readonly beat: BeatParties | null;
   /** Whether `target` has been removed from the cluster since the request was sent. */
   isForgotten: boolean;
@@ -55,7 +61,7 @@ export function firstWorld(scenario: Scenario): World {
   };
 }
 
-/** Converts a recorded state to new objects. */
+/** Builds new peer and datum objects from a recorded state. */
 export function loadState(state: RecordedState): Pick<World, 'peers' | 'leader' | 'datums'> {
   const peers = new Map<string, WorldPeer>();
   for (const [ip, fields] of Object.entries(state.peers)) peers.set(ip, clean({ ...fields, ip }));
@@ -70,8 +76,9 @@ export function loadState(state: RecordedState): Pick<World, 'peers' | 'leader' 
 }
 
 /**
- * Records the pending requests of `step`. `asked` holds the peer objects that requests for a peer's state
- * captured. `beat` holds the peer objects that datum fetches captured.
+ * Records the pending requests of `step`, along with the peer objects that their reply callbacks refer to.
+ * For requests that ask for a peer's state, those objects come from `asked`. For datum fetches, they come
+ * from `beat`.
  */
 export function filePending(
   world: World,
@@ -99,7 +106,7 @@ export function isBeingAsked(world: World, ip: string): boolean {
   );
 }
 
-/** Whether the peer object of a request's target is still the same object as when the request was sent. */
+/** Whether the request's target is still represented by the same peer object as when the request was sent. */
 export function isNewest(world: World, { target, captured, isForgotten }: Pending): boolean {
   return !isForgotten && captured !== null && world.peers.get(target) === captured;
 }

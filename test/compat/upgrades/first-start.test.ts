@@ -49,7 +49,7 @@ test('the classes that these tests use as the old version differ from the curren
 });
 
 describe.each(MIXES)('a new three-node cluster (node versions: %s)', (mix) => {
-  describe.each(STARTS)('whose nodes start after %d, %d and %d election timeouts', (...starts) => {
+  describe.each(STARTS)('whose nodes start with delays of %d, %d and %d election timeouts', (...starts) => {
     async function elect(registry: boolean) {
       const cluster = await VirtualCluster.create();
       const nodes = await startAll(cluster, mix, starts, (version, ip) =>

@@ -1,4 +1,4 @@
-/** A node of any version, with a file store and registry clients. */
+/** Runs a node of any raftbeat version, with a file store and registry clients. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';

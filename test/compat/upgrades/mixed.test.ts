@@ -20,7 +20,7 @@ afterAll(() => previous[Symbol.dispose]());
 const LIVENESS = ['L1', 'L3', 'HEALTH'] as const;
 /**
  * The checks that may fail with the previous version. `JOB` is included because that version can start job
- * steps without the lease. Upgraded nodes are not affected.
+ * steps without holding the lease. Upgraded nodes do not have this bug.
  */
 const allowed = ['JOB', ...LIVENESS] as const;
 
@@ -36,19 +36,19 @@ async function expectNoViolations(seeds: number, options: Omit<SimOptions, 'seed
   expect(elections).toBeGreaterThan(0);
 }
 
-describe('a mixed-version cluster keeps every invariant under faults when it consists of', () => {
-  test('previous and current nodes, with and without a registry', async () => {
+describe('under simulated faults, every invariant holds in a cluster that mixes', () => {
+  test('nodes of the previous and current versions, with and without a registry', async () => {
     expect(old.RaftNode).not.toBe(RaftNode);
     const nodes = inTurn(old.RaftNode, RaftNode);
     await expectNoViolations(3, { nodes, allowed });
     await expectNoViolations(2, { nodes, allowed, registry: true });
   });
 
-  test('previous and current hosts', async () => {
+  test('`RaftHost` instances of the previous and current versions', async () => {
     await expectNoViolations(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
   });
 
-  test('nodes and hosts of 0.3.0 and of this version', async () => {
+  test('version 0.3.0 and the current version, using either `RaftNode` or `RaftHost`', async () => {
     using release = new Previous('ae39967');
     const nodes = inTurn((await release.import<typeof import('raftbeat')>('.')).RaftNode, RaftNode);
     const hosts = inTurn((await release.import<typeof import('raftbeat/host')>('./host')).RaftHost, RaftHost);
@@ -57,7 +57,7 @@ describe('a mixed-version cluster keeps every invariant under faults when it con
     await expectNoViolations(4, { hosts, allowed: LIVENESS, groups: 2 });
   });
 
-  test('current nodes and a future version with unknown fields and request types', async () => {
+  test('the current version and a future version that sends unknown fields and request types', async () => {
     const rejections: Rejections = new Map();
     const nodes = inTurn(RaftNode, nextVersion(rejections));
     await expectNoViolations(2, { nodes });

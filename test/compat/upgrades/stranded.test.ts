@@ -72,9 +72,9 @@ async function removeDuringReadmission(cluster: VirtualCluster): Promise<Strande
 }
 
 /**
- * Strands a cluster by stopping and wiping its first leader. With a registry, the last node finishes joining
- * as soon as it receives a heartbeat, and the cluster is then not stranded. The network therefore drops all
- * heartbeats to the nodes in `unreached`.
+ * Strands a cluster by stopping and wiping its first leader. The network drops all heartbeats to the nodes in
+ * `unreached`. This is necessary with a registry: one heartbeat would let the last node finish joining, and
+ * the cluster would not be stranded.
  */
 async function firstLeaderStopsEarly(
   cluster: VirtualCluster,
@@ -179,7 +179,7 @@ async function expectWorking(cluster: VirtualCluster, { lists, registry, written
   await expectWrites();
 }
 
-describe('a cluster that an old release left leaderless after a node restarted during bootstrap', () => {
+describe('when a node restart during bootstrap has left a cluster leaderless on an old release, the cluster', () => {
   test('elects a leader after the upgrade', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     for (const ip of members) await start(ip);
@@ -193,7 +193,7 @@ describe('a cluster that an old release left leaderless after a node restarted d
     await expectWorking(cluster, stranded);
   });
 
-  test('can be recovered from the store of a learner, and that learner becomes the only member', async () => {
+  test('can be recovered by running `recover` on the store of a learner, and then adding the other nodes again', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     await recoverCluster(cluster.storeOf(B), B);
     for (const ip of members) await start(ip);

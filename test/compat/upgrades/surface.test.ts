@@ -26,7 +26,7 @@ describe.each(RECENT)('compared with release %s, this version', (version) => {
     expect(missing(before.names, now.names)).toEqual([]);
   });
 
-  test('adds no required field to an options type or an interface that users implement', () => {
+  test('adds no required field to the options types or to the interfaces that users implement', () => {
     expect(before.required).toContain('. RaftNodeOptions.ip');
     const ofKnownTypes = [...now.required].filter((name) => before.names.has(name.replace(/\.\w+$/, '')));
     expect(ofKnownTypes).toContain('. RaftNodeOptions.ip');

@@ -13,8 +13,8 @@ export interface Surface {
 }
 
 /**
- * The types whose objects users create themselves. Adding a required field to such a type would break their
- * code.
+ * Matches the types that users implement or pass as options. Adding a required field to such a type would
+ * break their code.
  */
 const WRITTEN_BY_USERS = /Options$|^(Transport|RaftStore|GroupStore|Member)$/;
 

@@ -104,7 +104,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     );
   });
 
-  test('rejects start() and pending requests if the broker does not confirm the subscription, and allows a later start()', async () => {
+  test('if the broker does not confirm the subscription, start() and pending requests fail, and start() can be retried', async () => {
     const proxy = await proxyTo(broker.address);
     const { transport, close } = await newClient(proxy.ip, `start-${clusters++}`);
     cleanups.push(async () => {
@@ -124,7 +124,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     );
   });
 
-  test('starts although the event loop is blocked for longer than the subscription timeout', async () => {
+  test('starts even if the event loop is blocked for longer than the subscription timeout', async () => {
     const { transport, close } = await newClient(broker.address, `blocked-${clusters++}`);
     cleanups.push(async () => {
       await transport.stop();
@@ -144,7 +144,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('reports a duplicate node id in both processes', async () => {
+  test('reports an error in both processes when two processes use the same node id', async () => {
     const cluster = `pair-${clusters++}`;
     const told = [0, 1].map(async () => {
       const { transport, close } = await newClient(broker.address, cluster);

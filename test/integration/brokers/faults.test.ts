@@ -56,7 +56,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     await expect(transport.start('a', answerPeer)).resolves.toBeUndefined();
   });
 
-  test('starts although the event loop is blocked while the startup probe is in flight', async () => {
+  test('starts even if the event loop is blocked while the startup probe is in flight', async () => {
     const { address } = await serverOf(REDIS);
     const client = clientOf(address);
     vi.spyOn(client, 'publish').mockImplementationOnce(async () => {
@@ -76,7 +76,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     expect(failed.mock.calls[0]?.[0].message).toContain('permanently closed');
   });
 
-  test('rejects a `client` that is connected to a Redis replica, and a `subscriber` that is connected to an unrelated server', async () => {
+  test('fails to start if `client` is connected to a Redis replica, or if `subscriber` is connected to a different server', async () => {
     const [primary, other] = [await serverOf(REDIS), await serverOf(REDIS)];
     const replica = await serverOf(REDIS, '--replicaof', '127.0.0.1', String(primary.port));
     const startOf = (client: Server, subscriber: Server) =>
@@ -86,7 +86,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
   });
 
   test.each(['replica', 'cluster'])(
-    'replicates writes when PUBLISH does not count the subscribers on other servers (Redis setup: %s)',
+    'replicates writes even though the result of PUBLISH omits the subscribers on other servers (Redis setup: %s)',
     async (kind) => {
       const { client, subscriber } = kind === 'cluster' ? await redisCluster() : await withReplica();
       const members = ['a', 'b', 'c'];

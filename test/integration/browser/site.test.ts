@@ -49,7 +49,7 @@ test.each([
   await page.locator('.col-content', { hasText: query }).waitFor();
 });
 
-test('on a phone, wide tables scroll but manual pages do not overflow', async () => {
+test('on a phone, the pages of the manual fit the screen, and wide tables scroll', async () => {
   const page = await openPage('about:blank', PHONE);
   const pages = readdirSync(new URL('documents/', SITE));
   let scrolling = 0;

@@ -106,7 +106,7 @@ describe('The status page', () => {
     expect([...faults, ...follower.faults]).toEqual([]);
   });
 
-  test('shows a failover and the unresponsive node without a reload', async () => {
+  test('updates without a reload after a failover, and shows the old leader as unresponsive', async () => {
     const { leader, followers } = await cluster();
     const { page } = await openStatusPage(followers[0].ip);
     await until(page, '#leader', new RegExp(`^${leader.ip}$`));

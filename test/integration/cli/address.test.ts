@@ -7,7 +7,7 @@ test.each([
   ['http://a.example', 'a.example:80', '/raft', false],
   ['HTTPS://a.example/', 'a.example:443', '/raft', true],
   ['https://[::1]:7001/deep/raft/', '[::1]:7001', '/deep/raft', true],
-])('parses %s as endpoint %s and path %s', (url, endpoint, path, isTls) => {
+])('the CLI parses the node URL %s as endpoint %s and path %s', (url, endpoint, path, isTls) => {
   expect(readAddress(url)).toEqual({ url, endpoint, path, isTls });
 });
 
@@ -22,6 +22,6 @@ test.each([
   'a b:1',
   '7500',
   'http://7500/raft',
-])('rejects the URL %o', (url) => {
+])('the CLI rejects the invalid node URL %o', (url) => {
   expect(() => readAddress(url)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
 });

@@ -30,7 +30,7 @@ describe('agreementOf', () => {
     });
   });
 
-  test('reports a problem for each node when none of them has a leader', () => {
+  test('reports one problem per node when no node knows a leader', () => {
     expect(agreementOf([answer('a', null), answer('b', null, 3, true)])).toEqual({
       leader: null,
       problems: ['a has no leader', expect.stringMatching(/^b has no leader.*store is empty/)],
@@ -42,7 +42,7 @@ describe('agreementOf', () => {
     ['no node claims', false],
     ['several nodes claim', true],
   ])(
-    'returns the health report of the node with the newest data when %s to be the leader',
+    'when %s to be the leader, returns the health report from the node that has the newest data',
     (_name, leads) => {
       const holding = (ip: string, seq: number) => {
         const { url, view } = answer(ip, leads ? ip : null);
@@ -54,7 +54,7 @@ describe('agreementOf', () => {
     },
   );
 
-  test('reports a node that has no leader, and returns the leader of the other nodes', () => {
+  test('reports a problem for a node that knows no leader, and still returns the leader that the other nodes follow', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);
   });

@@ -78,7 +78,7 @@ test('the demo fails and cleans up when a node dies unexpectedly', async () => {
   await expectNothingLeft(demo);
 });
 
-test('the nodes exit when the demo is killed', async () => {
+test('the demo nodes exit when their parent process is killed', async () => {
   await using demo = runDemo();
   await demo.says(/ is the leader/);
   demo.signal('SIGKILL');
@@ -89,7 +89,7 @@ test('the nodes exit when the demo is killed', async () => {
   );
 });
 
-test('a node exits if the demo disconnects during its startup', async () => {
+test('a demo node exits if its parent process disconnects while the node is starting', async () => {
   const peer = fork('dist/cli/demo/peer.js', ['127.0.0.1:1', '127.0.0.1:1', join(directory, 'peer')]);
   peer.disconnect();
   expect(await once(peer, 'exit')).toEqual([0, null]);

@@ -36,11 +36,11 @@ test('`raftbeat members` adds, promotes and removes a node through any member', 
 });
 
 test.each([
-  ['without the secret', { secret: SECRET }, true, {}, 'not signed with the secret'],
+  ['if the secret is not given', { secret: SECRET }, true, {}, 'not signed with the secret'],
   ['if the cluster has no secret', {}, true, {}, 'remoteOrders: true'],
-  ['without a registry', { secret: SECRET }, false, WITH_SECRET, 'registry option'],
-  ['for a non-member', { secret: SECRET }, true, WITH_SECRET, 'nobody:1 is not a member'],
-])('`raftbeat members` is rejected %s, and changes nothing', async (_, options, registry, env, why) => {
+  ['if the cluster has no registry', { secret: SECRET }, false, WITH_SECRET, 'registry option'],
+  ['if the named node is not a member', { secret: SECRET }, true, WITH_SECRET, 'nobody:1 is not a member'],
+])('`raftbeat members` fails and changes nothing %s', async (_, options, registry, env, why) => {
   const { leader, members } = await cluster(options, { registry });
   const { code, stdout, stderr } = await raftbeat(['members', leader.ip, '--remove', 'nobody:1'], env);
   expect([code, stdout]).toEqual([1, '']);
@@ -82,7 +82,7 @@ test('`raftbeat members` waits for both the new node and the contacted member to
   expect(await done).toMatchObject({ code: 0 });
 });
 
-test('`raftbeat members` warns when it has removed the last voter that can lead', async () => {
+test('`raftbeat members` prints a warning after it removes the last voter that is eligible to be the leader', async () => {
   const ips = await freeAddresses(2);
   const members = ips.map((ip, index) => ({ ip, priority: 1 - index }));
   const nodes = ips.map(

@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { cleanups, raftbeat } from './kit.js';
 
 /**
- * Returns the store path of a single node that has been the leader for one term. With a registry, the store
+ * Runs a single-node cluster for one term, and returns the path of its store. With a registry, the store
  * has two keys.
  */
 async function usedStore(options: Partial<RaftNodeOptions> = {}): Promise<string> {

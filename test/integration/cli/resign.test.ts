@@ -77,7 +77,7 @@ test('`raftbeat resign` fails if the successor is not a member, and the leader i
   expect(leader.isLeader()).toBe(true);
 });
 
-test('`raftbeat resign` warns that the leader may have stepped down if the transfer fails', async () => {
+test('if the leadership transfer fails, `raftbeat resign` warns that the leader may have stepped down anyway', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   await followers[0].stop();
   const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', followers[0].ip], WITH_SECRET);

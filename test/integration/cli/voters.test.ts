@@ -28,7 +28,7 @@ test.each([
   ['released', 'current'],
   ['current', 'released'],
 ])(
-  'after a voter loses its store, `state --voters` fails but plain `state` succeeds (leader: %s version, voter: %s version)',
+  'after a voter loses its store, `state --voters` fails but plain `state` succeeds (version of the leader: %s, version of the voter: %s)',
   async (ofLeader, ofWiped) => {
     using previous = new Previous();
     const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
@@ -59,7 +59,7 @@ test.each([
   },
 );
 
-test('`state --voters` ignores a stopped observer, but fails while a voter is stopped or cannot vote yet after starting', async () => {
+test('`state --voters` fails while a voter is stopped or in its startup wait, but ignores a stopped observer', async () => {
   const [a = '', b = '', c = '', d = ''] = await freeAddresses(4);
   const members = [a, b, { ip: c, priority: 0 }, { ip: d, observer: true }];
   const store = new MemoryStore();

@@ -1,4 +1,4 @@
-// Preload that gives a process the signal behavior of Node on Windows.
+// A preload script that makes signals behave as they do in Node on Windows.
 import { ChildProcess } from 'node:child_process';
 
 Object.defineProperty(process, 'platform', { value: 'win32' });

@@ -9,7 +9,8 @@ import { Run, runExample } from '../../support/runs.js';
 import { cleanups, raftbeat, SECRET } from './kit.js';
 
 /**
- * Returns addresses for two servers and a witness, the witness's arguments and a data directory.
+ * Prepares a cluster of two servers and a witness. Returns their addresses, the witness's arguments and a
+ * data directory.
  */
 async function site() {
   const folder = mkdtempSync(join(tmpdir(), 'raftbeat-witness-'));

@@ -1,7 +1,7 @@
 import { DiskModel, type DiskStep, type DiskWrite, hashOf, type Image } from './images.js';
 
 /**
- * A disk operation, together with how many saves had been acknowledged and how many had begun at that point.
+ * A disk operation, with the numbers of started and acknowledged saves at the time of the operation.
  */
 export interface NotedStep {
   readonly step: DiskStep;
@@ -9,7 +9,7 @@ export interface NotedStep {
   readonly begun: number;
 }
 
-/** Yields every distinct disk image that a crash after one of `steps` could leave. */
+/** Simulates a crash after each of `steps`, and yields every distinct disk image that could result. */
 export function* crashes<Noted extends NotedStep>(
   steps: readonly Noted[],
 ): Generator<[image: Image, noted: Noted, what: string]> {

@@ -82,7 +82,7 @@ function pointOf(read: Stored | null): Point {
   return { state: { term, voteFor, promisedMs }, data };
 }
 
-/** A store that records each disk operation and the saves acknowledged at that point. */
+/** A store that records each disk operation, along with how many saves had been acknowledged by then. */
 class Recorder {
   readonly steps: Noted[] = [];
   readonly points: Point[] = [{ state: null, data: '' }];

@@ -92,7 +92,7 @@ describe("FileStore's data files", () => {
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(1);
   });
 
-  it('begin with a single checksummed log, whose existence is recorded in the state file', async () => {
+  it('initially consist of one checksummed log, and the state file records that this log exists', async () => {
     await saved({ append: [batch(1)] }, { cutFrom: 1, append: [batch(1), batch(2)] });
     expect(await files()).toEqual(['state', 'state.tail.1']);
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(2);
@@ -130,7 +130,7 @@ describe("FileStore's data files", () => {
     await store.close();
   });
 
-  it('are replaced on open, which fences off a process that lost the lock', async () => {
+  it('are replaced by open(), so that a process that has lost the lock can no longer modify them', async () => {
     const store = await saved({ append: [batch(1)] });
     const former = await open(`${path}.tail.1`, 'r+');
     await store.open(IP);
@@ -244,7 +244,7 @@ describe('a compaction', () => {
     expect(await files()).toEqual(['state', 'state.base.3', 'state.tail.3']);
   });
 
-  /** Opens a store with a large snapshot, whose next save starts generation 3. */
+  /** Opens a store that has a large snapshot. The store's next save starts generation 3 of its data files. */
   async function grown(): Promise<FileStore> {
     await saved({ base: base(9, 2_000, 100) });
     const store = new FileStore(path, { compactAfterBytes: 0 });
@@ -280,7 +280,7 @@ describe('a compaction', () => {
     expect((await files()).filter((name) => name.endsWith('.tmp'))).toEqual([]);
   });
 
-  it('is also triggered by log entries that were written before the store was opened', async () => {
+  it('can be triggered by log entries that were written before the store was opened', async () => {
     await saved({ append: [batch(1, 'k', `"${'v'.repeat(2_000)}"`)] });
     const store = new FileStore(path, { compactAfterBytes: 1_000 });
     await store.open(IP);
@@ -289,7 +289,7 @@ describe('a compaction', () => {
     await store.close();
   });
 
-  it('is not needed to open a store, so a store still opens on a nearly full disk', async () => {
+  it('is not required by open(), so a store can be opened on a nearly full disk', async () => {
     await saved({ base: base(9, 100, 100) }, { append: [batch(10)] });
     const { ino } = await stat(`${path}.base.2`);
     await writeFile(`${path}.base.3.tmp`, 'what filled the disk');
@@ -298,7 +298,7 @@ describe('a compaction', () => {
     expect((await stat(`${path}.base.2`)).ino).toBe(ino);
   });
 
-  it('cannot be configured with a negative or NaN compactAfterBytes', () => {
+  it('threshold (`compactAfterBytes`) must not be negative or NaN', () => {
     for (const compactAfterBytes of [-1, Number.NaN]) {
       expect(() => new FileStore(path, { compactAfterBytes })).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION' }),
@@ -417,7 +417,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await files()).toEqual(left);
   });
 
-  it('when the state file is from before the first save of data', async () => {
+  it('when the state file is an old copy from before any registry data was saved', async () => {
     const store = await saved();
     await store.open(IP);
     await store.save(STATE);

@@ -174,7 +174,10 @@ class FaultyStore implements GroupStore {
     return this.#saving;
   }
 
-  /** Delays a save in proportion to its number of groups, so that a later, smaller save finishes first. */
+  /**
+   * Delays a save in proportion to its number of groups, so that a small save can overtake an earlier, larger
+   * save.
+   */
   async #later({ size }: ReadonlyMap<string, StoredState>): Promise<void> {
     if (this.#underWay > 1 || size === 20) for (let turns = 0; turns < size; turns += 1) await null;
   }

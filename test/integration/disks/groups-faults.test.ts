@@ -44,7 +44,7 @@ function statesOf(save: number, more = ''): States {
 
 const textOf = (states: States): string => JSON.stringify([...states].sort(([a], [b]) => (a < b ? -1 : 1)));
 
-/** A store that records each disk operation and the saves acknowledged at that point. */
+/** A store that records each disk operation, along with how many saves had been acknowledged by then. */
 class Recorder {
   readonly steps: NotedStep[] = [];
   /** The contents after each save. */
@@ -285,11 +285,11 @@ async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
 }
 
 describe('a FileGroupStore save', () => {
-  it('is rejected after any I/O failure until the store is reopened, and no acknowledged save is lost', async () => {
+  it('is rejected after any I/O failure, and reopening the store recovers every acknowledged save', async () => {
     disk.bytesAtOnce = 100_000;
     const failed = new Set<unknown>();
     // Concurrent compaction reorders the disk operations, so repeat until each kind of operation has failed
-    // once.
+    // at least once.
     const kinds = ['open', 'write', 'sync', 'rename', 'syncDirectory'];
     for (let step = 0; step < 40 || !kinds.every((kind) => failed.has(kind)); step += 1) {
       failed.add(await failsAt(step));
@@ -328,7 +328,7 @@ describe('a FileGroupStore save', () => {
     await store.close();
   });
 
-  it('rewrites the log from memory when it compacts, which restores earlier saves that disappeared from the file', async () => {
+  it('that triggers a compaction rewrites the log from memory, and so restores saves that had disappeared from the file', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const { length } = readFileSync(store.path);
@@ -342,7 +342,7 @@ describe('a FileGroupStore save', () => {
   });
 });
 
-describe('log compaction', () => {
+describe('a log compaction', () => {
   it('does not replace the log after another store has taken over the lock', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
@@ -364,7 +364,7 @@ describe('log compaction', () => {
   });
 
   it.each(['open', 'sync', 'rename'])(
-    'writes nothing after close() resolves, if close() is called at its %s step',
+    'that is interrupted by close() at the `%s` step writes nothing after close() resolves',
     async (step) => {
       const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
       await store.open(IP);

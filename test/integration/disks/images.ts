@@ -32,7 +32,10 @@ interface Inode {
   synced: Buffer;
 }
 
-/** The files as the program sees them, and the possible contents after a power failure. */
+/**
+ * Models a directory. It tracks both what the program sees in the files and what they could contain after a
+ * power failure.
+ */
 export class DiskModel {
   #names = new Map<string, Inode>();
   #durableNames = new Map<string, Inode>();

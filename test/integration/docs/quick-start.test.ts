@@ -1,4 +1,5 @@
-// Follows the README's quick start as a person would: one terminal after another, with every default.
+// Follows the README's quick start as a person would: it starts the processes one after another, with the
+// default settings.
 import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import { assert, test, vi } from 'vitest';
@@ -42,7 +43,7 @@ function isListening(address: string): Promise<boolean> {
 }
 
 test.concurrent.for(TRIALS)(
-  'the job fails over when the first leader receives %s, with processes started %d s and %d s apart',
+  'the job fails over when the first leader receives %s (delays between the process starts: %d s and %d s)',
   async ([signal, ...gaps], { expect }) => {
     const [program] = readDocument('README.md').snippets;
     assert(program?.kind === 'cluster', 'the README must open with the quick start');

@@ -113,7 +113,7 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
     expect(await report.read()).toEqual({ token: 4, value: 'c' });
   });
 
-  test('keeps the write with the highest token among concurrent writers', async () => {
+  test('keeps the value with the highest fencing token when several clients write concurrently', async () => {
     const reports = await Promise.all([newReport(), newReport(), newReport()]);
     const tokens = [10, 11, 12, 13, 14, 15];
     const writes = reports.flatMap((report, at) =>
@@ -159,7 +159,7 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
   });
 }
 
-test('fencing in the registry rejects a stale token', async () => {
+test('the registry fencing example rejects a stale token', async () => {
   await using raft = new RaftNode({ ip: 'a', registry: true });
   await raft.elect();
   const report = inRegistry(raft);

@@ -35,7 +35,7 @@ export async function startInstances(example: string, count: number, env = {}): 
   });
 }
 
-/** Waits until the output of an instance matches, and returns that instance. */
+/** Waits until an instance prints output that matches the pattern, and returns that instance. */
 export function instanceThatPrints(instances: readonly Instance[], pattern: RegExp): Promise<Instance> {
   return until(
     () => instances.find(({ run }) => pattern.test(run.output)) ?? null,

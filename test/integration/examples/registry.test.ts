@@ -54,7 +54,7 @@ test('the example fails and cleans up when a service dies unexpectedly', async (
   await expectNothingLeft(run);
 });
 
-test('the services exit even if the example is killed', async () => {
+test('the services of the registry example exit even if their parent process is killed', async () => {
   await using run = runRegistry();
   await run.says(/"pid":/);
   run.signal('SIGKILL');

@@ -5,8 +5,9 @@ import { writeFileSync } from 'node:fs';
 import { byAddress, Discovery } from 'raftbeat/discovery';
 
 /**
- * `system-dns.test.ts` runs this program in its own network and mount namespaces. It resolves `billing` and
- * prints the result three times: with no DNS server, through a search domain, and with failing A queries.
+ * `system-dns.test.ts` runs this program in its own network and mount namespaces. The program looks up the
+ * name `billing` in three situations and prints each result: with no DNS server, with a search domain, and
+ * while queries for A records fail.
  */
 const NAME = Buffer.from('\x07billing\x04team\x04test\0', 'latin1');
 const [NO_ERROR, SERVER_FAILED, NO_NAME] = [0, 2, 3];

@@ -37,124 +37,132 @@ async function read(site: Site, key: string): Promise<unknown> {
 
 const KEPT = { datum: expect.objectContaining({ value: '"kept"' }) };
 
-describe.runIf(process.platform === 'linux')('The runbook, without a registry,', LONG_TIMEOUT, () => {
-  test('recovers from a lost disk and a corrupt store', async () => {
-    await using site = await Site.open(false);
-    const [moveAway, start] = commandsBelow('Lost disk');
-    await site.loseDisk('billing-2');
-    await site.follow(start);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-    await site.crash('billing-2');
-    writeFileSync(site.path('billing-2', 'var/lib/billing/raft'), 'damaged');
-    await site.type('billing-2', 'systemctl start raftbeat@billing-2');
-    await site.follow(moveAway);
-    await site.follow(start);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-  });
+describe.runIf(process.platform === 'linux')(
+  'in a cluster without a registry, following the runbook',
+  LONG_TIMEOUT,
+  () => {
+    test('recovers from a lost disk and a corrupt store', async () => {
+      await using site = await Site.open(false);
+      const [moveAway, start] = commandsBelow('Lost disk');
+      await site.loseDisk('billing-2');
+      await site.follow(start);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+      await site.crash('billing-2');
+      writeFileSync(site.path('billing-2', 'var/lib/billing/raft'), 'damaged');
+      await site.type('billing-2', 'systemctl start raftbeat@billing-2');
+      await site.follow(moveAway);
+      await site.follow(start);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+    });
 
-  test("changes a node's address without restarting the others", async () => {
-    await using site = await Site.open(false);
-    const [updatePeers] = commandsBelow('Changing an address');
-    await site.crash('billing-2');
-    site.move('billing-2', 4);
-    await site.follow(updatePeers);
-    await site.type('billing-2', 'systemctl start raftbeat@billing-2');
-    await site.waitForAgreement(1, 2, 4);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-  });
+    test("changes a node's address without restarting the other nodes", async () => {
+      await using site = await Site.open(false);
+      const [updatePeers] = commandsBelow('Changing an address');
+      await site.crash('billing-2');
+      site.move('billing-2', 4);
+      await site.follow(updatePeers);
+      await site.type('billing-2', 'systemctl start raftbeat@billing-2');
+      await site.waitForAgreement(1, 2, 4);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+    });
 
-  test('replaces a machine without restarting the others', async () => {
-    await using site = await Site.open(false);
-    await site.crash('billing-2');
-    site.install('billing-2', 4);
-    const [replace] = commandsBelow('Lost machine');
-    await site.follow(replace);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-  });
+    test('replaces a machine without restarting the other nodes', async () => {
+      await using site = await Site.open(false);
+      await site.crash('billing-2');
+      site.install('billing-2', 4);
+      const [replace] = commandsBelow('Lost machine');
+      await site.follow(replace);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+    });
 
-  test('recovers from quorum loss, and fencing tokens keep increasing', async () => {
-    await using site = await Site.open(false);
-    const { term } = await leaderOf(site);
-    const [recover, start] = commandsBelow('Lost quorum');
-    for (const name of ['billing-1', 'billing-2']) await site.loseDisk(name);
-    await site.follow(recover);
-    await site.follow(start);
-    await site.waitForAgreement(1, 2, 3);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-    expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
-  });
+    test('recovers from quorum loss and keeps fencing tokens increasing', async () => {
+      await using site = await Site.open(false);
+      const { term } = await leaderOf(site);
+      const [recover, start] = commandsBelow('Lost quorum');
+      for (const name of ['billing-1', 'billing-2']) await site.loseDisk(name);
+      await site.follow(recover);
+      await site.follow(start);
+      await site.waitForAgreement(1, 2, 3);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+      expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
+    });
 
-  test('rotates the secret in three deploys, even if RAFTBEAT_SECRET stays set throughout', async () => {
-    await using site = await Site.open(false);
-    const page = readFileSync(new URL('../../../src/docs/security.md', import.meta.url), 'utf8');
-    const steps = page.match(/RAFTBEAT_SECRETS='.*'/g) ?? [];
-    expect(steps).toHaveLength(3);
-    const [gate] = commandsBelow('Rolling deploys');
-    for (const step of steps)
-      for (const name of NAMES) {
-        const line = step.replace('OLD', SECRET).replace('NEW', 'the secret that replaces it');
-        appendFileSync(site.path(name, 'etc/billing/environment'), `${line}\n`);
-        await site.type(name, `systemctl stop raftbeat@${name}; systemctl start raftbeat@${name}\n${gate}`);
-      }
-    await expect(stateOf(site, 'billing-0')).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
-    const resign = 'npx raftbeat resign 10.0.0.1:7001';
-    expect(await site.type('billing-0', resign)).toContain('billing-');
-  });
+    test('rotates the secret in three deploys, even if RAFTBEAT_SECRET stays set throughout', async () => {
+      await using site = await Site.open(false);
+      const page = readFileSync(new URL('../../../src/docs/security.md', import.meta.url), 'utf8');
+      const steps = page.match(/RAFTBEAT_SECRETS='.*'/g) ?? [];
+      expect(steps).toHaveLength(3);
+      const [gate] = commandsBelow('Rolling deploys');
+      for (const step of steps)
+        for (const name of NAMES) {
+          const line = step.replace('OLD', SECRET).replace('NEW', 'the secret that replaces it');
+          appendFileSync(site.path(name, 'etc/billing/environment'), `${line}\n`);
+          await site.type(name, `systemctl stop raftbeat@${name}; systemctl start raftbeat@${name}\n${gate}`);
+        }
+      await expect(stateOf(site, 'billing-0')).rejects.toMatchObject({ code: 'UNAUTHORIZED' });
+      const resign = 'npx raftbeat resign 10.0.0.1:7001';
+      expect(await site.type('billing-0', resign)).toContain('billing-');
+    });
 
-  test('replaces a member with a new one', async () => {
-    await using site = await Site.open(false);
-    site.install('billing-3', 4);
-    const [replace] = commandsBelow('Changing membership');
-    await site.follow(replace);
-    const names = ['billing-0', 'billing-1', 'billing-3'];
-    expect(await voters(site, names)).toEqual(names);
-  });
-});
+    test('replaces a member with a new one', async () => {
+      await using site = await Site.open(false);
+      site.install('billing-3', 4);
+      const [replace] = commandsBelow('Changing membership');
+      await site.follow(replace);
+      const names = ['billing-0', 'billing-1', 'billing-3'];
+      expect(await voters(site, names)).toEqual(names);
+    });
+  },
+);
 
-describe.runIf(process.platform === 'linux')('The runbook, with a registry,', LONG_TIMEOUT, () => {
-  test("recovers from a lost disk and restores the node's vote", async () => {
-    await using site = await Site.open(true);
-    await publish(site, 'k');
-    const [, start, addAgain] = commandsBelow('Lost disk');
-    await site.loseDisk('billing-2');
-    await site.follow(start);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-    await site.follow(addAgain);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-    expect(await read(site, 'k')).toEqual(KEPT);
-  });
+describe.runIf(process.platform === 'linux')(
+  'in a cluster with a registry, following the runbook',
+  LONG_TIMEOUT,
+  () => {
+    test("recovers from a lost disk and restores the node's vote", async () => {
+      await using site = await Site.open(true);
+      await publish(site, 'k');
+      const [, start, addAgain] = commandsBelow('Lost disk');
+      await site.loseDisk('billing-2');
+      await site.follow(start);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+      await site.follow(addAgain);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+      expect(await read(site, 'k')).toEqual(KEPT);
+    });
 
-  test('replaces a machine without restarting the others', async () => {
-    await using site = await Site.open(true);
-    await site.crash('billing-2');
-    site.install('billing-2', 4);
-    const [replace] = commandsBelow('Lost machine');
-    await site.follow(replace);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-  });
+    test('replaces a machine without restarting the other nodes', async () => {
+      await using site = await Site.open(true);
+      await site.crash('billing-2');
+      site.install('billing-2', 4);
+      const [replace] = commandsBelow('Lost machine');
+      await site.follow(replace);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+    });
 
-  test("recovers from quorum loss with the survivor's data", async () => {
-    await using site = await Site.open(true);
-    await publish(site, 'k');
-    const { term } = await leaderOf(site);
-    const [recover, start, add] = commandsBelow('Lost quorum');
-    for (const name of ['billing-1', 'billing-2']) await site.loseDisk(name);
-    await site.follow(recover);
-    await site.follow(start);
-    await site.follow(add);
-    expect(await voters(site, NAMES)).toEqual(NAMES);
-    expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
-    expect(await read(site, 'k')).toEqual(KEPT);
-  });
+    test("recovers from quorum loss with the survivor's data", async () => {
+      await using site = await Site.open(true);
+      await publish(site, 'k');
+      const { term } = await leaderOf(site);
+      const [recover, start, add] = commandsBelow('Lost quorum');
+      for (const name of ['billing-1', 'billing-2']) await site.loseDisk(name);
+      await site.follow(recover);
+      await site.follow(start);
+      await site.follow(add);
+      expect(await voters(site, NAMES)).toEqual(NAMES);
+      expect((await leaderOf(site)).term).toBeGreaterThan(term + 1_000_000);
+      expect(await read(site, 'k')).toEqual(KEPT);
+    });
 
-  test('replaces a member while the cluster is running', async () => {
-    await using site = await Site.open(true);
-    await publish(site, 'k');
-    site.install('billing-3', 4);
-    const [, replace] = commandsBelow('Changing membership');
-    await site.follow(replace);
-    const names = ['billing-0', 'billing-1', 'billing-3'];
-    expect(await voters(site, names)).toEqual(names);
-    expect(await read(site, 'k')).toEqual(KEPT);
-  });
-});
+    test('replaces a member while the cluster is running', async () => {
+      await using site = await Site.open(true);
+      await publish(site, 'k');
+      site.install('billing-3', 4);
+      const [, replace] = commandsBelow('Changing membership');
+      await site.follow(replace);
+      const names = ['billing-0', 'billing-1', 'billing-3'];
+      expect(await voters(site, names)).toEqual(names);
+      expect(await read(site, 'k')).toEqual(KEPT);
+    });
+  },
+);

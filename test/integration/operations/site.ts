@@ -30,9 +30,12 @@ const MANUAL = ['operations', 'recovery']
   .join('\n');
 const UNIT = readFileSync(join(ROOT, 'examples/deployment/raftbeat@.service'), 'utf8');
 export const SECRET = 'a secret of some length';
-/** The subnet in the manual. Tests map it into 127.0.0.0/8, all of which is loopback on Linux. */
+/**
+ * The subnet that the manual uses. Tests map it into 127.0.0.0/8, because Linux treats that whole range as
+ * loopback addresses.
+ */
 const NETWORK = '10.0.0.';
-/** A preload that makes each service exit when the test process does. */
+/** A preload script that makes each service exit when the test process exits. */
 const WATCHING = `setInterval(() => { try { process.kill(${process.pid}, 0) } catch { process.exit() } }, 500).unref()`;
 /** A command that takes longer than this is considered hung. */
 const COMMAND_TIMEOUT_MS = 50_000;
@@ -191,7 +194,10 @@ export class Site implements AsyncDisposable {
       mkdirSync(this.path(name, directory), { recursive: true });
   }
 
-  /** Returns the machines that a shell comment in the manual names. `anywhere` selects the first machine. */
+  /**
+   * Returns the machines that are named in one of the manual's shell comments. The word `anywhere` selects
+   * the first machine.
+   */
   #machinesIn(where: string): readonly string[] {
     if (where === 'anywhere') return ['billing-0'];
     return where === 'on each machine' ? [...this.#machines.keys()] : (where.match(/billing-\d/g) ?? []);

@@ -26,7 +26,7 @@ async function leadersUntil(live: Live, end: number): Promise<string[]> {
 }
 
 describe('a playground run', () => {
-  test('produces the same events whether it is played in one step, in small steps, or again after seeking back', async () => {
+  test('produces the same events regardless of the playback step size, and after a rewind', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     await live.goTo(live.now + 900);
@@ -62,7 +62,7 @@ describe('a playground run', () => {
     expect(live.now).toBe(450);
   });
 
-  test('discards the actions later in its timeline when the user applies a new action', async () => {
+  test('discards its future actions when the user applies a new action at an earlier time', async () => {
     const live = new Live({ ...NEW_RUN, actions: [{ at: 900, verb: 'kill', target: 'a' }], until: 2_000 });
     await live.goTo(500);
     await live.act('kill', 'b');
@@ -98,7 +98,7 @@ describe('in the playground,', () => {
     expect(live.cluster.sim.state.violations).toEqual([]);
   });
 
-  test('a quorum of nodes is shown as bound to the leader for at least as long as the remaining lease', async () => {
+  test('until the lease expires, a quorum of nodes is shown as having promised not to elect another leader', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     for (let looks = 0; looks < 300; looks++) {
@@ -143,7 +143,7 @@ describe('in the playground,', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test('during a leadership transfer, a node that has entered the new term is no longer shown as bound to the old leader', async () => {
+  test('during a leadership transfer, a node stops showing its commitment to the old leader as soon as it enters the new term', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');

@@ -109,7 +109,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     expect(await page.locator('#checks').innerText()).toMatch(/^Checked continuously/);
   });
 
-  test('keeps a paused leader selected after a failover, where the S key resumes that node and Esc selects the new leader', async () => {
+  test('keeps the paused former leader selected after a failover, until Esc selects the new leader', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     const first = (await page.locator('#leader').innerText()).charAt(0);
@@ -149,7 +149,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => candidate.allTextContents(), PATIENT).toContain('candidate, 1 of 3 votes');
   });
 
-  test('opens a link with playback paused at the saved time, and selects the node that the last action affected', async () => {
+  test('opens a shared link paused at its saved time, with the target of the last action selected', async () => {
     const { page } = await open('#seed=1&actions=900:stop:b,950:cut:a-c&until=60000');
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe('60.000 s');
     expect(await page.locator('#play-text').innerText()).toBe('Play');
@@ -290,7 +290,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await page.locator('.peer[data-leads="true"]').waitFor();
   });
 
-  test('steps through a built-in scenario and an uploaded one', async () => {
+  test('steps through a built-in scenario and an uploaded scenario', async () => {
     const { page, errors } = await open();
     await page.getByRole('button', { name: 'Scenarios' }).click();
     await page.locator('#scenario').selectOption('election-of-three');

@@ -22,7 +22,7 @@ describe('the scenario player', () => {
     expect(show.outcomes.map(({ error }) => error).filter((error) => error !== null)).toEqual([]);
   });
 
-  test('flags output that differs from the expected block', async () => {
+  test('flags output that differs from the expected output in the scenario', async () => {
     const show = new ScenarioShow('# A lie.\npeers a b c\nelect\n----\nb leads at once\n');
     await show.step();
     await show.step();

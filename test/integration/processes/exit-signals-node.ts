@@ -1,7 +1,7 @@
 /**
  * Runs two nodes that stop on SIGUSR2, and prints what happens. The first argument names an action in
- * `others`, such as adding another signal handler. The second says whether that action runs before or after
- * the nodes start.
+ * `others`, such as adding another signal handler. The second argument says whether that action runs before
+ * or after the nodes start.
  */
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';

@@ -54,14 +54,14 @@ test.each([
   ['sends it again at once', 'before', 'SIGUSR2'],
   ['signal-exit', 'after', 'SIGUSR2'],
 ])(
-  'a cleanup handler for the signal finishes before the process exits (handler: %s, registered %s start())',
+  'another signal handler can finish its cleanup before the process exits (kind of handler: "%s", registered %s start())',
   async (other, when, end) => {
     expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
   },
 );
 
 test.each(['process 1', 'signal-exit that waits for another version'])(
-  'a process that the signal cannot terminate (case: %s) exits with code 128 + the signal number',
+  'if the signal cannot terminate the process, the process exits with code 128 + the signal number (case: "%s")',
   async (other) => {
     expect(await endOf(other)).toEqual({ end: 128 + 12, lines: STOPPED });
   },

@@ -22,8 +22,8 @@ async function heapAfterCalls(): Promise<number> {
     const task = new AbortController();
     await node.whileLeader(() => task.abort(), { signal: task.signal });
   }
-  // Collect garbage in two later event loop turns, because the weak references to abort signals are not
-  // released in this turn.
+  // The weak references to abort signals are not released during the current event loop turn. Therefore,
+  // collect garbage in each of the next two turns.
   await nextTurn().then(heapBytes);
   return nextTurn().then(heapBytes);
 }

@@ -14,7 +14,7 @@ test('exiting while a handover waits for a job prints one warning per node or ho
   expect((await exit('during-handover')).warned).toEqual(['node', 'host']);
 });
 
-test('finished jobs leak no memory, leave async promise tracking off, and leave no exit listener', async () => {
+test('after jobs finish, no memory is leaked, no exit listener remains, and async hooks no longer track promises', async () => {
   const { stdout, warned } = await exit('after-stop');
   const { bytesPerCall, ...rest } = JSON.parse(stdout);
   expect({ ...rest, warned }).toEqual({ tracksPromises: false, listeners: 0, warned: null });

@@ -82,7 +82,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     });
   });
 
-  test('the leader keeps its term when its connection goes silent', async () => {
+  test('the leader keeps its term when its connection stops responding', async () => {
     using proxy = await FaultyProxy.start(cluster().port);
     const leader = replicaOn(
       newName(),
@@ -115,7 +115,8 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     const leader = replicaOn(newName(), own.url, LONG_TIMEOUT);
     await expectSameTerm(leader, async () => {
       // The account's API priority level allows one request at a time, and an unfinished upload occupies that
-      // slot. Start two uploads, because the first is rejected if it coincides with a lease renewal.
+      // slot. Start two uploads, because the server rejects the first upload if a lease renewal is using the
+      // slot.
       const [token, ca] = ['token', 'ca.crt'].map((file) => readFileSync(join(own.directory, file), 'utf8'));
       const url = `https://127.0.0.1:${cluster().port}/apis/coordination.k8s.io/v1/namespaces/default/leases/slow`;
       const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
@@ -132,12 +133,12 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
   });
 
   test.each([
-    ['any permission', []],
+    ['all', []],
     ['get', ['update', 'create']],
     ['update', ['get', 'create']],
     ['create', ['get', 'update']],
   ])(
-    'if the account lacks %s, start() fails with an error that includes a working Role',
+    'if the service account lacks permissions (missing: %s), start() fails with an error that contains a Role that grants them',
     async (missing, verbs) => {
       const name = newName();
       if (missing !== 'create') await replicaOn(name).elect();
@@ -171,7 +172,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     await expect(replica.start()).rejects.toThrow('namespaces "missing" not found');
   });
 
-  test('revoking the permissions ends leadership, and restoring them resumes it', async () => {
+  test('a replica loses leadership when its permissions are revoked, and regains leadership when they are restored', async () => {
     const own = await cluster().account();
     const replica = replicaOn(newName(), own.url);
     const { fencingToken } = await replica.elect();
@@ -182,7 +183,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     expect((await replica.elect()).fencingToken).toBeGreaterThan(fencingToken);
   });
 
-  test('a client-go leader elector and a raftbeat replica each wait while the other holds the Lease', async () => {
+  test('a client-go leader elector waits while a raftbeat replica holds the Lease, and vice versa', async () => {
     const name = newName();
     const replica = replicaOn(name);
     const first = await replica.elect();

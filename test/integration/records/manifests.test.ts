@@ -30,7 +30,7 @@ describeOnKubernetes('in a namespace that enforces the restricted Pod Security l
     return namespace;
   }
 
-  // The autoscaler's controller is not running, so its Deployment stays at one pod.
+  // The autoscaler controller is not running in this test, so the autoscaled Deployment stays at one pod.
   test.each([
     ['kubernetes.yaml', 3],
     ['kubernetes-replicas.yaml', 1],

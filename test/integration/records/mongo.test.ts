@@ -78,7 +78,7 @@ describe.skipIf(bin === null)('with a record in a MongoDB replica set,', () => {
     await expect.poll(() => replica.metrics().health.text).toContain('await client.connect()');
   });
 
-  test('the leader keeps its term when its connection goes silent, and closes that connection', async () => {
+  test('the leader closes a connection that stops responding, and keeps its term', async () => {
     using proxy = await FaultyProxy.start((await set.primary()).port);
     const own = new MongoClient(`mongodb://127.0.0.1:${proxy.port}/test?directConnection=true&maxPoolSize=1`);
     const leader = newReplica(inMongo(own.db().collection('raftbeat'), 'silent'), 5_000);

@@ -85,7 +85,7 @@ describe.each([
     });
   });
 
-  test('the leader keeps its term when its connection goes silent', async () => {
+  test('the leader keeps its term when its connection stops responding', async () => {
     using proxy = await FaultyProxy.start(server.port);
     const leader = newReplica(
       connected(`mysql://root@127.0.0.1:${proxy.port}/billing`).open('silent'),
@@ -112,7 +112,7 @@ describe.each([
     await replica.elect();
   });
 
-  test('a replica leads again after the server crashes', async () => {
+  test('a leader is elected again after the database server crashes', async () => {
     const replica = newReplica(connected(url()).open('crash'));
     const { fencingToken } = await replica.elect();
     await server.end();

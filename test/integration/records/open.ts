@@ -9,7 +9,10 @@ export interface Records {
   close(): Promise<unknown>;
 }
 
-/** Connects to any kind of server. A `kubernetes:` URL has the service account's directory as its path. */
+/**
+ * Connects to a record server of any supported kind. A `kubernetes:` URL has the service account's directory
+ * as its path.
+ */
 export function connect(url: string): Records {
   if (url.startsWith('kubernetes:')) {
     const { hostname, port, pathname: directory } = new URL(url);

@@ -19,11 +19,11 @@ export interface RecordServer {
   url(): string;
   /** Deletes a record as an operator would. */
   remove(name: string): Promise<unknown>;
-  /** Turns any string into a valid name. */
+  /** Converts any string to a record name that this server accepts. */
   toName?(name: string): string;
 }
 
-/** Connects for the duration of the test. */
+/** Connects to the record server at `url` for the duration of the test. */
 export function connected(url: string): Records {
   const records = connect(url);
   cleanups.push(() => records.close());

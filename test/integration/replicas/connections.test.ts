@@ -29,12 +29,12 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     ['a record that uses the pool', inPostgres],
   ] as const;
 
-  describe.each(KINDS)('of %s', (_name, open) => {
+  describe.each(KINDS)('for %s', (_name, open) => {
     describe.each(['SELECT FROM raftbeat_records FOR UPDATE', 'LOCK raftbeat_records'])(
-      'that are blocked by another session running `%s`',
+      'while another session holds a lock through `%s`',
       (lock) => {
         test.each(hasPooler ? ['PostgreSQL', 'PgBouncer'] : ['PostgreSQL'])(
-          'leave no backend waiting for the lock (connected to %s)',
+          'calls time out and leave no backend waiting for the lock (connected to %s)',
           async (kind) => {
             const port =
               kind === 'PgBouncer' ? await startPgBouncer(server, 'default_pool_size = 20') : server.port;
@@ -63,7 +63,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       ['an async function', async (client) => void (await client.query('SELECT 1'))],
       ['a callback that throws', (client) => client.query('SELECT 1', (error) => ifError(error))],
     ])(
-      "time out without crashing the process when the pool's connect listener uses %s",
+      "calls time out without crashing the process when the pool's `connect` listener uses %s",
       async (_kind, listener) => {
         const port = await startPgBouncer(server);
         const control = poolOn(port, { database: 'pgbouncer' });
@@ -77,7 +77,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       },
     );
 
-    test('are replaced after they stop responding', async () => {
+    test('a connection that stops responding is replaced', async () => {
       const proxy = await proxyTo(server.port);
       const pool = poolOn(proxy.port, { idleTimeoutMillis: 0 });
       await Promise.all([1, 2, 3].map(() => pool.query('SELECT pg_sleep(0.1)')));
@@ -90,7 +90,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       expect(pool.totalCount).toBe(pool.idleCount);
     });
 
-    test('recover from logins that hang, and leave at most one client in the pool', async () => {
+    test('calls succeed again after several logins hang, and at most one client remains in the pool', async () => {
       const proxy = await proxyTo(server.port);
       const pool = poolOn(proxy.port);
       const record = open(pool, 'row');
@@ -103,7 +103,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     });
   });
 
-  test('if the password function throws, at most two unfinished logins stay open, no matter how many records retry', async () => {
+  test('if the password function throws, at most two connections stay open, even when many records retry', async () => {
     const sockets: Socket[] = [];
     const stream = () => sockets[sockets.push(new Socket()) - 1];
     cleanups.push(() => sockets.map((socket) => socket.destroy()));
@@ -120,7 +120,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     expect(await readAll()).toMatchObject(Array(12).fill({ value: null }));
   });
 
-  test('when the pool is full and waiting for it times out, records open at most two connections outside the pool', async () => {
+  test('records open at most two connections outside the pool after they time out waiting for a full pool', async () => {
     let [open, most] = [0, 0];
     const pool = newPool({ max: 1, connectionTimeoutMillis: 1_000 });
     const held = await pool.connect();
@@ -158,7 +158,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     await expect(replica.elect()).resolves.toHaveProperty('fencingToken');
   });
 
-  test("a leader reconnects after the pool's maxLifetimeSeconds, keeps its lease, and has at most two connections", async () => {
+  test("a leader replaces its connection after the pool's maxLifetimeSeconds without losing its lease", async () => {
     const [admin, pool] = [newPool(), newPool({ application_name: 'lease', maxLifetimeSeconds: 0.2 })];
     const clients = new Set<unknown>();
     pool.on('connect', (client) => clients.add(client)).on('remove', (client) => clients.delete(client));
@@ -175,7 +175,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     await expect.poll(() => clients.size).toBe(0);
   });
 
-  test('a leader that cannot reconnect keeps its lease, warns once, and reconnects when the pool gets the new password', async () => {
+  test('a leader keeps its lease while a password change prevents it from reconnecting, and emits a single warning', async () => {
     const [admin, pool] = [newPool(), newPool({ user: 'app', password: 'right', maxLifetimeSeconds: 0.2 })];
     const replica = newReplica(pool, 'lease', 3_000);
     const { signal } = await replica.elect();

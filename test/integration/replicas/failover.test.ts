@@ -14,7 +14,7 @@ async function started(server: Promise<Postgres>): Promise<Postgres> {
 const leadersOf = (replicas: readonly WatchedReplica[]) => replicas.filter((replica) => replica.isLeader());
 
 describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
-  test('the leader reconnects when the address moves to the new primary, even if the old primary stays writable', async () => {
+  test('the leader reconnects when the database address moves to the new primary, even if the old primary stays writable', async () => {
     const primary = await started(startPostgres());
     const address = await proxyTo(primary.port);
     const first = newReplica(poolOn(address.port, { maxLifetimeSeconds: 1 }), 'lease', TIMEOUT);
@@ -30,7 +30,7 @@ describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
     expect(leadersOf([first, second])).toEqual([second]);
   });
 
-  test('replicas report that the standby is read-only, and elect a leader after its promotion', async () => {
+  test('raftbeat replicas report that the standby is read-only, and elect a leader after its promotion', async () => {
     const primary = await started(startPostgres());
     const standby = await started(primary.standby());
     await poolOn(primary.port).query(`ALTER SYSTEM SET synchronous_standby_names = '*'`);
@@ -52,7 +52,7 @@ describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
     expect(replicas.flatMap((replica) => messages(replica, 'RECORD_ROLLED_BACK'))).toEqual([]);
   });
 
-  test('replicas are unhealthy while a synchronous standby is down, and their record does not roll back when that standby is promoted', async () => {
+  test('raftbeat replicas are unhealthy while a synchronous standby is down, and promoting that standby does not roll back their record', async () => {
     const primary = await started(startPostgres());
     const standby = await started(primary.standby());
     const admin = poolOn(primary.port);

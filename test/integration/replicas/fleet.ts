@@ -82,8 +82,8 @@ export class Fleet implements AsyncDisposable {
     const [samples, errors] = [this.entries('leading'), this.entries('error')];
     rmSync(this.directory, { recursive: true, force: true });
     this.expect(errors).toEqual([]);
-    // A sample is stale if an earlier sample has a higher token, or the same token from another process. This
-    // detects both split brain and a reused token.
+    // A sample is stale if an earlier sample has a higher token. It is also stale if another process reported
+    // the same token earlier. This detects both split brain and a reused token.
     const isStale = ({ pid, since = 0, token = 0 }: Entry): boolean =>
       samples.some(
         (other) =>

@@ -29,7 +29,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     test.each(recordContract({ open }))('$name', ({ run }) => expectToPass(run));
   });
 
-  test('batches the queries of schedules whose records were created separately with the same name', async () => {
+  test('batches the queries of schedules that use separate record objects with the same name', async () => {
     const pool = newPool();
     const query = vi.spyOn(pool, 'connect');
     const replica = newReplica(pool, 'batching');
@@ -44,7 +44,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     expect(pool.totalCount).toBe(1);
   });
 
-  test("rejects a schedule whose record is the row that stores the replica's lease", async () => {
+  test("rejects a schedule that would store its state in the same row as the replica's lease", async () => {
     const pool = newPool();
     const options = {
       name: 'report',
@@ -123,7 +123,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
   });
 
   test.each(['listener', 'option'])(
-    "the dedicated connection runs the pool's connect hook (set through: %s)",
+    "the dedicated connection runs the pool's connect hook (registered as a pool %s)",
     async (schema) => {
       const onConnect = async (client: pg.ClientBase) =>
         void (await client.query(`SET search_path = ${schema}`));
@@ -159,7 +159,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     expect(second.isLeader()).toBe(true);
   });
 
-  test('a replica opens one connection outside the pool, and closes it when it stops', async () => {
+  test('a replica opens one connection outside the pool, and closes that connection on stop()', async () => {
     const [admin, pool] = [newPool(), newPool({ application_name: 'lease', max: 1 })];
     const replica = newReplica(pool, 'connections');
     await replica.elect();

@@ -1,4 +1,5 @@
-// A service with one replica. It appends what it observes to a log that all processes of a test share.
+// A service with one replica. It appends its observations to a log file that is shared by all processes of a
+// test.
 import { appendFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
@@ -39,8 +40,8 @@ function log(type: Entry['type'], fields: Partial<Entry> = {}): void {
   appendFileSync(settings.logFile, `${JSON.stringify({ type, pid: process.pid, at: nowMs(), ...fields })}\n`);
 }
 
-// Under pm2, do not exit when the parent disconnects: pm2 disconnects a worker before stopping it, and cleans
-// up its workers itself.
+// Under pm2, do not exit when the parent disconnects, because pm2 disconnects a worker before stopping it.
+// pm2 cleans up its own workers.
 if (process.env['pm_id'] === undefined) endWithParent();
 
 const wallNow = Date.now;

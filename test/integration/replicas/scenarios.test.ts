@@ -49,7 +49,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
   test('20 replicas that start together create the table and agree on a leader', (context) =>
     startTogether(20, context));
 
-  test('hands over quickly in rolling and blue/green deploys, and when scaling to 3, 10, 2 and 1 replicas', async ({
+  test('leadership is handed over quickly during rolling deploys, blue/green deploys and scaling', async ({
     expect,
   }) => {
     await using fleet = new Fleet(postgres.url, expect);
@@ -73,8 +73,8 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     expectHandovers(fleet);
   });
 
-  describe.concurrent('during faults and deploys', () => {
-    test('has no leader while the database is down, warns with the connection error, and recovers', async ({
+  describe.concurrent('fault and deploy scenarios', () => {
+    test('there is no leader during a database outage, and a leader is elected after the database recovers', async ({
       expect,
       onTestFinished,
     }) => {
@@ -94,7 +94,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       await expectFailover(fleet, crashedAt);
     });
 
-    test('keeps its leader on a slow link, and survives hung, late and unacknowledged calls', async ({
+    test('the replicas tolerate a slow link, and database calls that hang, arrive late or get no reply', async ({
       expect,
     }) => {
       using proxy = await FaultyProxy.start(postgres.port);
@@ -118,7 +118,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     });
 
     test.skipIf(!isPm2Installed)(
-      'delays the handover for a slow job during pm2 reload in cluster mode',
+      'during `pm2 reload` in cluster mode, the handover waits for a slow job to end',
       async ({ expect }) => {
         await using fleet = new Fleet(postgres.url, expect);
         const SETTINGS = JSON.stringify({ ...fleet.settings, cleanupMs: 2.5 * TIMEOUT });
@@ -147,7 +147,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       },
     );
 
-    test('delays the handover for a job that needs 2.5 election timeouts to end', async ({ expect }) => {
+    test('the handover waits for a job that needs 2.5 election timeouts to end', async ({ expect }) => {
       await using fleet = new Fleet(postgres.url, expect);
       await fleet.start(2, { cleanupMs: 2.5 * TIMEOUT });
       const { pid, at } = await fleet.nextLeader();
@@ -157,7 +157,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     });
 
     test.for(['SIGKILL', 'SIGSTOP'] as const)(
-      'fails over each time when %s is sent to the leader, then to most replicas, then to all replicas',
+      'a new leader is elected after %s is sent to the leader, to most replicas, or to all replicas',
       async (signal, { expect }) => {
         await using fleet = new Fleet(postgres.url, expect);
         let pids = await fleet.start(4);
@@ -177,7 +177,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       },
     );
 
-    test('fails over to new replicas while the old replicas keep running without access to the database', async ({
+    test('a new replica becomes the leader when the old replicas keep running but cannot reach the database', async ({
       expect,
     }) => {
       using proxy = await FaultyProxy.start(postgres.port);
@@ -194,7 +194,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     });
 
     test.for([{ wallOffsetMs: -25_000 }, { leaderTimeoutMs: TIMEOUT / 3 }])(
-      'waits for the old lease and issues a higher fencing token when the new replicas have the settings %o',
+      'a new replica waits for the old lease to expire and gets a higher fencing token, even if its settings differ (%o)',
       async (settings, { expect }) => {
         using proxy = await FaultyProxy.start(postgres.port);
         await using fleet = new Fleet(postgres.url, expect);
@@ -208,7 +208,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       },
     );
 
-    test("keeps its leader while the application's pool is full", async ({ expect }) => {
+    test("the leader keeps its lease while the application's connection pool is full", async ({ expect }) => {
       await using fleet = new Fleet(postgres.url, expect);
       await fleet.start(2, { fillsPool: true });
       const first = await fleet.nextLeader();
@@ -216,7 +216,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       expect(fleet.entries('jobStart', 'jobEnd')).toEqual([first]);
     });
 
-    test('warns and elects a leader again, without split brain, after the record is deleted', async ({
+    test('after the record is deleted, the replicas emit a warning and elect a leader without split brain', async ({
       expect,
     }) => {
       await using fleet = new Fleet(postgres.url, expect);

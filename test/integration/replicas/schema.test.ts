@@ -18,19 +18,22 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     test.skipIf(!hasPooler).each([
       ['while the table exists', '', 'a'],
       ['when the table is dropped', 'DROP TABLE public.raftbeat_records', null],
-    ])('ignores a search path that leaks through PgBouncer %s', async (_when, change, value) => {
-      const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
-      const record = open(pool, 'row');
-      await record.swap(null, 'a', call());
-      await pool.query(`CREATE SCHEMA tenant; SET search_path = tenant; ${change}`);
-      expect(await record.read(call())).toBe(value);
-      expect(await schemas(pool)).toEqual(['public']);
-    });
+    ])(
+      'a search path that leaks from another session through PgBouncer is ignored %s',
+      async (_when, change, value) => {
+        const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
+        const record = open(pool, 'row');
+        await record.swap(null, 'a', call());
+        await pool.query(`CREATE SCHEMA tenant; SET search_path = tenant; ${change}`);
+        expect(await record.read(call())).toBe(value);
+        expect(await schemas(pool)).toEqual(['public']);
+      },
+    );
 
     test.each([
       'CREATE SCHEMA moved; ALTER TABLE raftbeat_records SET SCHEMA moved',
       'ALTER SCHEMA public RENAME TO moved',
-    ])('still finds the table after it is moved with `%s`', async (move) => {
+    ])('the table is still found after it is moved with `%s`', async (move) => {
       const admin = newPool();
       const record = open(newPool({ user: 'app', password: 'right' }), 'row');
       await record.swap(null, 'a', call());
@@ -41,14 +44,14 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
       expect(await schemas(admin)).toEqual(['moved']);
     });
 
-    test('uses an existing table that comes later in the search path', async () => {
+    test('an existing table is used even if its schema is not the first in the search path', async () => {
       await open(newPool(), 'row').swap(null, 'a', call());
       const pool = newPool({ options: '-c search_path=first,public' });
       await pool.query('CREATE SCHEMA first');
       expect(await open(pool, 'row').read(call())).toBe('a');
     });
 
-    test('waits until the `connect` listener of the pool has run all of its queries', async () => {
+    test('the schema is not chosen until the `connect` listener of the pool has run all of its queries', async () => {
       await newPool().query('CREATE SCHEMA tenant');
       const pool = newPool().on('connect', async (client) => {
         await client.query('SELECT 1');
@@ -59,7 +62,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     });
 
     test.each(['Billing', 'a.b', `it's "quoted"; --`])(
-      'treats the schema option %s as a literal name',
+      'the `schema` option %s is treated as a literal name',
       async (schema) => {
         const pool = newPool();
         const record = open(pool, 'row', { schema });
@@ -74,7 +77,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     );
   });
 
-  test('a record that uses the pool shares the table of the lease, even if the application has changed the search path', async () => {
+  test('a record that uses the pool is stored in the same table as the lease, even if the application has changed the search path', async () => {
     const pool = newPool({ max: 1 });
     await dedicated(pool, 'lease').read(call());
     await pool.query('CREATE SCHEMA tenant; SET search_path = tenant');
@@ -83,7 +86,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
   });
 
   test.each(['an acquire listener', 'a verify hook'])(
-    'a record that uses the pool is stored in the schema that %s selects, while the lease stays in its own schema',
+    'when %s selects a different schema, a record that uses the pool is stored in that schema, but the lease does not move',
     async (hook) => {
       await newPool().query('CREATE SCHEMA tenant');
       await dedicated(newPool(), 'lease').swap(null, 'a', call());
@@ -114,7 +117,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     });
 
     test.each(['SET search_path = tenant', 'SET ROLE owner'])(
-      'an existing lease stays in its schema, and the replica warns, if the hook runs `%s`',
+      'if the hook runs `%s`, the replica emits a warning and leaves an existing lease in its original schema',
       async (sql) => {
         const app = { user: 'app', password: 'right' };
         await newPool().query('CREATE SCHEMA tenant AUTHORIZATION app');

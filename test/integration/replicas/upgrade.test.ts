@@ -20,7 +20,7 @@ describe.skipIf(!(await hasPostgres()))('replicas of 0.3.0 and of this version',
       'a verify hook',
       { verify: (client, done) => client.query('SET search_path = tenant', (error) => done(error)) },
     ],
-  ])('share one lease through an upgrade and a rollback, with %s', async (_name, config) => {
+  ])('share one lease through an upgrade and a rollback (pool setup: %s)', async (_name, config) => {
     const admin = poolOn(server.port);
     await admin.query('CREATE SCHEMA tenant');
     const [all, tokens]: [current.Replica[], number[]] = [[], []];

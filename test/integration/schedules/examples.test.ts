@@ -46,7 +46,7 @@ test('the NestJS example survives two rolling deploys', async () => {
   }
 });
 
-test('the node-cron example makes up for runs that are due during a failover', async () => {
+test('the node-cron example catches up on runs that became due during a failover', async () => {
   const fleet = new Fleet(await freeAddresses(3), (_, env) =>
     runExample('node-cron.ts', [], { ...env, ...ENV }),
   );

@@ -49,7 +49,7 @@ export class Fleet {
   }
 }
 
-/** Returns the seconds that are absent between the first and the last of `ticks`. */
+/** Returns every second that is missing from `ticks`, between its first and last element. */
 export function gapsIn(ticks: readonly number[]): number[] {
   const gaps: number[] = [];
   for (let tick = Math.min(...ticks); tick < Math.max(...ticks); tick += 1_000)

@@ -1,5 +1,5 @@
-// One instance of a service with an every-second schedule: a replica if DATABASE_URL is set, otherwise a node
-// with a registry.
+// One instance of a service whose schedule runs every second. The instance is a replica if DATABASE_URL is
+// set. Otherwise it is a node with a registry.
 import { appendFileSync, existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

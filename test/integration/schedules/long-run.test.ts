@@ -11,16 +11,21 @@ import { Fleet } from './fleet.js';
 const program = await compiled(new URL('long-run.ts', import.meta.url));
 
 const INSTANCES = [0, 1, 2];
-/** How many times the run is handed over. The number exceeds the default of three attempts. */
+/**
+ * How many times the run is handed over. This is deliberately more than the default limit of three attempts.
+ */
 const HANDOVERS = 4;
 
-test('three nodes complete a long run through a rolling deploy', () => checkDeploy(''));
+test('a long scheduled run completes despite a rolling deploy of three nodes', () => checkDeploy(''));
 
-test.runIf(await hasPostgres())('three replicas complete a long run through a rolling deploy', async () => {
-  const postgres = await startPostgres();
-  cleanups.push(() => postgres.end());
-  await checkDeploy(postgres.url);
-});
+test.runIf(await hasPostgres())(
+  'a long scheduled run completes despite a rolling deploy of three replicas',
+  async () => {
+    const postgres = await startPostgres();
+    cleanups.push(() => postgres.end());
+    await checkDeploy(postgres.url);
+  },
+);
 
 /** Runs a rolling deploy in the worst order, which always restarts the instance that is running the job. */
 async function checkDeploy(databaseUrl: string): Promise<void> {

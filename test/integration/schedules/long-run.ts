@@ -1,5 +1,5 @@
-// One instance of a service whose single run lasts until a file appears. Every schedule option has its
-// default.
+// One instance of a service with a single scheduled run, which lasts until a file appears. The schedule uses
+// the default options.
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

@@ -3,10 +3,10 @@ import { cleanups } from '../../support/cleanups.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 import { checkUnderFaults } from './faults.js';
 
-test('three nodes lose no run through restarts, SIGKILL and SIGSTOP', () => checkUnderFaults(''));
+test('three nodes lose no scheduled run despite restarts, SIGKILL and SIGSTOP', () => checkUnderFaults(''));
 
 test.runIf(await hasPostgres())(
-  'three replicas on PostgreSQL lose no run through restarts, SIGKILL and SIGSTOP',
+  'three replicas on PostgreSQL lose no scheduled run despite restarts, SIGKILL and SIGSTOP',
   async () => {
     const postgres = await startPostgres();
     cleanups.push(() => postgres.end());

@@ -8,7 +8,7 @@ forbidUnhandledRejections();
 const SEEDS = Array.from({ length: Number(process.env['SCHEDULE_SEEDS'] ?? 30) }, (_, at) => 1 + at);
 
 test.each([371, 389, 742])(
-  'a lost run is reported even if an older attempt ends after the state was deleted (seed %d)',
+  'a run that is lost when the schedule state is deleted is still reported if an older attempt ends afterwards (seed %d)',
   (seed) => new Operations('nodes', seed).check(),
 );
 

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { Calendar } from '../../../src/schedule/calendar.js';
 import { EVERY_SECOND, wallMs } from '../../support/schedules/schedule-cluster.js';
 
-test('calendars share the ticks that they compute, but keep at most 10,000 of them', () => {
+test('`Calendar` instances share a cache of computed run times, which holds at most 10,000 entries', () => {
   const create = () => new Calendar(EVERY_SECOND, 'UTC');
   const [first, second, third] = [create(), create(), create()];
   first.next(wallMs(0));

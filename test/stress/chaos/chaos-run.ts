@@ -104,11 +104,14 @@ async function start(): Promise<FaultContext> {
   await Promise.all(hosts.map((host) => host.start()));
   forgers.push(...startForgers(network, members));
   // The name of the random number stream is part of the seed. Changing the name would change the faults of
-  // every named regression.
+  // every run in `REGRESSIONS`.
   return { network, cluster: new ChaosCluster(hosts), random: new SimRandom(settings.seed, 'storm') };
 }
 
-/** Starts two unauthenticated clients on a non-member host: one with a wrong secret, one with none. */
+/**
+ * Starts two unauthenticated clients on a non-member host. One client has a wrong secret, and the other has
+ * no secret.
+ */
 function startForgers(network: Network, members: readonly number[]): Worker<ForgerCalls>[] {
   const [enter, ...inside] = network.inside(SIZE + 1);
   return ['a secret that is not theirs', null].map((secret) => {
@@ -132,8 +135,8 @@ async function runRound(context: FaultContext): Promise<void> {
         random.skewed(MIN_FAULT_MS, MAX_FAULT_MS),
       ];
       await delay(waitMs);
-      // Only failed commands are recorded. Other errors are expected. For example, a fault may need a leader
-      // while the cluster has none, or need a process that is down.
+      // Only failed commands are recorded. Other errors are expected. For example, a fault may target the
+      // leader when there is no leader, or target a process that is down.
       await FAULTS[name]?.(context, durationMs).catch((error: unknown) => {
         if (error instanceof CommandError) failedFaults.push(`${name}: ${error.message.trim()}`);
       });

@@ -5,7 +5,7 @@ import { assertNoViolations } from './summary.js';
 const MS = 60_000;
 
 test.runIf(await canRunChaos()).each(['http', 'websocket'] as const)(
-  'five processes on %s keep every guarantee under process, disk, clock and network faults',
+  'a five-node cluster keeps every guarantee under process, disk, clock and network faults (transport: %s)',
   async (transport) => {
     const seed = Math.floor(Math.random() * 2 ** 31);
     // Recovery time is not checked, because the machine may be loaded.

@@ -72,7 +72,7 @@ describe('the chaos checker', () => {
     ]);
   });
 
-  test("detects an accepted write with a stale fencing token or with another leader's token", () => {
+  test("detects that the ledger accepted a write with a stale fencing token or with another leader's token", () => {
     const accepted = [
       { ip: 'b', token: 2 },
       { ip: 'a', token: 1 },
@@ -108,7 +108,7 @@ describe('the chaos checker', () => {
     );
   });
 
-  test('allows a repeated vote for the same candidate, and allows a wiped node to lower its term or change its vote', () => {
+  test('does not report a repeated vote for the same candidate, or a lower term or changed vote after a disk wipe', () => {
     expect(violationsIn([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
     const lines = [
       start('a'),
@@ -134,7 +134,7 @@ describe('the chaos checker', () => {
   });
 });
 
-test('a journal loses only the line being written when its process is killed', () => {
+test('when a process is killed, its journal loses only the line that was being written', () => {
   const path = join(mkdtempSync(join(tmpdir(), 'raftbeat-test-')), 'journal');
   new Journal(path).write({ at: 1, is: 'term', term: 1 });
   appendFileSync(path, '{"at":2,"is":"term"');

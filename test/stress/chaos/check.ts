@@ -7,7 +7,7 @@ import { FORGED_TERM, LEADER_TIMEOUT_MS } from './settings.js';
 const RECOVERY_BOUND_MS = 10 * LEADER_TIMEOUT_MS;
 /** Codes of errors that must never occur. */
 const FORBIDDEN_CODES = new Set(['CONFLICTING_LEADER', 'INTERNAL', 'STORE_CORRUPT', 'STORE_MISMATCH']);
-/** The linearizability search budget per key. */
+/** The limit on how much work the linearizability search may do for each key. */
 const BUDGET = 2_000_000;
 
 /** The journal of each peer, by its ip. */

@@ -2,7 +2,7 @@ import type { Host } from './host.js';
 import { LEADER_TIMEOUT_MS } from './settings.js';
 import { until } from './until.js';
 
-/** Observes the cluster from outside. */
+/** Gives the chaos driver a view of the whole cluster, by querying each host's process. */
 export class ChaosCluster {
   readonly hosts: readonly Host[];
 
@@ -38,7 +38,10 @@ export class ChaosCluster {
     });
   }
 
-  /** Resolves when a wiped or removed host votes again. */
+  /**
+   * Waits until a wiped or removed host is a voter again. If the host has an operator, follows the runbook to
+   * restore the host.
+   */
   async restore(host: Host): Promise<void> {
     if (host.hasOperator) await this.#followRunbook(host);
     else await until(`${host.ip} is readmitted`, () => isVoter(host));

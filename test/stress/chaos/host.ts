@@ -92,7 +92,7 @@ export class Host {
     }
   }
 
-  /** Runs `task`, during which a process exit is expected. */
+  /** Runs `task`. If the process exits during `task`, the exit is treated as expected. */
   async expectingExit(task: () => Promise<unknown>): Promise<void> {
     this.#exitsExpected++;
     try {
@@ -103,13 +103,13 @@ export class Host {
     }
   }
 
-  /** Signals the process, if it is running. */
+  /** Sends a signal to the process, if it is running. */
   signal(signal: NodeJS.Signals): void {
     this.#lastFaultAt = performance.now();
     if (this.#worker !== null && this.#isReady) process.kill(this.#worker.pid, signal);
   }
 
-  /** Calls the process. Throws if it is down or the call times out. */
+  /** Makes a remote call to the host's process. Throws if the process is down or the call times out. */
   async ask<Name extends keyof MemberCalls & string>(
     name: Name,
     argument?: Parameters<MemberCalls[Name]>[0],

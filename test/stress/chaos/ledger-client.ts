@@ -6,7 +6,7 @@ const INTERVAL_MS = 10;
 /** The longest time between reading the token and writing, in ms. */
 const WORK_MS = 40;
 
-/** The leader's job: writes to the ledger with its fencing token. */
+/** Runs the leader's job, which writes to the ledger with the leader's fencing token. */
 export function writeToLedger(raft: RaftNode, path: string): void {
   const ledger = connect(path);
   setInterval(async () => {

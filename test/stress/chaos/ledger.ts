@@ -21,7 +21,7 @@ export class Ledger {
 
   async serve(path: string): Promise<void> {
     const server = createServer((socket) => {
-      socket.on('error', () => {}); // The process at the other end was killed.
+      socket.on('error', () => {}); // Ignore errors, which occur when a client is killed.
       createInterface(socket).on('line', (line) => this.#write(JSON.parse(line)));
     });
     await new Promise<void>((resolve) => server.listen(path, resolve));

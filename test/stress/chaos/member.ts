@@ -94,7 +94,7 @@ const calls = {
 export type MemberCalls = typeof calls;
 serve(calls);
 
-/** Exits on a store failure, so that the supervisor restarts the process. */
+/** Exits the process on a store failure, so that the supervisor restarts the process. */
 function onError({ code, message }: RaftError): void {
   journal.write({ is: 'error', code, message });
   if (code.startsWith('STORE_') || code === 'INTERNAL') process.exit(STORE_FAILURE_EXIT_CODE);

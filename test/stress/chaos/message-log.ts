@@ -1,7 +1,7 @@
 import type { Transport } from 'raftbeat';
 import type { Journal } from './records.js';
 
-/** The message fields that are journaled. */
+/** The message fields that are written to the journal. */
 interface LoggedFields {
   readonly type?: string;
   readonly peer?: { readonly ip: string; readonly term: number };
@@ -11,7 +11,9 @@ interface LoggedFields {
   readonly granted?: boolean;
 }
 
-/** Wraps a transport to journal each term, vote and leadership claim before it is sent. */
+/**
+ * Wraps a transport so that each term, vote and leadership claim is written to the journal before it is sent.
+ */
 export function withMessageLog(ip: string, transport: Transport, journal: Journal): Transport {
   const log = new MessageLog(ip, journal);
   return {

@@ -17,7 +17,7 @@ export type Line = {
   readonly at: number;
 } /** A process started. `disk` is the number of times that its disk has been wiped. */ & (
   | { readonly is: 'start'; readonly disk: number }
-  /** The node claimed leadership at some moment between `at` and `until`. */
+  /** The node reported being the leader at some moment between `at` and `until`. */
   | { readonly is: 'leads'; readonly token: number; readonly until: number }
   /** The node voted, perhaps for itself. */
   | { readonly is: 'vote'; readonly term: number; readonly candidate: string }

@@ -43,7 +43,7 @@ async function regression(name: string): Promise<boolean> {
   return result.violations.length === 0;
 }
 
-/** @returns whether the run passed */
+/** Runs one chaos test, and returns whether it passed. */
 async function runOnce(): Promise<boolean> {
   const { transport } = values;
   const [minutes, seed] = [Number(values.minutes ?? 2), Number(values.seed)];
@@ -58,7 +58,7 @@ async function runOnce(): Promise<boolean> {
   return result.violations.length === 0;
 }
 
-/** @returns whether every seeded bug was detected */
+/** Runs chaos tests with each seeded bug, and returns whether every bug was detected. */
 async function findAllDefects(): Promise<boolean> {
   let found = 0;
   const defects = DEFECTS.filter(({ name }) => name.includes(values.only));

@@ -1,7 +1,7 @@
 /** The transport between the members. */
 export type TransportName = 'http' | 'websocket';
 
-/** Passed to member.ts as a JSON argument. */
+/** The settings that are passed to member.ts as a JSON argument. */
 export interface MemberSettings {
   readonly host: number;
   /** The host numbers of the initial members. Empty for a node that joins later. */
@@ -18,14 +18,16 @@ export interface MemberSettings {
   readonly ledger: string;
 }
 
-/** Passed to forger.ts as a JSON argument. */
+/** The settings that are passed to forger.ts as a JSON argument. */
 export interface ForgerSettings extends Pick<MemberSettings, 'transport' | 'members'> {
   /** The wrong secret to sign with, or null to send unsigned requests. */
   readonly secret: string | null;
 }
 
 export const LEADER_TIMEOUT_MS = 500;
-/** No real election reaches this term, so a node that reports it has accepted a forged message. */
+/**
+ * No real election reaches this term. If a node reports this term, it must have accepted a forged message.
+ */
 export const FORGED_TERM = 1_000_000_000;
 /** The key of forged writes. */
 export const FORGED_KEY = 'forged';

@@ -29,7 +29,7 @@ export function summary(result: ChaosResult, verdict: string): string {
     ...(violations.length > MAX_PRINTED_VIOLATIONS
       ? [`the first ${MAX_PRINTED_VIOLATIONS} of ${violations.length} violations follow`]
       : []),
-    // `npm run verify` repeats the lines with this prefix in its own summary.
+    // `npm run verify` copies every line that has this prefix into its own summary.
     ...violations.slice(0, MAX_PRINTED_VIOLATIONS).map((violation) => `violation: ${violation}`),
   ].join('\n');
 }

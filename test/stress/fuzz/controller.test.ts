@@ -15,7 +15,8 @@ type Role = (typeof ROLES)[number];
 const NOW = 2 * L;
 
 /**
- * Returns a node in `role` with its controller. `captureState` returns a copy of the node's observable state.
+ * Returns a node that is in the given `role`, together with its controller. `captureState` returns a copy of
+ * the node's observable state.
  */
 function peerIn(role: Role) {
   const peers = new RaftPeerSet({ local: 'a:1', members: ['a:1', 'b:1', 'c:1'] });
@@ -44,8 +45,8 @@ function peerIn(role: Role) {
       rejoining: core.rejoining,
       outputs: core.takeOutputs(),
       events,
-      // A pre-vote has no side effects. Its reply reveals whether the node is still committed to not voting
-      // for another leader.
+      // A pre-vote has no side effects. Its reply reveals whether the node still refuses to vote for anyone
+      // but its current leader.
       promise: promiseOf(core),
     });
   // The first call refreshes the lazily computed remaining times.
@@ -81,7 +82,7 @@ function isRejection(reply: RaftReply): boolean {
 const role = fc.constantFrom(...ROLES);
 
 describe(`RaftController (seed ${FUZZ.seed})`, () => {
-  test('has test fixtures whose nodes are in the intended roles', () => {
+  test('the test fixtures put each node in its intended role', () => {
     expect(ROLES.map((name) => peerIn(name).core.peers.self.state)).toEqual([
       ...['FOLLOWER', 'FOLLOWER', 'FOLLOWER', 'CANDIDATE', 'LEADER', 'FOLLOWER'],
     ]);

@@ -50,7 +50,7 @@ function expectPlain(value: unknown): void {
 }
 
 describe(`the decoders (seed ${FUZZ.seed})`, () => {
-  test('either return a request that has only plain objects and known fields, or throw BAD_REQUEST or UNSUPPORTED with a short message', () => {
+  test('turn arbitrary JSON into either a well-formed request or a short BAD_REQUEST or UNSUPPORTED error', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REQUESTS), (raw, decode) => {
         expectDecodedOrRejected(decode, raw, new Set(['BAD_REQUEST', 'UNSUPPORTED']));
@@ -59,7 +59,7 @@ describe(`the decoders (seed ${FUZZ.seed})`, () => {
     );
   });
 
-  test('either return a reply that has only plain objects and known fields, or throw a RaftError with a short message', () => {
+  test('turn arbitrary JSON into either a well-formed reply or a RaftError with a short message', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REPLIES), (raw, decode) => {
         expectDecodedOrRejected(decode, raw, null);

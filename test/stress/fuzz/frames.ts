@@ -39,7 +39,7 @@ export function message(text: string): Buffer {
   return frame(FINAL | TEXT, Buffer.from(text));
 }
 
-/** Returns the `Piece` for a complete text message. */
+/** Builds the `Piece` for a complete text message. */
 function textPiece(text: string, bytes = message(text)): Piece {
   return {
     bytes,

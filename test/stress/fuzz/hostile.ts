@@ -4,7 +4,7 @@ import { arbitraryRequest, SEED } from '../../support/messages.js';
 /** The number of runs per property. For a long test, set `FUZZ_RUNS=100000`. */
 export const RUNS = Number(process.env['FUZZ_RUNS'] ?? 200);
 
-/** Set `FUZZ_SEED` to the seed that fast-check reports to reproduce a failure. */
+/** To reproduce a failure, set `FUZZ_SEED` to the seed that fast-check reported. */
 export const FUZZ = { seed: Number(process.env['FUZZ_SEED'] ?? SEED), numRuns: RUNS } as const;
 
 /** Keys that must not reach any prototype. */
@@ -21,7 +21,7 @@ const PROTOTYPE_KEYS = [
 /** Boundary values. */
 const NUMBERS = [-1, -0, 0.5, 2 ** 31, 2 ** 53, 2 ** 53 - 1, 1e308, -1e308, 5e-324];
 
-/** An array or object nested `depth` levels deep. */
+/** Returns an array or object that is nested `depth` levels deep. */
 function nested(depth: number, isList: boolean): unknown {
   const text = isList
     ? '['.repeat(depth) + ']'.repeat(depth)

@@ -118,7 +118,7 @@ describe.each([
   });
 });
 
-test('rejects replayed and tampered requests', async () => {
+test('HttpTransport rejects requests that were replayed or tampered with', async () => {
   const { ip, captureState } = await target(SECRET);
   const auth = new HttpAuth(SECRET, 30_000);
   const before = captureState();
@@ -151,7 +151,7 @@ test('rejects replayed and tampered requests', async () => {
   await expectServed(ip);
 });
 
-test('memory stays bounded over many requests', async () => {
+test('the memory use of HttpTransport stays bounded over many requests', async () => {
   const { ip } = await target();
   const attacks = sampleOf(attack, 200, FUZZ.seed + 2).filter(({ ends }) => ends);
   const round = (): Promise<void> => inBatches(attacks, (one) => send(ip, { ...one, cuts: [] }));

@@ -57,7 +57,7 @@ export function rawConnection(ip: string): RawConnection {
   };
 }
 
-/** Splits `bytes` at fractional positions from 0 to 1. */
+/** Splits `bytes` at the given `places`. Each place is a fraction of the length, from 0 to 1. */
 export function cutAt(bytes: Buffer, places: readonly number[]): readonly Buffer[] {
   const cuts = [...places.map((place) => Math.floor(place * bytes.length)), bytes.length].sort(
     (a, b) => a - b,
@@ -65,13 +65,13 @@ export function cutAt(bytes: Buffer, places: readonly number[]): readonly Buffer
   return cuts.map((end, at) => bytes.subarray(cuts[at - 1] ?? 0, end)).filter(({ length }) => length > 0);
 }
 
-/** The status of the first response, once its headers have arrived. */
+/** Returns the status of the first response, or null if its headers have not arrived yet. */
 export function statusIn(read: string): number | null {
   const status = /^HTTP\/1\.1 (\d{3}) [\s\S]*?\r\n\r\n/.exec(read)?.[1];
   return status === undefined ? null : Number(status);
 }
 
-/** The headers of the first response. */
+/** Returns the headers of the first response. */
 export function headersIn(read: string): Record<string, string> {
   const [, ...lines] = read.slice(0, read.indexOf('\r\n\r\n')).split('\r\n');
   return Object.fromEntries(
@@ -103,7 +103,7 @@ export function closeFrameIn(read: string): true | null {
   return framesIn(read).some(({ opcode }) => opcode === CLOSE) || null;
 }
 
-/** The text messages that the server sent. */
+/** Returns the text messages that the server sent. */
 export function textsIn(read: string): readonly string[] {
   return framesIn(read).flatMap(({ opcode, text }) => (opcode === 1 ? [text] : []));
 }

@@ -7,7 +7,10 @@ export interface Exchange {
   readonly isClosed: boolean;
 }
 
-/** How long a client that keeps the connection open waits for a response that may never come. */
+/**
+ * How long a client waits for a response if it keeps its side of the connection open. The server may never
+ * respond in that case.
+ */
 const IDLE_TIMEOUT_MS = 150;
 /**
  * How long a client waits for the server after a half-close. The timeout can be generous, because the server

@@ -81,7 +81,7 @@ export function isValid({ signature: signed, ...others }: Parts, hasSecret: bool
   return Object.values(others).every((one) => one.isValid) && (signed.isValid || !hasSecret);
 }
 
-/** Returns the bytes of the request to the peer `to`. */
+/** Formats an upgrade request that is addressed to the peer `to`. */
 export function formatUpgrade({ extensions, process, ip, ...given }: Parts, to: string): string {
   const headers = {
     upgrade: given.upgrade.value,

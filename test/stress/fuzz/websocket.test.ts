@@ -130,8 +130,8 @@ test(`WebSocketTransport delivers requests unchanged until the first protocol er
 });
 
 /**
- * Checks that the requests were delivered in order. A request that reuses an id may be missing, because the
- * transport rejects such a request while the earlier request with that id is pending.
+ * Checks that the requests were delivered in order. A request that reuses an id is allowed to be missing,
+ * because the transport rejects an id that belongs to a pending request.
  */
 function expectDelivered(
   received: readonly string[],
@@ -156,7 +156,10 @@ const tampering = fc.record({
 });
 type Tampering = typeof tampering extends fc.Arbitrary<infer T> ? T : never;
 
-/** Returns the messages after tampering in transit. `back` is the traffic in the other direction. */
+/**
+ * Simulates tampering in transit, and returns the altered messages. `back` is the traffic in the other
+ * direction.
+ */
 function tampered(
   signed: readonly string[],
   { how, at, place, by }: Tampering,

@@ -9,9 +9,9 @@ const VALUES: readonly unknown[] = [
 ];
 
 /**
- * Returns altered copies of the requests for each invalid value. The first copy has the value in all of
- * `term`, `writes`, `peer` and `source`. If the request has a `peer`, a second copy has the value only in
- * `peer.term`.
+ * Returns up to two altered copies of each request for each invalid value. In the first copy, `term`,
+ * `writes`, `peer` and `source` are all set to the invalid value. In the second copy, only `peer.term` is set
+ * to that value. The second copy is made only if the request has a `peer`.
  */
 export function withInvalidValues(requests: readonly RaftRequest[]): readonly RaftRequest[] {
   return requests.flatMap((request) =>

@@ -69,7 +69,7 @@ describe.each(all.filter(([, { credential }]) => credential !== null))('over %s,
     await expectServing();
   });
 
-  test('a captured request cannot be replayed to the same node, to another, or after a restart', async () => {
+  test('a captured request cannot be replayed to the same node, to a different node, or after a restart', async () => {
     const factory = await setup.open();
     const { ips, bytes, receivers, restart } = await captureRequest(setup, factory);
     const [sender, target, other] = ips;
@@ -164,8 +164,8 @@ test('a node disconnects silent and stalled clients, and keeps serving other cli
 let clientCount = 0;
 
 /**
- * Sends `text` on a new connection, and resolves when the server disconnects. Every second client half-closes
- * its connection after sending.
+ * Sends `text` on a new connection, and resolves when the server disconnects. Half of the clients half-close
+ * their connection after sending.
  */
 function sendPartialRequest(ip: string, text: string): Promise<unknown> {
   const [host, port] = ip.split(':');

@@ -26,7 +26,7 @@ interface Member {
 /** The memory and handles of a member, and the size of its files. */
 export type Size = ResourceUsage & { readonly files: number };
 
-/** Three nodes that take turns as leader. Only the third is ever killed. */
+/** Three nodes that take turns as leader. Only the third node is ever killed. */
 export class SoakCluster {
   readonly #program: string;
   readonly #transport: TransportName;
@@ -54,7 +54,10 @@ export class SoakCluster {
     return cluster;
   }
 
-  /** Causes the next resignation, restart, pause or crash, and waits until the nodes agree on a leader. */
+  /**
+   * Applies the next disturbance (a resignation, restart, pause or crash), and waits until the nodes agree on
+   * a leader.
+   */
   async disturb(): Promise<void> {
     const [, , killable] = this.#members;
     const leader = await this.#leader();

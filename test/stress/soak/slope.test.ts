@@ -4,7 +4,7 @@ import { type Point, rises, slopeOf } from './slope.js';
 
 const MINUTE_MS = 60_000;
 
-/** One sample per minute for two hours. */
+/** Returns a series with one sample per minute for two hours. */
 function series(valueAt: (minute: number) => number): readonly Point[] {
   return Array.from({ length: 120 }, (_, at) => ({ atMs: at * MINUTE_MS, value: valueAt(at) }));
 }

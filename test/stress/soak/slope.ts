@@ -12,7 +12,10 @@ export interface Point {
 }
 
 const HOUR_MS = 3_600_000;
-/** Samples are averaged in blocks, because autocorrelation would understate the error. */
+/**
+ * The number of blocks in which the samples are averaged. Consecutive samples are correlated, so fitting the
+ * raw samples would understate the error.
+ */
 const BLOCKS = 20;
 /** The significance threshold, in standard errors. */
 const MIN_STANDARD_ERRORS = 4;

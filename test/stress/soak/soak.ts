@@ -51,7 +51,10 @@ export async function soak({ ms, transport }: SoakOptions): Promise<SoakResult> 
   }
 }
 
-/** The minimum number of rounds, which is enough to apply every disturbance once and fit a line. */
+/**
+ * The minimum number of rounds. It is enough to apply each kind of disturbance and to fit a line to the
+ * samples.
+ */
 const MIN_SAMPLES = 5;
 
 async function watch(cluster: SoakCluster, ms: number): Promise<Omit<SoakResult, 'transport'>> {

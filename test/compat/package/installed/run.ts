@@ -25,7 +25,7 @@ const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL = ['install', '--no-audit', '--no-fund', '--silent'] as const;
 const TIMEOUT_MS = 300_000;
 
-/** Compiles only if the declarations leave out members that are marked as internal. */
+/** A program that compiles only if the type declarations omit the members that are marked as internal. */
 const INTERNAL_MEMBER = `import type { RaftCore } from 'raftbeat';
 // @ts-expect-error
 export type State = RaftCore['state'];
@@ -67,7 +67,8 @@ function install(): void {
   run('npm', ['pack', ROOT, '--pack-destination', folder, '--silent']);
   const [tarball = ''] = readdirSync(folder).filter((name) => name.endsWith('.tgz'));
   run('npm', [...INSTALL, `./${tarball}`]);
-  // Link the optional packages. Do not run npm afterwards: it would clean up the folders behind these links.
+  // Link the optional packages. Do not run npm afterwards, because npm would prune the folders that these
+  // links point to.
   for (const name of [...Object.keys(peerDependencies), '@types/node']) {
     const link = join(folder, 'node_modules', name);
     mkdirSync(dirname(link), { recursive: true });
@@ -94,7 +95,10 @@ async function bundled(entry: string, options: BuildOptions): Promise<string> {
   return outfile;
 }
 
-/** Checks that a bundle contains only one copy of the package if a program both imports and requires it. */
+/**
+ * Bundles a program that loads raftbeat with both `import` and `require`, and checks that the bundle contains
+ * only one copy of raftbeat.
+ */
 async function checkOneCopy(): Promise<void> {
   writeFileSync(join(folder, 'required.cjs'), "module.exports = require('raftbeat');");
   writeFileSync(
