@@ -61,7 +61,7 @@ describe.each(DOCUMENTS)('$path', (document) => {
     expect(broken).toEqual([]);
   });
 
-  test('shows no command that names a missing script or another package version', () => {
+  test('shows only commands that refer to existing scripts and the current package version', () => {
     const captures = (pattern: RegExp): string[] =>
       [...document.text.matchAll(pattern)].map(([, found = '']) => found);
     expect(

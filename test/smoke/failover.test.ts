@@ -9,7 +9,7 @@ const INSTANCE = fileURLToPath(new URL('instance.mjs', import.meta.url));
 
 const tokensOf = ({ stdout }: Run) => [...stdout.matchAll(/^job (\d+)$/gm)].map(([, token]) => Number(token));
 
-test('the job moves to another of three processes when the leader is killed', async () => {
+test('when the leader of three processes is killed, another process takes over the job', async () => {
   const [directory, remove] = await makeDirectory();
   cleanups.push(remove);
   const members = await freeAddresses(3);

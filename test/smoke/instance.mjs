@@ -1,4 +1,4 @@
-// One instance of a service, on the built package. It prints the fencing token whenever its job starts.
+// One instance of a service that uses the built package. It prints the fencing token whenever its job starts.
 import { fromEnv } from '../../dist/env/index.js';
 
 const raft = fromEnv();

@@ -11,7 +11,8 @@ import { build } from 'esbuild';
 const CACHE_DIR = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/programs/', import.meta.url));
 
 /**
- * Bundles a TypeScript program once, because compiling in each child process takes longer than most tests.
+ * Bundles a TypeScript program ahead of time. Compiling it in each child process would take longer than most
+ * tests do.
  */
 export async function compiled(program: URL): Promise<string> {
   const { outputFiles } = await build({

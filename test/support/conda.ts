@@ -7,8 +7,8 @@ import { promisify } from 'node:util';
 const CACHE = join(homedir(), '.cache/raftbeat/conda');
 
 /**
- * Returns the directory with the programs of conda-forge packages, and installs them first if necessary.
- * Without `micromamba`, prints a skip notice and returns null.
+ * Installs conda-forge packages if necessary, and returns the directory that contains their programs. If
+ * `micromamba` is missing, prints a skip notice and returns null.
  */
 export async function condaPrograms(name: string, ...packages: readonly string[]): Promise<string | null> {
   const prefix = join(CACHE, name);

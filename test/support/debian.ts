@@ -18,7 +18,7 @@ export async function isInstalled(program: string, packageName: string = program
   return false;
 }
 
-/** Like {@link isInstalled}, but for several programs, each with its Debian package. */
+/** Does the same as {@link isInstalled} for several programs, each of which has its own Debian package. */
 export async function areInstalled(programs: readonly (readonly [string, string?])[]): Promise<boolean> {
   let areAll = true;
   for (const [program, packageName] of programs)

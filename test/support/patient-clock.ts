@@ -30,7 +30,7 @@ export class PatientClock implements Clock {
     setImmediate(run);
   }
 
-  /** Advances the clock until the condition `holds` returns true. */
+  /** Advances the clock until the callback `holds` returns true. */
   async until(holds: () => Promise<boolean> | boolean): Promise<void> {
     while (!(await holds())) {
       await delay(STEP_MS);

@@ -18,7 +18,7 @@ export async function hasPm2(): Promise<boolean> {
 
 /** Returns the environment for a private pm2 daemon in `home`. */
 export function pm2Env(home: string): NodeJS.ProcessEnv {
-  // Without the file `touch`, pm2 reports a new installation to its vendor's server.
+  // Unless a file named `touch` exists, pm2 reports a new installation to its vendor's server.
   mkdirSync(home, { recursive: true });
   writeFileSync(join(home, 'touch'), '');
   return { ...process.env, PM2_HOME: home, PM2_DISABLE_VERSION_CHECK: 'true' };

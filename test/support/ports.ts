@@ -43,7 +43,7 @@ async function takeBlock(): Promise<number> {
   throw new Error(`all ports from ${FIRST} to ${FIRST + BLOCKS * BLOCK - 1} are taken by other test runs`);
 }
 
-/** Resolves with null if the port is in use. */
+/** Starts a server on `port`. Resolves with null if the port is in use. */
 function listen(port: number): Promise<Server | null> {
   const server = createServer();
   return new Promise((resolve) => {

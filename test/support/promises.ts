@@ -49,7 +49,7 @@ export function forbidUnhandledRejections(): void {
   });
 }
 
-/** Returns a pending promise named `shut`, and a function named `open` that resolves the promise. */
+/** Creates a gate: the promise `shut` stays pending until the function `open` is called. */
 export function gate(): { readonly shut: Promise<void>; readonly open: () => void } {
   let open = (): void => {};
   const shut = new Promise<void>((resolve) => {

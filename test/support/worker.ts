@@ -38,10 +38,10 @@ export function serve(calls: Calls, directory?: string): void {
   endWithParent(() => {
     if (directory !== undefined) rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   });
-  process.on('SIGINT', () => {}); // Ctrl+C reaches the whole process group; the parent handles it.
+  process.on('SIGINT', () => {}); // Ignore Ctrl+C, which the parent also receives and handles.
 }
 
-/** A process whose functions can be called. */
+/** A child process whose functions the parent can call remotely. */
 export class Worker<Remote extends Calls> {
   readonly #process: ChildProcess;
   readonly #pending = new Map<
@@ -91,7 +91,7 @@ export class Worker<Remote extends Calls> {
     this.#process.kill('SIGKILL');
   }
 
-  /** Sends SIGKILL; resolves when the process is dead. */
+  /** Sends SIGKILL, and resolves when the process has exited. */
   async killed(): Promise<void> {
     this.kill();
     await this.ended();

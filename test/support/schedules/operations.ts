@@ -22,7 +22,10 @@ const OPERATIONS = [
   'runNow',
   'delete',
 ] as const;
-/** How long a cluster without new faults may take to start a due run, or to report why it has not. */
+/**
+ * The time within which a cluster without new faults must either start a due run or report the reason for the
+ * delay.
+ */
 const CALM_MS = 3 * FAILOVER_MS + 2 * L;
 
 /** Returns the first and last run time that a message mentions. They are equal if it mentions only one. */
@@ -33,8 +36,8 @@ function rangeIn(message: string): readonly [number, number] {
 
 /**
  * Puts one schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances with
- * different versions. It checks that every due run either completes or is reported by an event and a health
- * fault, and that no attempt starts twice.
+ * different versions. It checks that no attempt starts twice. It also checks that every due run either
+ * completes, or is reported by both an event and a health fault.
  */
 export class Operations {
   readonly #service: Service;
@@ -116,8 +119,8 @@ export class Operations {
     const losses = this.#service.problems.filter(({ message }) => /gave up on|skipped the/.test(message));
     for (const { at, message, instance } of losses) {
       const hasStopped = (this.#lives.get(instance)?.until ?? 0) < START + at + 2 * L;
-      // The fault need not be listed if a success has cleared it. A success that a former leader recorded
-      // late also counts.
+      // A successful run clears the health fault, even if a former leader recorded the success late. A
+      // cleared fault does not have to be listed.
       const isCleared = [...this.#completed].some(
         ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
       );
@@ -126,7 +129,7 @@ export class Operations {
     }
   }
 
-  /** The runs that were due by `until`, and have neither completed nor been reported as lost. */
+  /** Returns the runs that were due by `until` and have neither completed nor been reported as lost. */
   #unaccounted(until: number): number[] {
     const lost = this.#service.problems
       .filter(({ message }) => /gave up on|skipped the/.test(message))

@@ -38,7 +38,10 @@ export class ScheduleCluster extends NodeCluster {
     for (const { node } of this.peers) node.on('warning', (warning) => void this.warnings.push(warning));
   }
 
-  /** Registers a schedule, by default `report` every ten seconds on all nodes. */
+  /**
+   * Registers a schedule. By default, it is named `report`, runs every ten seconds and is registered on all
+   * nodes.
+   */
   async add(options: Partial<ScheduleOptions> = {}, job?: Job, peers = this.peers): Promise<void> {
     const all = { name: 'report', cron: '*/10 * * * * *', ...options };
     await Promise.all(
@@ -81,7 +84,7 @@ export class ScheduleCluster extends NodeCluster {
     return this.peer(this.leaders[0] ?? 'leader');
   }
 
-  /** The `scheduledAt` of each attempt, in seconds since `START`. */
+  /** Returns the `scheduledAt` of each attempt, in seconds since `START`. */
   ticks(name = 'report'): number[] {
     return this.attempts
       .filter((each) => each.name === name)
@@ -92,7 +95,7 @@ export class ScheduleCluster extends NodeCluster {
     return this.warnings.filter((warning) => warning.code === code).map(({ message }) => message);
   }
 
-  /** The controls of `report` on the first node. */
+  /** The controls of the `report` schedule on the first node. */
   get control(): ScheduleControl {
     return controlSchedule(this.node(A), 'report');
   }
@@ -122,6 +125,6 @@ export const fail = (): Promise<never> => Promise.reject(new Error('mail server 
 /** A job that never finishes, and rejects when its signal is aborted. */
 export const untilAborted = ({ signal }: ScheduleContext): Promise<never> =>
   new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
-/** The wall-clock time after `seconds` of virtual time. */
+/** Returns the wall-clock time after `seconds` of virtual time. */
 export const wallMs = (seconds: number): number => START + seconds * 1_000;
 export const iso = (seconds: number): string => new Date(wallMs(seconds)).toISOString();

@@ -21,7 +21,7 @@ export const KINDS = ['nodes', 'groups', 'replicas'] as const;
 export type Kind = (typeof KINDS)[number];
 
 export const HANDOVER_MS = L;
-/** The longest delay that a schedule assumes a failover can cause. */
+/** A schedule assumes that a failover delays a run by at most this long. */
 export const FAILOVER_MS = HANDOVER_MS + 4 * L;
 
 export type Job = (context: ScheduleContext, instance: Instance) => unknown;
@@ -69,7 +69,7 @@ export class Instance {
     return controlSchedule(this.raft, 'report');
   }
 
-  /** Registers a schedule, by default `report` every ten seconds. */
+  /** Registers a schedule. By default, it is named `report` and runs every ten seconds. */
   add(options: Partial<ScheduleOptions> = {}, job?: Job): Promise<void> {
     const all = { name: 'report', cron: '*/10 * * * * *', record: this.record, ...options };
     return schedule(this.raft, all, (context) => {
@@ -214,7 +214,10 @@ export class Service {
     this.world.hosts.splice(this.world.hosts.indexOf(instance.clock), 1);
   }
 
-  /** Removes the state of `report` directly from the registry or record, without using `deleteState`. */
+  /**
+   * Removes the state of the `report` schedule directly from the registry or record, without using
+   * `deleteState`.
+   */
   async eraseState(): Promise<void> {
     if (this.kind !== 'nodes') this.record.value = null;
     else await this.finish((this.leader.raft as RaftNode).remove('raftbeat/schedules/report'));
@@ -235,7 +238,7 @@ export class Service {
   }
 }
 
-/** Returns a service after five seconds of virtual time, when it has a leader. */
+/** Creates a service, and advances virtual time by five seconds so that the service has a leader. */
 export async function elected(kind: Kind, options = {}): Promise<Service> {
   const service = new Service(kind, options);
   await service.runTo(5);
@@ -245,7 +248,7 @@ export async function elected(kind: Kind, options = {}): Promise<Service> {
 /** This schedule is due at 40, 100 and 160 seconds of virtual time. */
 export const EVERY_MINUTE = { cron: '* * * * *' };
 
-/** Matches a list of health faults whose only entry is about `report` and contains `text`. */
+/** Matches a list of health faults whose only entry is about the `report` schedule and contains `text`. */
 export const fault = (state: string, text: string) => [
   { state, schedule: expect.stringContaining('report'), message: expect.stringContaining(text) },
 ];

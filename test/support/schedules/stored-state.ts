@@ -45,8 +45,8 @@ export function storedRun(seconds: number, change: Partial<Run> = {}): Run {
 }
 
 /**
- * Registers `report` on a single node that has not started yet, with its state in a record. The record is
- * polled on every whole second, and a delay of up to five seconds counts as a failover.
+ * Registers the `report` schedule on a single node that has not started yet. The schedule keeps its state in
+ * a record, which is polled on every whole second. On this node, `failoverMs` is five seconds.
  */
 export function singleNode(options: Partial<ScheduleOptions> = {}, job?: Job, record = new ScheduleRecord()) {
   const cluster = new ScheduleCluster([A], { registry: false, handoverMs: 1_000 });

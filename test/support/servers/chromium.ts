@@ -13,7 +13,9 @@ const FLAGS = [
  */
 export const PATIENCE_MS = 120_000;
 
-/** The shared browser, once it has been launched. It resolves with null if Chromium is unavailable. */
+/**
+ * The shared browser, or null before its launch. The promise resolves with null if Chromium is unavailable.
+ */
 let browser: Promise<Browser | null> | null = null;
 
 /**

@@ -62,7 +62,8 @@ export class Kubernetes {
   }
 
   /**
-   * Creates a service account that may use `verbs` on the Lease named `lease`, or by default on all Leases.
+   * Creates a service account with permission for the RBAC `verbs` on the Lease named `lease`. If `lease` is
+   * omitted, the permission covers all Leases.
    */
   async account(verbs: readonly string[] = ALL_VERBS, lease?: string): Promise<Account> {
     const name = `account-${crypto.randomUUID()}`;

@@ -13,8 +13,9 @@ export function hasPgBouncer(): Promise<boolean> {
 }
 
 /**
- * Starts PgBouncer in transaction mode until the end of the test, and returns its port. Its only user is
- * `postgres`, with the password `right`. The password is checked only if `settings` include an `auth_type`.
+ * Starts PgBouncer in transaction mode, and returns its port. PgBouncer runs until the end of the test. Its
+ * only user is `postgres`, with the password `right`. The password is checked only if `settings` include an
+ * `auth_type`.
  */
 export async function startPgBouncer(
   postgres: Pick<Postgres, 'port'>,

@@ -30,7 +30,7 @@ export interface Postgres {
 }
 
 /**
- * Starts a temporary server on loopback, without fsync unless `settings` enable it. Every role except
+ * Starts a temporary server on loopback. fsync is off unless `settings` turn it on. Every role except
  * `postgres` needs a password.
  */
 export function startPostgres(...settings: readonly string[]): Promise<Postgres> {

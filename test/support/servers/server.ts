@@ -35,7 +35,7 @@ export class Server {
     this.#process = this.#spawn();
   }
 
-  /** Resolves once the server accepts connections. */
+  /** Starts a server, and resolves when it accepts connections. */
   static async start(program: Program): Promise<Server> {
     const server = new Server(await freeAddress(), program);
     await server.#waitForPort();

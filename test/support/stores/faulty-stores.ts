@@ -24,7 +24,7 @@ export function testAgainstFaultyStores<Fault extends string>(
     });
   }
 
-  test('skips no case, and each case fails for at least one faulty store', async () => {
+  test('runs every case, and each case detects at least one faulty store', async () => {
     expect(await skippedCases(casesFor(null))).toEqual(new Map());
     const failing: string[] = [];
     for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));

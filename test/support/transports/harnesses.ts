@@ -3,7 +3,7 @@ import type { TransportHarness } from '../../../src/testing/transport-contract.j
 import { ClusterHub, type IpcPort } from '../../../src/transports/cluster.js';
 import { freeAddress } from '../ports.js';
 
-/** A harness that gives each transport its own TCP port. */
+/** Returns a harness that gives each transport its own TCP port. */
 export function overTcp(make: () => Transport): TransportHarness {
   return {
     async create(count) {
@@ -15,8 +15,8 @@ export function overTcp(make: () => Transport): TransportHarness {
 }
 
 /**
- * A harness whose transports share one channel or hub. `make` creates a new channel or hub for each contract
- * case.
+ * Returns a harness whose transports share one channel or hub. `make` creates a new channel or hub for each
+ * contract case.
  */
 export function overMedium(
   make: () => { newTransport: () => Transport; dispose: () => unknown },

@@ -10,7 +10,10 @@ export const HTTP_BASED = [
   ['WebSocketTransport', WebSocketTransport],
 ] as const;
 
-/** Returns a function that starts a `Transport` for this test and collects the codes of its warnings. */
+/**
+ * Returns a function that starts an instance of `Transport` for this test. The function also collects the
+ * codes of the transport's warnings.
+ */
 export function starter(Transport: (typeof HTTP_BASED)[number][1]) {
   return async (options: HttpTransportOptions = {}) => {
     const ip = await freeAddress();

@@ -106,7 +106,7 @@ export function post(
   });
 }
 
-/** Starts a server, and closes it after the test. Returns its address. */
+/** Starts a server and returns its address. The server is closed after the test. */
 export async function listening(server: TcpServer): Promise<string> {
   const sockets = new Set<Socket>();
   server.on('connection', (socket: Socket) => sockets.add(socket));
@@ -132,7 +132,7 @@ export async function rejection(promise: Promise<unknown>): Promise<RaftError> {
   return outcome.reason;
 }
 
-/** Resolves with all received data once the socket closes. */
+/** Resolves with all received data when the socket closes. */
 export function received(socket: Duplex): Promise<string> {
   let text = '';
   socket.on('data', (chunk) => {

@@ -18,7 +18,7 @@ export async function proxyTo(target: string, { isSlow = false } = {}) {
   const lost = new Set<Socket>();
   const proxy = {
     ip: '',
-    /** How many connections were made. */
+    /** The number of connections made so far. */
     connections: 0,
     isHeld: false,
     /** Silently drops all traffic on current connections, leaving them half-open. */

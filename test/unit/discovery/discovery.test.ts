@@ -6,8 +6,8 @@ import { afterEach, expect, test } from 'vitest';
 import { cleanups, rejection } from '../../support/transports/http.js';
 
 /**
- * A `Discovery` whose lookups return `peers`. If `peers` is an error, the lookups throw it instead. It
- * records the events that are emitted.
+ * A `Discovery` whose lookups return `peers`, or throw `peers` if it is an error. This class also records the
+ * emitted events.
  */
 class FakeSource {
   peers: readonly (string | FoundPeer)[] | Error;
@@ -213,7 +213,7 @@ test.each([
   ['["a:1",\n', 1, ''],
   ['{}', 1, 'array of peers'],
   ['["a:1",\n {"ip": "b", "address": "b:1", "observer": "true"}]', 2, 'expected true or false, got "true"'],
-])('byFile reports the file and line of the error in %j', async (text, line, what) => {
+])('byFile reports the path and line number of an error (file contents: %j)', async (text, line, what) => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, text);
   const { message } = await rejection(byFile(path)());

@@ -26,7 +26,7 @@ test('prints a repeated failure once, with its underlying cause', async () => {
   expect(printed).toEqual([expect.stringMatching(/UNREACHABLE.*ECONNREFUSED/)]);
 });
 
-test('prints nothing if there is an error listener, or after close', async () => {
+test('does not print a lookup failure if there is an error listener or the discovery is closed', async () => {
   const listener = vi.fn();
   discover(failing).on('error', listener);
   discover(failing).close();
@@ -35,7 +35,7 @@ test('prints nothing if there is an error listener, or after close', async () =>
   expect(printed).toEqual([]);
 });
 
-test('prints the error of a listener for the `found` event', async () => {
+test('prints an error thrown by a `found` listener', async () => {
   discover(async () => ['a']).on('found', () => Promise.reject(new Error('broken')));
   await vi.advanceTimersByTimeAsync(0);
   expect(printed).toEqual([expect.stringMatching(/LISTENER_FAILED.*broken/)]);

@@ -25,7 +25,7 @@ beforeEach(() => {
   };
 });
 
-test('runs as a single node without members, and logs warnings about the missing members and a misspelled variable', async () => {
+test('if RAFTBEAT_MEMBERS is misspelled, the node runs alone and warns about both the unknown variable and the missing members', async () => {
   vi.stubEnv('RAFTBEAT_MEMBER', 'a:1');
   const codes: string[] = [];
   const logger = { info() {}, error() {}, warn: ({ code }: { code: string }) => codes.push(code) };
@@ -33,7 +33,7 @@ test('runs as a single node without members, and logs warnings about the missing
   expect(codes).toEqual(expect.arrayContaining(['UNKNOWN_OPTION', 'NO_MEMBERS']));
 });
 
-test('mentions a misspelled variable in the error that it causes', () => {
+test('the error for a missing variable also names the misspelled variable that was set instead', () => {
   vi.stubEnv('NODE_ENV', 'production').stubEnv('RAFTBEAT_MEMBRES', 'a:1');
   expect(() => fromEnv()).toThrow(/RAFTBEAT_MEMBERS.*RAFTBEAT_MEMBRES/);
 });
@@ -49,7 +49,7 @@ describe.each([
     await old.start();
   });
 
-  /** Starts a pm2 worker, and resolves once its first attempt has failed. */
+  /** Starts a pm2 worker, and resolves after its first attempt has failed. */
   async function waitingWorker() {
     vi.stubEnv('NODE_APP_INSTANCE', '0');
     const clock = { ...systemClock, setTimer: vi.fn(systemClock.setTimer) };
@@ -68,7 +68,7 @@ describe.each([
     await expect(create(options()).start()).rejects.toMatchObject({ code });
   });
 
-  test('waits under pm2 for the other process to stop, and then runs a job that was registered meanwhile', async () => {
+  test('succeeds under pm2 after the other process stops, and runs a job that was registered during the wait', async () => {
     const { node, outcome } = await waitingWorker();
     const ran = new Promise((resolve) => node.whileLeader(resolve));
     await old.stop();

@@ -42,7 +42,7 @@ test.each([
   expect(() => create(env, { http })).toThrow(`RAFTBEAT_SECRET is required because ${reason}.`);
 });
 
-test('requires no secret with an http.address function if the node listens on loopback', () => {
+test('requires no secret if the node listens on loopback, even if http.address is a function', () => {
   expect(create({ ...NAMED, BIND: '127.0.0.1' }, { http: { address } }).ip).toBe('a');
 });
 

@@ -38,7 +38,7 @@ test('named nodes find each other through http.address, and use the secrets from
   await expect.poll(problem).toBe('UNAUTHORIZED');
 });
 
-test('RAFTBEAT_BIND can override the port, and http.bind the host, of the address that http.address returns', async () => {
+test('the port in RAFTBEAT_BIND and the host in http.bind take precedence over the address that http.address returns', async () => {
   const [address = ''] = await freeAddresses(1);
   const env = { MEMBERS: 'a', ADDRESS: 'a', BIND: `127.0.0.2:${address.split(':')[1]}` };
   const http = { address: () => '127.0.0.3:1', bind: { host: '127.0.0.1' } };

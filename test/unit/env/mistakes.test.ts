@@ -30,7 +30,7 @@ describe('a byte order mark', () => {
     expect(ignoredVariables(env)).toEqual([]);
   });
 
-  test('in an env file does not let that file override a variable that is already set', () => {
+  test('before a variable name gives that variable lower precedence than the same name without the mark', () => {
     const env = {
       '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
       '\uFEFFRAFTBEAT_BIND': '2',
@@ -159,7 +159,7 @@ test('warns if the store is in the build output of Next.js', () => {
   ]);
 });
 
-test('a variable that an option overrides is not checked', () => {
+test('an environment variable is not checked if an option overrides it', () => {
   const env = { RAFTBEAT_DATA_DIR: '$HOME', RAFTBEAT_SECRET: `"${SECRET}"` };
   expect(warningsOf(env, { store: new MemoryStore(), http: { secret: SECRET } })).toEqual([
     { code: 'UNKNOWN_OPTION', message: 'ignoring RAFTBEAT_SECRET because http.secret is set' },
@@ -179,7 +179,7 @@ describe('with RAFTBEAT_SECRETS and RAFTBEAT_SECRET', () => {
     ]);
   });
 
-  test('a warning says that the secrets do not reach a transport that the application created', () => {
+  test('fromEnv warns that it does not pass the secrets to a transport that the application created', () => {
     expect(warningsOf(env, { transport: new MemoryNetwork().transport() })).toEqual([
       {
         code: 'UNKNOWN_OPTION',

@@ -42,7 +42,7 @@ test.each([
   ['" /data "', '/data'],
   ["/bob's/jobs'", "/bob's/jobs'"],
   ["'a'/data", "'a'/data"],
-])('reads the data directory %s', (RAFTBEAT_DATA_DIR, directory) => {
+])('resolves RAFTBEAT_DATA_DIR=%s to the right directory', (RAFTBEAT_DATA_DIR, directory) => {
   expect(read({ RAFTBEAT_DATA_DIR }).store).toMatchObject({ path: resolve(directory, 'raft-local') });
 });
 
@@ -74,9 +74,12 @@ test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
 test.each([
   ['ip', { ip: 'b' }],
   ['members', { members: ['a', 'b:1'] }],
-])('names the option %s in an error, not the variable that it overrides', (name, given) => {
-  expect(() => read(CLUSTER, given)).toThrow(new RegExp(`^${name}\\b`));
-});
+])(
+  'the error for an invalid %s option names the option, not the environment variable that the option overrides',
+  (name, given) => {
+    expect(() => read(CLUSTER, given)).toThrow(new RegExp(`^${name}\\b`));
+  },
+);
 
 test('lets options override the environment', () => {
   const given = {

@@ -97,7 +97,7 @@ test('start() emits the warnings about the environment', async () => {
   expect(warnings.slice(0, 2).map(({ code }) => code)).toEqual(['UNKNOWN_OPTION', 'NO_MEMBERS']);
 });
 
-test('an error of fromEnv lists the ignored variables, if there are any, and keeps its cause', () => {
+test('an error from fromEnv lists any ignored variables, and keeps its cause', () => {
   vi.stubEnv('RAFTBEAT_MEMBERS', '127.0.0.1:1').stubEnv('RAFTBEAT_SECRET_FILE', 'no/such/file');
   expect(() => fromEnv()).toThrow(/file'$/);
   vi.stubEnv('RAFTBEAT_SECERT', 'x').stubEnv('RAFTBEAT_TIMEOUT', '1');

@@ -20,7 +20,7 @@ function collect(name: string): DiagnosticsMessage[] {
   return messages;
 }
 
-test('publishes each event, together with its node, on the channel named after the event', async () => {
+test('publishes each event and the node that emitted it on a diagnostics channel named after the event', async () => {
   const cluster = new NodeCluster([A, B, C], { stored: null, durable: true, bootstrap: true });
   const names = [
     'stateChange',

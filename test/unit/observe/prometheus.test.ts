@@ -186,7 +186,7 @@ test('a host reports whether every group has a leader', async () => {
 test.each([
   ['no health', undefined],
   ['only the health fields of 0.2.0', { ok: true, text: 'fine' }],
-])('exports a source whose metrics have %s', async (_, health) => {
+])('exports the metrics of a node or host that reports %s', async (_, health) => {
   const series = await scraped({ ...HOST, health } as never, { ...LEADER, health } as never);
   expect(series).toContain('raftbeat_leader{ip="a:1"} 1');
   expect(series.filter((line) => /job_faults|failures_tolerated/.test(line))).toEqual([]);

@@ -83,7 +83,7 @@ export class FakePool extends EventEmitter {
 /** A fake `pg` pool that lends clients, and reuses those that are released intact. */
 export class LendingPool extends FakePool {
   readonly idle: FakeClient[] = [];
-  /** How often the pool was asked for a client. */
+  /** The number of times that the pool was asked for a client. */
   requests = 0;
   /** Runs before a client is lent. It can delay or fail the request. */
   beforeLending: () => unknown = () => {};

@@ -114,7 +114,7 @@ describe('the stored Lease', () => {
     [{ leaseDurationSeconds: 2 ** 31 - 1 }, 2 ** 31 - 1],
     [{}, 15_000],
   ])(
-    'counts as held after each change by a non-raftbeat holder (spec: %j, held for: %d ms)',
+    'is treated as renewed whenever a non-raftbeat holder changes it (spec: %j, resulting timeout: %d ms)',
     (spec, timeoutMs) => {
       const released = written(newLease('billing'), { state: 'released' });
       const value = readValue(heldBy(released, spec));
@@ -130,7 +130,7 @@ describe('the stored Lease', () => {
     });
   });
 
-  test('keeps other annotations, and gets no holder if the stored value does not describe a raftbeat lease', () => {
+  test('keeps unrelated annotations, and names no holder if its value is not a raftbeat lease', () => {
     const lease = withValue({ metadata: { name: 'billing', annotations: { team: 'a' } } }, '{"version":1}');
     expect(lease).toEqual({
       metadata: { name: 'billing', annotations: { team: 'a', 'raftbeat/record': '{"version":1}' } },
@@ -168,7 +168,7 @@ describe('inKubernetes', () => {
     },
   );
 
-  test('a swap takes one request, but if the cached Lease is outdated, the swap rereads the Lease before it reports a mismatch', async () => {
+  test('a swap normally takes one request, and rereads an outdated cached Lease before reporting a mismatch', async () => {
     const server = fakeServer();
     const [record, other] = [server.open(), server.open()];
     expect([await record.swap(null, 'a', call), await record.swap('a', 'b', call)]).toEqual([true, true]);
@@ -186,7 +186,7 @@ describe('inKubernetes', () => {
     expect(server.put).toHaveBeenCalledTimes(5);
   });
 
-  test('reads obey Retry-After for up to 30 s, and swaps do not', async () => {
+  test('reads obey a Retry-After header for up to 30 s, but swaps ignore the header', async () => {
     const server = fakeServer();
     const record = server.open();
     const now = vi.spyOn(performance, 'now').mockReturnValue(0);
@@ -253,7 +253,7 @@ describe('inKubernetes', () => {
     await expect(server.open().read(call)).rejects.toThrow('answered 404');
   });
 
-  test('a dedicated connection checks its permissions once, with a dry run, and retries after a brief denial', async () => {
+  test('a dedicated connection checks its permissions with a dry run on its first read, and retries if the check is briefly denied', async () => {
     const server = fakeServer();
     const dedicated = server.open().dedicated!();
     server.put.mockResolvedValueOnce(DENIED);
@@ -317,7 +317,7 @@ describe('inKubernetes', () => {
     ['billing', { namespace: 'a'.repeat(64) }, /^namespace: /],
     ['billing', { nameSpace: 'shop' }, /did you mean "namespace"/],
     ['billing', { directory: 7 }, /^directory: /],
-  ])('rejects the name %s with %j', (name, options, message) => {
+  ])('rejects an invalid name or option (name: %s, options: %j)', (name, options, message) => {
     expect(() => inKubernetes(name as never, { directory, ...options } as never)).toThrow(message);
   });
 
@@ -332,10 +332,13 @@ describe('inKubernetes', () => {
     expect(readFile).toHaveBeenCalledWith('/var/run/secrets/kubernetes.io/serviceaccount/token', 'utf8');
   });
 
-  test.each(['token', 'ca.crt', 'namespace'])("throws without the service account's %s", (file) => {
-    rmSync(join(directory, file));
-    expect(() => inKubernetes('billing.v2', { directory })).toThrow(/ENOENT.*automountServiceAccountToken/);
-  });
+  test.each(['token', 'ca.crt', 'namespace'])(
+    "throws if the service account's %s file is missing",
+    (file) => {
+      rmSync(join(directory, file));
+      expect(() => inKubernetes('billing.v2', { directory })).toThrow(/ENOENT.*automountServiceAccountToken/);
+    },
+  );
 
   test('throws outside a pod', () => {
     vi.stubEnv('KUBERNETES_SERVICE_HOST', undefined);

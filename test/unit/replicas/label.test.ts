@@ -14,13 +14,13 @@ test("a follower's resign() rejects with an error that names its label", async (
   });
 });
 
-test("a follower's resign() keeps the term in its error", async () => {
+test("a follower's resign() rejects with an error that includes the term", async () => {
   const replica = new Replica({ record: new MemoryRecord(), clock: new World().host() });
   await replica.start();
   await expect(replica.resign()).rejects.toMatchObject({ term: 0 });
 });
 
-test("a stopped replica's resign() rejects without its label in the message", async () => {
+test("a stopped replica's resign() rejects with a message that omits the replica's label", async () => {
   const replica = new Replica({ record: new MemoryRecord(), label: 'web' });
   await expect(replica.resign()).rejects.toMatchObject({
     code: 'NOT_RUNNING',

@@ -79,7 +79,7 @@ describe('a lease', () => {
     expect([await lease.renew(6), swap.mock.calls.length]).toEqual([false, 2]);
   });
 
-  test('does not remember a term that it tried to write in a failed compare-and-swap', async () => {
+  test('forgets the term that it tried to write if the compare-and-swap fails', async () => {
     const { lease, record, state, see } = setUp();
     await see({ state: 'released' });
     record.value = encodeEntry({ ...OTHER, term: 6 });
@@ -87,7 +87,7 @@ describe('a lease', () => {
     expect([lease.highestTerm, state.warnings]).toEqual([6, []]);
   });
 
-  test('leaves no timer behind after a call, and makes no calls once it is closed', async () => {
+  test('leaves no timer behind after a call, and makes no calls after it is closed', async () => {
     const { lease, record, state, see } = setUp();
     await see({});
     expect(state.timers).toBe(0);
@@ -99,7 +99,7 @@ describe('a lease', () => {
 });
 
 describe('when a job has failed', () => {
-  test('the leader marks its lease as offered to other replicas when it renews the lease, but not when it releases the lease', async () => {
+  test('the leader offers its lease to other replicas with each renewal, and clears the offer on release', async () => {
     const { lease, state, hold, stored } = setUp();
     await hold();
     state.hasFailedJob = true;
@@ -178,7 +178,7 @@ test.each([
   );
 });
 
-test('an Arbiter that is stopping does not acknowledge a heartbeat that it has not written to the shared record', async () => {
+test('a stopping Arbiter rejects a heartbeat that it has not yet written to the shared record', async () => {
   const peer = snapshotOf('replica', 'LEADER', 6);
   const arbiter = new Arbiter({ ...setUp().options, node: () => peer, onChange() {} }, vi.fn());
   const reply = arbiter.request({ type: 'beat', peer, datums: [] }, new AbortController().signal);

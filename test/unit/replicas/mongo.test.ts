@@ -64,7 +64,7 @@ test("read() rejects a document whose _id matches only under the collection's co
   await expect(record.read(call)).rejects.toThrow(/"billing" has the same _id as "Billing"/);
 });
 
-test("a replica's reads check the update privilege until the check has passed once", async () => {
+test('each read by a replica also checks the update privilege, until the first check succeeds', async () => {
   const { record, findOne, updateOne } = fake();
   findOne.mockResolvedValue(null);
   updateOne.mockRejectedValueOnce({ code: 13 }).mockResolvedValue({ matchedCount: 0 });
@@ -87,7 +87,7 @@ test.each([
   await expect(record.read(call)).rejects.toMatchObject({ message: expect.stringContaining(text), cause });
 });
 
-test('an aborted call rejects although the driver never answers', async () => {
+test('an aborted call rejects even if the driver never answers', async () => {
   const { record, updateOne } = fake();
   updateOne.mockReturnValue(new Promise(() => {}));
   const controller = new AbortController();

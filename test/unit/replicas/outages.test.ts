@@ -29,7 +29,7 @@ describe('a replica that cannot reach its record', () => {
     ['ECONNRESET', { fails: 'before' }],
     ['no response within 500 ms', { requestMs: Infinity }],
   ])(
-    'starts despite the error "%s", and warns once about the error and once about the missing leader',
+    'starts despite the error "%s", and emits one warning each for the error and the missing leader',
     async (reason, fate) => {
       const world = new ReplicaCluster();
       const process = world.create();
@@ -153,7 +153,7 @@ describe('a following replica', () => {
 });
 
 describe("a replica's metrics", () => {
-  test('say whether the replica is stopped, waits for a leader or has one, and since when', async () => {
+  test('report its status (stopped, waiting for a leader, or with a leader) and when that status began', async () => {
     const { world, replica } = await follow({ timeoutMs: TIMEOUT });
     const quorum = { failuresTolerated: null, missing: [], nonVoting: [] };
     const { health, leaderSinceMs, changes } = replica.metrics();

@@ -20,7 +20,7 @@ function dedicated(pool: FakePool, name = 'lease'): DedicatedRecord {
   return record;
 }
 
-/** Starts a read, and aborts it once it can make no more progress. */
+/** Starts a read, and aborts the read when it can make no more progress. */
 async function timeOut(record: SharedRecord): Promise<void> {
   const controller = new AbortController();
   const read = record.read(controller);
@@ -34,7 +34,7 @@ describe.each([
   ['a record that borrows from the pool', () => new LendingPool(), pooled],
   ['a record that connects outside the pool', () => new FakePool(), pooled],
 ])('%s', (_, newPool, open) => {
-  test('closes its connection after an SQL error, and so reaches the new primary after a failover', async () => {
+  test('closes its connection after an SQL error, so that it can reach the new primary after a failover', async () => {
     const pool = newPool();
     const record = open(pool);
     pool.answer = (client) => client === pool.clients[0] && failing(READ_ONLY)();
@@ -94,7 +94,7 @@ describe('a record that borrows from the pool', () => {
     expect(pool.listenerCount('error')).toBe(1);
   });
 
-  test('rejects calls once the pool has ended', async () => {
+  test('rejects calls after the pool has ended', async () => {
     const pool = Object.assign(new LendingPool(), { ending: true });
     await expect(pooled(pool).read(call)).rejects.toThrow('after calling end()');
   });
@@ -170,7 +170,7 @@ describe('a connection outside the pool', () => {
   describe.each<[string, (client: FakeClient, onError: Done) => void]>([
     ['a promise', (client, onError) => void client.query('SELECT 1 / 0').catch(onError)],
     ['a callback', (client, onError) => client.query('SELECT 1 / 0', onError)],
-  ])('with a connect listener that queries with %s', (_, listener) => {
+  ])("when the pool's connect listener runs a query with %s,", (_, listener) => {
     async function readWhileListenerFails(code: string) {
       const onError = vi.fn();
       const pool = new FakePool().on('connect', (client) => listener(client, onError));
@@ -183,14 +183,14 @@ describe('a connection outside the pool', () => {
     }
 
     test.each(['22012', 'P0001'])(
-      'passes the SQL error %s to the listener, and stays usable',
+      'the SQL error %s is passed to the listener, and the connection stays usable',
       async (code) => {
         expect(await readWhileListenerFails(code)).toEqual({ outcome: null, listenerSaw: [code] });
       },
     );
 
     test.each(['08006', '57P01', 'EPIPE', 'EHOSTUNREACH'])(
-      'fails the call with the connection error %s, and does not pass the error to the listener, because the listener might crash',
+      'the connection error %s fails the call instead of reaching the listener, which might crash on it',
       async (code) => {
         expect(await readWhileListenerFails(code)).toEqual({ outcome: code, listenerSaw: [] });
       },
@@ -198,7 +198,7 @@ describe('a connection outside the pool', () => {
   });
 });
 
-describe('a PostgreSQL error', () => {
+describe('PostgreSQL errors', () => {
   const LIBPQ = 'connection to server at "db", port 5432 failed: FATAL:';
 
   function errorOfRead(code: string | undefined, message: string): Promise<unknown> {
@@ -220,23 +220,29 @@ describe('a PostgreSQL error', () => {
     ['08P01', 'database "shop" does not exist'],
     [undefined, 'SASL: SCRAM-SERVER-FIRST-MESSAGE: client password must be a string'],
     [undefined, `${LIBPQ} role "app" does not exist`],
-  ])('that an operator must fix becomes STORE_FAILED (code: %s, message: %s)', async (code, message) => {
-    expect(await errorOfRead(code, message)).toMatchObject({
-      code: 'STORE_FAILED',
-      message: expect.stringContaining(message),
-    });
-  });
+  ])(
+    'an error that an operator must fix becomes STORE_FAILED (code: %s, message: %s)',
+    async (code, message) => {
+      expect(await errorOfRead(code, message)).toMatchObject({
+        code: 'STORE_FAILED',
+        message: expect.stringContaining(message),
+      });
+    },
+  );
 
   test.each([
     ['57P03', 'the database system is starting up'],
     ['08P01', 'no more connections allowed'],
     [undefined, 'vault: authentication failed'],
     [undefined, `vault: ${LIBPQ} authentication failed`],
-  ])('that indicates an outage is passed on unchanged (code: %s, message: %s)', async (code, message) => {
-    expect(await errorOfRead(code, message)).toMatchObject({ code, message });
-  });
+  ])(
+    'an error that indicates an outage is passed on unchanged (code: %s, message: %s)',
+    async (code, message) => {
+      expect(await errorOfRead(code, message)).toMatchObject({ code, message });
+    },
+  );
 
-  test('for a missing table makes the record look for the table again', async () => {
+  test('a missing-table error makes the record look for the table again', async () => {
     const pool = new LendingPool();
     await pooled(pool).read(call);
     pool.on('acquire', (client: FakeClient) => Object.assign(client, { schema: 'moved' }));
@@ -246,10 +252,10 @@ describe('a PostgreSQL error', () => {
   });
 });
 
-describe('once a lease has found the table', () => {
+describe('after a lease has found the table,', () => {
   /**
-   * Lets a lease find the table in the schema `public`, and then changes the search path. Returns the schema
-   * that the record from `open` queries afterwards.
+   * Lets a lease find the table in the schema `public`, and then changes the search path. Then calls `open`
+   * to get a record, and returns the schema in which that record runs its queries.
    */
   async function schemaOf(pool: LendingPool, open: () => SharedRecord): Promise<string | undefined> {
     dedicated(pool, 'not connected yet');

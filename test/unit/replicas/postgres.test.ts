@@ -13,8 +13,8 @@ function leaseOn(pool: FakePool, name = 'lease') {
   const record = inPostgres(pool, name).dedicated?.((warning) => warnings.push(warning)) as DedicatedRecord;
   cleanups.push(() => record.close());
   /**
-   * Makes one call with a time limit of one second, advances the clock by that second, and returns `ok` or
-   * the error's message.
+   * Makes one call with a time limit of one second, and advances the clock by one second. Returns `ok` or the
+   * error's message.
    */
   const read = async (): Promise<string> => {
     const call = new AbortController();
@@ -34,7 +34,7 @@ function leaseOn(pool: FakePool, name = 'lease') {
   return { record, warnings, read, readFor };
 }
 
-describe('the connection of a lease', () => {
+describe("a lease's database connection", () => {
   beforeEach(() => void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] }));
   afterEach(() => void vi.useRealTimers());
 
@@ -43,17 +43,20 @@ describe('the connection of a lease', () => {
     [{ maxLifetimeSeconds: 3_600 }, 3],
     [{ maxLifetimeSeconds: 0 }, 3],
     [{ maxLifetimeSeconds: 25 }, 5],
-  ])('is replaced without a failed call under the pool options %j', async (options, count) => {
-    const pool = new FakePool(options);
-    const lease = leaseOn(pool);
-    await lease.read();
-    pool.logIn = () => sleep(3_000);
-    expect(new Set(await lease.readFor(119))).toEqual(new Set(['ok']));
-    expect([pool.clients.length, pool.open.length]).toEqual([count, 1]);
-    expect(pool.clients[0]?.isDestroyed).toBe(true);
-  });
+  ])(
+    'the connection is replaced periodically, and no call fails (pool options: %j)',
+    async (options, count) => {
+      const pool = new FakePool(options);
+      const lease = leaseOn(pool);
+      await lease.read();
+      pool.logIn = () => sleep(3_000);
+      expect(new Set(await lease.readFor(119))).toEqual(new Set(['ok']));
+      expect([pool.clients.length, pool.open.length]).toEqual([count, 1]);
+      expect(pool.clients[0]?.isDestroyed).toBe(true);
+    },
+  );
 
-  test('finishes its running query before it is closed and replaced', async () => {
+  test('a running query finishes before the connection is closed and replaced', async () => {
     const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
     const lease = leaseOn(pool);
     await lease.read();
@@ -62,7 +65,7 @@ describe('the connection of a lease', () => {
     expect(pool.open).toEqual([pool.clients[1]]);
   });
 
-  test('stays in use while the replacement connection does not respond, with one warning per outage', async () => {
+  test('if the replacement does not respond, the old connection stays in use, with one warning per outage', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     for (const count of [1, 2]) {
@@ -76,18 +79,18 @@ describe('the connection of a lease', () => {
     }
   });
 
-  test('retries after 5 s if opening a replacement connection fails', async () => {
+  test('a failed attempt to open a replacement connection is retried after 5 s', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     await lease.read();
     pool.logIn = failing('ECONNREFUSED');
     await lease.readFor(60);
-    // The first login opened the connection. The other three tried to replace the connection after 50, 55 and
-    // 60 s.
+    // The first login opened the connection. The other three logins tried to replace the connection after 50,
+    // 55 and 60 s.
     expect(pool.logins).toBe(4);
   });
 
-  test('does not warn if it is closed while a replacement connection is still logging in', async () => {
+  test('closing the connection while its replacement is still logging in causes no warning', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     await lease.read();
@@ -98,14 +101,14 @@ describe('the connection of a lease', () => {
     expect([lease.warnings, pool.open, vi.getTimerCount()]).toEqual([[], [], 0]);
   });
 
-  test('does not log in once it is closed', async () => {
+  test('no login is attempted after the connection is closed', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     lease.record.close();
     expect([await lease.read(), pool.logins]).toEqual(['the connection was closed', 0]);
   });
 
-  test('is replaced without a failed call after the server closes it while it is idle', async () => {
+  test('if the server closes the idle connection, the connection is replaced and no call fails', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     await lease.read();
@@ -113,7 +116,7 @@ describe('the connection of a lease', () => {
     expect([await lease.read(), pool.open]).toEqual(['ok', [pool.clients[1]]]);
   });
 
-  test('closes a replacement connection whose first query fails', async () => {
+  test('a replacement connection is closed if its first query fails', async () => {
     const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
     const lease = leaseOn(pool);
     pool.answer = (client) => client !== pool.clients[0] && failing('53200')();
@@ -121,7 +124,7 @@ describe('the connection of a lease', () => {
     expect(pool.clients.map(({ isEnded }) => isEnded)).toEqual([false, true]);
   });
 
-  test('with pg-native, is ended only after its pending login has finished', async () => {
+  test('with pg-native, the connection is ended only after its pending login has finished', async () => {
     const pool = Object.assign(new FakePool(), { isNative: true });
     const lease = leaseOn(pool);
     pool.logIn = () => sleep(1_500);
@@ -136,7 +139,7 @@ describe('the connection of a lease', () => {
     ['55P03', 1],
     ['25006', 2],
   ])(
-    'is reopened after an SQL error only if necessary (error: %s, total connections: %d)',
+    'the connection is reopened after an SQL error only if necessary (error: %s, total connections: %d)',
     async (code, count) => {
       const pool = new FakePool();
       const lease = leaseOn(pool);
@@ -150,20 +153,20 @@ describe('the connection of a lease', () => {
   test.each([
     [{}, 29_000],
     [{ connectionTimeoutMillis: 60_000 }, 50_000],
-  ])('with the pool options %j, waits for a login that takes %d ms', async (options, ms) => {
+  ])('with the pool options %j, a login may take %d ms', async (options, ms) => {
     const pool = new FakePool(options);
     pool.logIn = () => sleep(ms);
     expect((await leaseOn(pool).readFor(ms / 1_000 + 1)).at(-1)).toBe('ok');
     expect(pool.open).toEqual([pool.clients[0]]);
   });
 
-  test('abandons a login that hangs, and then succeeds with a second login that is merely slow', async () => {
+  test('a login that hangs is abandoned, and a second login that is merely slow succeeds', async () => {
     const pool = new FakePool();
     pool.logIn = (client) => (client === pool.clients[0] ? never() : sleep(2_500));
     expect((await leaseOn(pool).readFor(35)).at(-1)).toBe('ok');
   });
 
-  test('with pg-native, attempts one login at a time in the whole process, and passes libpq a login timeout', async () => {
+  test('with pg-native, the process attempts one login at a time, and passes a login timeout to libpq', async () => {
     const pool = Object.assign(new FakePool(), { isNative: true });
     const leases = ['a', 'b', 'c'].map((name) => leaseOn(pool, name));
     pool.logIn = () => sleep(30_000).then(failing('timeout expired'));
@@ -175,7 +178,7 @@ describe('the connection of a lease', () => {
   });
 
   test.each(Array.from({ length: 20 }, (_, at) => at + 1))(
-    'recovers from random faults with at most two open connections, and leaks none (seed %d)',
+    'the lease recovers from random faults, with at most two connections open and none leaked (seed %d)',
     async (seed) => {
       const random = new SimRandom(seed, 'connections');
       const pool = new FakePool({ maxLifetimeSeconds: random.pick([0.3, 2, 5]) });

@@ -27,11 +27,11 @@ const FORMAT_1 = {
 describe('replica election', () => {
   test.each(RULE_NAMES)('%s', (name) => expectToPass(() => checkRule(name)));
 
-  test.each([1, 2, 3, 4])('survives random faults with seed %i', async (seed) => {
+  test.each([1, 2, 3, 4])('the replicas recover from random faults (seed %i)', async (seed) => {
     expect(await runChaos(seed)).toBeGreaterThan(1);
   });
 
-  test('makes one query per replica per heartbeat', async () => {
+  test('each replica makes one query per heartbeat interval', async () => {
     const world = new ReplicaCluster();
     const pair = await world.pair();
     for (const process of pair) process.calls = 0;
@@ -39,7 +39,7 @@ describe('replica election', () => {
     expect(pair.map(({ calls }) => calls)).toEqual([20, 20]);
   });
 
-  test('keeps one leader when a database round trip takes a fifth of the election timeout', async () => {
+  test('the leader stays the same when a database round trip takes a fifth of the election timeout', async () => {
     const world = new ReplicaCluster();
     for (let count = 0; count < 3; count++) world.start().link = () => ({ requestMs: 100, replyMs: 100 });
     await world.run(8 * TIMEOUT);
@@ -47,7 +47,7 @@ describe('replica election', () => {
   });
 
   test.each(['stateChange', 'leaderElectFinished', 'makeLeader'] as const)(
-    'hands over to a third replica without waiting for a timeout if the successor stops in its %s listener',
+    'if the successor stops in its %s listener, a third replica takes over without waiting for a timeout',
     async (event) => {
       const world = new ReplicaCluster();
       const [leader, successor] = await world.pair();
@@ -112,7 +112,7 @@ describe('replica monitoring', () => {
   });
 
   test.each(['all calls', 'writes'])(
-    'warns once with the cause while %s fail, and recovers',
+    'while %s fail, each replica reports the cause and is unhealthy until the failures end',
     async (kind) => {
       const world = new ReplicaCluster();
       const pair = await world.pair();
@@ -137,8 +137,12 @@ describe('replica monitoring', () => {
   );
 
   test.each([
-    ['there is no warning if only the writes of candidates are lost', 1, []],
-    ['the warning names the last term that had a leader', 0, [expect.stringContaining('after term LED;')]],
+    ['there is no rollback warning if the restore lost only writes by candidates', 1, []],
+    [
+      'the rollback warning names the last term that had a leader',
+      0,
+      [expect.stringContaining('after term LED;')],
+    ],
   ])('after a database restore, %s', async (_name, backupIndex, expected) => {
     const world = new ReplicaCluster();
     const [first, second] = await world.pair();
@@ -174,7 +178,7 @@ describe('replica monitoring', () => {
     expect(replica.leader?.ip).toBe(candidate.replica.label);
   });
 
-  test('works with the Prometheus, OpenTelemetry and diagnostics exporters', async () => {
+  test('a replica works with the Prometheus, OpenTelemetry and diagnostics exporters', async () => {
     const world = new ReplicaCluster();
     const { replica } = world.start({ label: 'web' });
     const registry = new Registry();
@@ -201,7 +205,7 @@ describe('replica monitoring', () => {
 });
 
 describe('replica input validation', () => {
-  test('reads a format 1 record that has unknown fields, and later becomes the leader in the next term', async () => {
+  test('a replica reads a format 1 record that has unknown fields, and later becomes the leader in the next term', async () => {
     const world = new ReplicaCluster();
     world.record.value = JSON.stringify({ ...FORMAT_1, addedLater: true });
     const leader = world.start().replica.waitForLeader();
@@ -228,7 +232,7 @@ describe('replica input validation', () => {
     },
   );
 
-  test('rejects a record whose swap does not return a boolean', async () => {
+  test('a record is rejected if its swap() does not return a boolean', async () => {
     const record = { read: async () => null, swap: async () => ({ rowCount: 0 }) as never };
     await expect(new ReplicaCluster().create({ record }).replica.start()).rejects.toMatchObject({
       code: 'BAD_REPLY',
@@ -236,7 +240,7 @@ describe('replica input validation', () => {
   });
 
   test.each(Object.entries({ record: {}, label: '', members: [], leaderTimeoutMs: '5s', logger: 1 }))(
-    'names the option in the error for an invalid %s',
+    'the error for an invalid %s names the option',
     (name, value) => {
       expect(() => new ReplicaCluster().create({ [name]: value })).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
@@ -252,7 +256,7 @@ describe('replica input validation', () => {
     expect(() => new ReplicaCluster().create(options as never)).toThrow(message);
   });
 
-  test('asks for a record if there are no options at all', () => {
+  test('the constructor reports the missing record if it is called without options', () => {
     expect(() => new Replica(undefined as never)).toThrow(/^record must be a SharedRecord/);
   });
 

@@ -72,7 +72,7 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
     },
   );
 
-  test('repeats a run only once if the job blocks the event loop until the lease expires', async () => {
+  test('repeats a run exactly one time if the job blocks the event loop until the lease expires', async () => {
     const { cluster, record } = setUp();
     const outside = cluster.world.host();
     void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
@@ -154,7 +154,7 @@ test('failing and hanging schedules affect neither leadership nor other schedule
   expect(cluster.ticks('hangs')).toHaveLength(1);
 });
 
-test('a shutdown aborts only the signal of the current attempt, and the run is retried if the job then throws', async () => {
+test('a run is retried if a shutdown aborts its signal and the job throws (finished attempts get no abort event)', async () => {
   const cluster = new ScheduleCluster();
   const aborted: number[] = [];
   void cluster.add({}, ({ signal }) => {
@@ -210,7 +210,7 @@ test('does not lengthen the backoff if a node with a fast clock has planned the 
   expect(cluster.attempts).toMatchObject([{ attempt: 2, at: 1_000 }]);
 });
 
-test('an attempt starts under the new term if its node was re-elected while storing the claim for that attempt', async () => {
+test('if a node is re-elected while it is claiming a run, the attempt gets the fencing token of the new term', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });

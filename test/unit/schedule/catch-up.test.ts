@@ -14,14 +14,14 @@ import { fault } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 import { World } from '../../support/virtual/time.js';
 
-describe('a schedule that misses runs', () => {
+describe('missed runs', () => {
   test.each([
     [undefined, [40, 280, 340], 220],
     ['none', [40, 340], 280],
     [2, [40, 220, 280, 340], 160],
     [9, [40, 100, 160, 220, 280, 340], null],
   ] as const)(
-    'makes up as many as catchUp allows after an outage, and reports the rest as skipped (catchUp: %s)',
+    'after an outage, a schedule executes as many missed runs as catchUp allows, and reports the rest as skipped (catchUp: %s)',
     async (catchUp, ticks, lastSkipped) => {
       const cluster = new ScheduleCluster();
       void cluster.add({ cron: '* * * * *', catchUp });
@@ -35,7 +35,7 @@ describe('a schedule that misses runs', () => {
     },
   );
 
-  test('finds the newest missed runs after a gap of a year, without enumerating the older runs', async () => {
+  test('after a gap of a year, a schedule finds the newest missed runs without enumerating the older runs', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND, catchUp: 150 });
     await cluster.runTo(1.5);
@@ -45,7 +45,7 @@ describe('a schedule that misses runs', () => {
   });
 
   test.each(['none', 'latest'] as const)(
-    'makes up every run that was due during a failover, even with catchUp: %s',
+    'a schedule catches up on every run that was due during a failover, even with catchUp: %s',
     async (catchUp) => {
       const cluster = new ScheduleCluster([A, B, C], { leaderTimeoutMs: 3_000 });
       void cluster.add({ cron: EVERY_SECOND, catchUp });
@@ -56,7 +56,7 @@ describe('a schedule that misses runs', () => {
     },
   );
 
-  test('because a long run is in progress applies catchUp to the missed runs, and never overlaps runs', async () => {
+  test('runs that become due during a long run are subject to catchUp, and never overlap the long run', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
     await cluster.runTo(8);
@@ -67,8 +67,12 @@ describe('a schedule that misses runs', () => {
 
 describe('a schedule on a single node', () => {
   test.each([
-    ['makes up every missed run if the node starts no later than a failover would take', 4_500, [1, 2, 3, 4]],
-    ['applies catchUp to the missed runs if the node starts later than a failover would take', 6_500, [6]],
+    [
+      'catches up on every missed run if the node was down for no longer than a failover takes',
+      4_500,
+      [1, 2, 3, 4],
+    ],
+    ['applies catchUp to the missed runs if the node was down for longer than a failover takes', 6_500, [6]],
   ])('%s', async (_, ms, ticks) => {
     const { cluster } = singleNode({ cron: EVERY_SECOND });
     await cluster.advance(ms);
@@ -77,7 +81,7 @@ describe('a schedule on a single node', () => {
     expect(cluster.ticks()).toEqual(ticks);
   });
 
-  test('applies catchUp to the runs that were due before it was registered, however recent', async () => {
+  test('applies catchUp even to very recent runs if they were due before the schedule was registered', async () => {
     const { cluster, record } = singleNode({ cron: EVERY_SECOND });
     await cluster.runTo(1.5);
     await cluster.restart(3_000);
@@ -86,7 +90,7 @@ describe('a schedule on a single node', () => {
     expect(cluster.ticks()).toEqual([1, 4]);
   });
 
-  test('lists skipped runs as a health fault, which only the success of a run due after the skip clears', async () => {
+  test('lists skipped runs as a health fault until a run that became due after the skip succeeds', async () => {
     const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(-20) }));
     await cluster.runTo(9);
     expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining('raise catchUp')]);

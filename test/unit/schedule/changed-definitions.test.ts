@@ -16,7 +16,7 @@ forbidUnhandledRejections();
 
 describe.each(KINDS)('on %s,', (kind) => {
   describe('a new schedule', () => {
-    test('is reported as overdue by the followers while the leader has not registered it, and catches up after a handover', async () => {
+    test('that only the followers have registered is reported as overdue, and catches up after a handover', async () => {
       const service = await elected(kind);
       const { leader, followers } = service;
       service.add({ catchUp: 2 }, undefined, followers);
@@ -67,7 +67,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
-    'a run that only the new expression has is reported as skipped only if it was due before the last run (new expression: %s)',
+    'after the cron expression changes, a newly added run time is reported as skipped only if it precedes the last executed run (new expression: %s)',
     async (cron, expected) => {
       const service = await elected(kind);
       const { leader, followers } = service;
@@ -126,11 +126,11 @@ describe('a schedule whose expression changes', () => {
 
   test.each([
     [
-      'makes up the missed runs of the old expression if that expression is restored during the deploy',
+      'catches up on the missed runs of the old expression if the deploy is rolled back right away',
       20_000,
       [10, 20, 30],
     ],
-    ['treats a rollback on the next day as a new expression', DAY, [10]],
+    ['treats the old expression as new if the deploy is rolled back a day later', DAY, [10]],
   ])('%s', async (_, awayMs, ticks) => {
     const cluster = new ScheduleCluster();
     void cluster.add({ catchUp: 500 });
@@ -158,13 +158,13 @@ describe('a schedule whose expression changes', () => {
   });
 });
 
-describe('a node that replaces the stored expression', () => {
+describe('when a node replaces the stored cron expression,', () => {
   const other = { id: '5/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: null };
 
   test.each([
     ['lists them as a fault', undefined, 1],
     ['lists no fault if the schedule is paused', wallMs(-20), 0],
-  ])("warns about the old expression's missed runs, and %s", async (_, pausedAtMs, faults) => {
+  ])("it warns about the old expression's missed runs, and %s", async (_, pausedAtMs, faults) => {
     const record = new ScheduleRecord().edit({ definitions: [other], cursorMs: wallMs(-15), pausedAtMs });
     const { cluster } = singleNode({}, undefined, record);
     await cluster.runTo(1);
@@ -174,7 +174,7 @@ describe('a node that replaces the stored expression', () => {
     expect(cluster.faults()).toHaveLength(faults);
   });
 
-  test('with an earlier expression reports only the runs missed since the earlier expression was last in use', async () => {
+  test('a rollback to an earlier expression reports only the runs missed since that expression was last in use', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));
     record.edit({ definitions: [other, ...own], cursorMs: wallMs(25) });

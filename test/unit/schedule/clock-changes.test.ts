@@ -96,7 +96,7 @@ describe('a schedule', () => {
     ['the registry', undefined],
     ['a record', new MemoryRecord()],
   ])(
-    'keeps warning while the time stored in %s is in the future, and resumes once the state is deleted',
+    'keeps warning while the time stored in %s is in the future, and resumes after the state is deleted',
     async (_, record) => {
       const cluster = new ScheduleCluster();
       const { host, node } = cluster.peer(A);
@@ -128,7 +128,7 @@ describe('a schedule', () => {
   });
 });
 
-test('the fault for a stored time in the future clears once that time is no more than `failoverMs` away', async () => {
+test('a stored time in the future stops being a health fault when the clock comes within `failoverMs` of that time', async () => {
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(10) }));
   await cluster.runTo(4.9);
   expect(cluster.faults()).toMatchObject(fault('retrying', iso(10)));

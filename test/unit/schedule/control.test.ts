@@ -47,7 +47,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.ticks.toSorted()).toEqual([10, 10.001]);
     });
 
-    test('redoes a lost run starting from attempt 1, and its success clears the health fault', async () => {
+    test('repeats a lost run from attempt 1, and clears the health fault when the run succeeds', async () => {
       const { service, control } = await running(
         { cron: '30 * * * * *' },
         () => service.starts.length <= 4 && fail(),
@@ -98,7 +98,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[30.5], []]);
     });
 
-    test('lets a started run finish its retries, and prevents a run that is due 20 ms after the call', async () => {
+    test('still allows the retries of a run in progress, but blocks a new run even if it is due only 20 ms later', async () => {
       const { service, control } = await running({}, ({ attempt }) => attempt === 1 && fail());
       await service.runTo(10.5);
       await service.finish(control.pause());
@@ -115,7 +115,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       ['latest', [30, 40]],
       [9, [10, 20, 30, 40]],
     ])(
-      'defers runs until resume, which makes up as many as catchUp allows (catchUp: %s)',
+      'defers runs until resume(), which executes as many of the missed runs as catchUp allows (catchUp: %s)',
       async (catchUp, ticks) => {
         const { service, control } = await running({ catchUp });
         await service.finish(control.pause());
@@ -261,7 +261,7 @@ describe('on a single node,', () => {
     },
   );
 
-  test('runNow accepts the current time, and rejects a second request until the first has started', async () => {
+  test('runNow accepts the current time as scheduledAt, and rejects a second request until the first has started', async () => {
     const { cluster } = singleNode();
     await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(START) }));
     await expect(cluster.finish(cluster.control.runNow())).rejects.toMatchObject({

@@ -15,7 +15,7 @@ test('tracks the async context only while a run is in progress', async () => {
   run.mockRestore();
 });
 
-test('spreads the runs that are due together over turns of the event loop', async () => {
+test('spreads simultaneous runs over several turns of the event loop', async () => {
   const cluster = new ScheduleCluster();
   const { host } = cluster.peer(A);
   const now = host.now.bind(host);
@@ -33,7 +33,7 @@ test('spreads the runs that are due together over turns of the event loop', asyn
   expect(Math.max(...startsPerTurn.values())).toBeLessThanOrEqual(6);
 });
 
-test('warns once if a record holds more than 500 schedules, and polls that record less often', async () => {
+test('emits one warning and polls less often if a record holds more than 500 schedules', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
   const add = (at: number) => void cluster.add({ name: `tenant ${at}`, cron: '@daily', record });
@@ -50,7 +50,7 @@ test('warns once if a record holds more than 500 schedules, and polls that recor
   expect(read.mock.calls.length).toBeCloseTo(1e7 / (record.value?.length ?? 0), -0.5);
 });
 
-test('lists at most 100 faults in health', async () => {
+test('the health report lists at most 100 schedule faults', async () => {
   const cluster = new ScheduleCluster();
   for (let at = 0; at < 110; at++) void cluster.add({ name: `tenant ${at}`, maxAttempts: 1 }, fail);
   await cluster.runTo(11);

@@ -44,7 +44,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       },
     );
 
-    test('is reported by the leader once the next run is overdue, even without a timeout', async () => {
+    test('is reported by the leader when the next run is overdue, even without a timeout', async () => {
       const service = await elected(kind);
       service.add({}, hang);
       await service.runTo(24);
@@ -86,7 +86,7 @@ test('when a hung job causes a lost run, health lists only the hung job', async 
 });
 
 describe('a former leader whose job still hangs', () => {
-  /** Starts the job at 10 s. It counts as hung four seconds after its signal is aborted. */
+  /** Starts the job at 10 s. The job counts as hung four seconds after its signal is aborted. */
   async function hanging() {
     const cluster = new ScheduleCluster([A, B], {
       leaderTimeoutMs: 4_000,
@@ -99,7 +99,7 @@ describe('a former leader whose job still hangs', () => {
     return { cluster, leader };
   }
 
-  test('warns handoverMs after the job starts to count as hung, and then every minute', async () => {
+  test('emits a warning when the job has counted as hung for `handoverMs`, and repeats the warning every minute', async () => {
     const { cluster, leader } = await hanging();
     await cluster.finish(leader.node.resign());
     const counts: number[] = [];

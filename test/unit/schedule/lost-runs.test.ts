@@ -51,7 +51,7 @@ describe.each(['groups', 'replicas'] as const)('on %s with a record,', (kind) =>
   });
 
   test.each([0, 3_000])(
-    'a service reports the runs that it loses to another service using the same record (a run takes %i ms)',
+    'if two services share a record by mistake, a service whose runs the other one takes reports a conflict (a run takes %i ms)',
     async (ms) => {
       const billing = new Service(kind);
       const shipping = new Service(kind, { seed: 2, world: billing.world, record: billing.record });
@@ -80,11 +80,11 @@ describe('a run that has used up its attempts', () => {
     expect(cluster.faults()).toEqual([]);
   });
 
-  test('is a health fault even if the loss was never stored, until a later run succeeds', async () => {
+  test('is a health fault until a later run succeeds, even if the run was never stored as lost', async () => {
     const { cluster, record } = singleNode({ maxAttempts: 1 }, (_, peer) => {
       if (cluster.attempts.length !== 2) return;
-      // Simulate a later leader that records the attempt as interrupted without storing a loss. That result
-      // takes precedence over the attempt's own failure.
+      // Simulate a later leader that records the attempt as interrupted, but does not store the run as lost.
+      // The `interrupted` result takes precedence over the attempt's own failure.
       record.edit({ run: storedRun(20, { result: 'interrupted' }) });
       return delay(peer, 100).then(fail);
     });
@@ -94,7 +94,7 @@ describe('a run that has used up its attempts', () => {
     expect(cluster.faults()).toEqual([]);
   });
 
-  test('has a health fault that suggests runNow, once the loss is stored', async () => {
+  test('causes a health fault that suggests runNow() after the run is stored as lost', async () => {
     const { cluster } = singleNode({ maxAttempts: 1 }, fail);
     await cluster.runTo(11);
     expect(cluster.faults()).toMatchObject(fault('failed', 'use runNow()'));
@@ -105,7 +105,7 @@ describe('when another process writes to the same record, the leader', () => {
   const takeRun = (change: Partial<Run> = {}) => ({ cursorMs: wallMs(10), run: storedRun(10, change) });
 
   test.each(['succeeded', 'failed', 'timedOut'] as const)(
-    'warns once about a run by that process, and lists a fault until a run by the leader succeeds (result: %s)',
+    'reports a run by the other process with one warning, and with a health fault that lasts until its own next success (result of the other run: %s)',
     async (result) => {
       const { cluster, record } = singleNode();
       await cluster.runTo(9.5);

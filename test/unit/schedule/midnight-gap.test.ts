@@ -11,7 +11,7 @@ describe('when daylight saving time skips the hour before midnight,', () => {
     ['30 22-23 29 3 *', ['03-30T00:30', '03-30T01:00']],
     ['*/30 23 29 3 *', []],
   ])(
-    'a skipped time runs at midnight only if it is fixed, not from a wildcard or step (expression: %j)',
+    'a run in the skipped hour moves to midnight only if its time is fixed rather than a wildcard or step (expression: %j)',
     (cron, times) => {
       const calendar = new Calendar(cron, 'America/Nuuk');
       const [from, until] = [Date.parse('2025-03-29T00:00Z'), Date.parse('2025-03-31T00:40Z')];
@@ -41,8 +41,11 @@ test.each([
   ['Europe/Berlin', ['03-28T22:30', '03-29T22:30', '03-30T21:30']],
   ['Asia/Kolkata', ['03-28T18:00', '03-29T18:00', '03-30T18:00']],
   ['America/New_York', ['03-29T03:30', '03-30T03:30', '03-31T03:30']],
-])('a run at 23:30 is not moved in %s, where that hour is never skipped', (timeZone, times) => {
-  expect(new Calendar('30 23 * * *', timeZone).upcoming(Date.parse('2025-03-28T12:00Z'), 3)).toEqual(
-    times.map((time) => Date.parse(`2025-${time}Z`)),
-  );
-});
+])(
+  'a run at 23:30 is not moved in %s, where daylight saving time never skips the hour before midnight',
+  (timeZone, times) => {
+    expect(new Calendar('30 23 * * *', timeZone).upcoming(Date.parse('2025-03-28T12:00Z'), 3)).toEqual(
+      times.map((time) => Date.parse(`2025-${time}Z`)),
+    );
+  },
+);

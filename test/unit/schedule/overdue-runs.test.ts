@@ -10,8 +10,7 @@ forbidUnhandledRejections();
 
 describe('a follower whose leader lacks the schedule', () => {
   /**
-   * Registers the schedule on one follower after a second. A delay of up to five seconds counts as a
-   * failover.
+   * Registers the schedule on one follower after a second. In this cluster, `failoverMs` is five seconds.
    */
   async function onFollower(members = [A, B]) {
     const cluster = new ScheduleCluster(members, { registry: false, handoverMs: 1_000 });
@@ -22,7 +21,7 @@ describe('a follower whose leader lacks the schedule', () => {
     return { cluster, record, leader, follower: followers[0], other: followers[1] };
   }
 
-  test('warns once when a run is late by 1.25 times `failoverMs`, and lists a fault until the run starts', async () => {
+  test('emits one warning when a run is 1.25 times `failoverMs` late, and lists a health fault until the run starts', async () => {
     const { cluster, record, follower } = await onFollower();
     // Unrelated writes wake the follower, but must not change when it warns.
     for (const seconds of [8.5, 12.5]) {
@@ -70,7 +69,7 @@ describe('a follower whose leader lacks the schedule', () => {
   });
 
   test.each(['attempt', 'leader'])(
-    'waits the full time again before reporting a retry as overdue when there is a new %s',
+    'restarts its timer for reporting an overdue retry when there is a new %s',
     async (change) => {
       const { cluster, record, leader, other } = await onFollower(change === 'leader' ? [A, B, C] : [A, B]);
       const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(-2) });
@@ -89,7 +88,7 @@ describe('a follower whose leader lacks the schedule', () => {
     [10, `run for ${iso(10)};`],
     [21, `runs from ${iso(10)} through ${iso(20)};`],
   ])(
-    'reports skipped runs when the leader registers the schedule late (at %d s), and lists a fault until a run succeeds',
+    'reports the runs that were skipped because the leader registered the schedule late (at %d s)',
     async (seconds, runs) => {
       const { cluster, record, leader, follower } = await onFollower();
       await cluster.runTo(seconds);

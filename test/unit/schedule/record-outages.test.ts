@@ -58,8 +58,8 @@ describe('when calls to the record fail, the leader', () => {
   });
 
   test.each([
-    ['does not report two write conflicts in a row', 2, []],
-    ['reports the third write conflict in a row', 3, ['SCHEDULE_STATE_FAILED']],
+    ['tolerates two consecutive write conflicts without reporting an error', 2, []],
+    ['reports an error after three consecutive write conflicts', 3, ['SCHEDULE_STATE_FAILED']],
   ])('%s', async (_, conflicts, errors) => {
     const { cluster, record } = singleNode(
       {},
@@ -92,7 +92,7 @@ describe('a node that shuts down', () => {
     expect([record.state.run?.result, cluster.errorCodes]).toEqual(['succeeded', []]);
   });
 
-  test('records a run that ends long after the shutdown, even if the first write fails, and leaves no timer', async () => {
+  test('records a run that ends long after the shutdown, even if the first write fails', async () => {
     const job = gate();
     const { cluster, record, done } = singleNode(
       {},
@@ -127,7 +127,7 @@ describe('a node that shuts down', () => {
   });
 
   test.each(['is slow', 'is lost'])(
-    'while claiming a run releases the claim without starting the job (the reply to the claim %s)',
+    'releases a run that it was still claiming, and does not start the job (the reply to the claim %s)',
     async (reply) => {
       const { cluster, record } = singleNode(
         {},
@@ -147,7 +147,7 @@ describe('a node that shuts down', () => {
   );
 });
 
-test('a node that failed to store the result of a run stores the result when it becomes the leader again', async () => {
+test('if a node could not store the result of a run, it tries again when it next becomes the leader', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });

@@ -45,7 +45,7 @@ test('runs each tick once when writes take effect but their replies are lost', a
   expect(cluster.errorCodes).not.toContain('JOB_FAILED');
 });
 
-test('does not count an attempt that a shutdown kept from starting', async () => {
+test('an attempt does not count toward maxAttempts if its node shuts down before the job starts', async () => {
   const { cluster, swap, realSwap } = await setUp([A, B, C]);
   const { leader } = cluster;
   swap.mockImplementationOnce((...args) => delay(leader, 500).then(() => realSwap(...args)));
@@ -124,7 +124,7 @@ test('lets groups with different leaders share a record and a schedule name', as
   });
 });
 
-test('a schedule runs on replicas, but rejects the record that holds their lease as the place for its state', async () => {
+test('a schedule on replicas requires its own record, separate from the record that holds their lease', async () => {
   const world = new World();
   const lease = new MemoryRecord();
   const options = { name: 'report', cron: '*/20 * * * * *', record: new MemoryRecord() };
@@ -168,7 +168,7 @@ test('polls a record at most once a second, even with a shorter election timeout
   expect(read).toHaveBeenCalledTimes(3);
 });
 
-test('a new schedule shows its stored status at once if its record is already being polled, even if the node is not the leader', async () => {
+test('a newly registered schedule shows its stored status immediately if another schedule already polls the same record', async () => {
   const record = new ScheduleRecord().edit({ lastSuccessAtMs: START });
   const { cluster } = singleNode({ name: 'other' }, undefined, record);
   await cluster.advance(500);

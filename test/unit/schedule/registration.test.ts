@@ -11,7 +11,7 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 forbidUnhandledRejections();
 
 describe.each(KINDS)('on %s,', (kind) => {
-  test('a schedule can be registered again, but only once, while its node or group is still stopping', async () => {
+  test('while a node or group is still stopping, its schedule can be registered again, but a further duplicate is rejected', async () => {
     const service = await elected(kind);
     const { leader } = service;
     const { process } = leader;
@@ -33,8 +33,8 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-describe('aborting a schedule', () => {
-  test('frees its name for a new schedule, which waits for the old job while health lists that job once as hung', async () => {
+describe('when a schedule is aborted,', () => {
+  test('a new schedule can reuse the name, but starts no run until the old job has ended', async () => {
     const aborter = new AbortController();
     const oldJob = gate();
     const { cluster, record, done } = singleNode({ signal: aborter.signal }, () => oldJob.shut);
@@ -50,7 +50,7 @@ describe('aborting a schedule', () => {
     expect(cluster.status?.cron).toBe('*/4 * * * * *');
   });
 
-  test('while it waits for the job of an earlier registration does not let a third registration overlap that job', async () => {
+  test('its unfinished job blocks later schedules of the same name, even after a second abort and registration', async () => {
     const [first, second] = [new AbortController(), new AbortController()];
     const { cluster, record } = singleNode({ signal: first.signal }, hang);
     await cluster.runTo(10.5);
@@ -64,14 +64,14 @@ describe('aborting a schedule', () => {
     expect(cluster.ticks()).toEqual([10]);
   });
 
-  test('before it is registered resolves schedule() without a run, and leaves its name free', async () => {
+  test('schedule() resolves without a run and leaves the name free if the abort came before the call', async () => {
     const { cluster, record, done } = singleNode({ cron: EVERY_SECOND, signal: AbortSignal.abort() });
     void cluster.add({ record });
     await cluster.runTo(11);
     expect([cluster.ticks(), await outcome(done)]).toEqual([[10], 'resolved']);
   });
 
-  test('while it reads its state resolves schedule() without waiting for the next run', async () => {
+  test('schedule() resolves without waiting for the next run, even if the state was being read during the abort', async () => {
     const aborter = new AbortController();
     const { cluster, record, done } = singleNode(
       { signal: aborter.signal },
@@ -88,7 +88,7 @@ describe('aborting a schedule', () => {
     expect(await outcome(done)).toBe('resolved');
   });
 
-  test('removes its listener from the registry', async () => {
+  test('its listener is removed from the registry', async () => {
     const cluster = new ScheduleCluster();
     const [listen, unlisten] = [vi.spyOn(cluster.node(A), 'listen'), vi.spyOn(cluster.node(A), 'unlisten')];
     const aborter = new AbortController();
@@ -99,7 +99,7 @@ describe('aborting a schedule', () => {
     expect(unlisten).toHaveBeenCalledExactlyOnceWith(...(listen.mock.calls[0] ?? []));
   });
 
-  test('stops the polling of its record once no other schedule or control uses the record', async () => {
+  test('its record is no longer polled unless another schedule or control still uses the record', async () => {
     const [first, second] = [new AbortController(), new AbortController()];
     const { cluster, record } = singleNode({ signal: first.signal });
     void cluster.add({ name: 'other', record, signal: second.signal });

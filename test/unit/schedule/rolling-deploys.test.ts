@@ -15,7 +15,7 @@ forbidUnhandledRejections();
 
 describe.each(KINDS)('on %s,', (kind) => {
   describe('during a rolling deploy,', () => {
-    /** Replaces the leader `count` times, four seconds apart, during a run of ten seconds. */
+    /** Replaces the leader `count` times, four seconds apart, while a ten-second run is in progress. */
     async function deploy(count: number, options = {}, obeysSignal = true, serviceOptions = {}) {
       const service = await elected(kind, serviceOptions);
       const job: Job = ({ signal }, instance) => instance.work(10_000, obeysSignal ? signal : undefined);
@@ -75,7 +75,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);
     });
 
-    test('handovers use up attempts once the next run is due', async () => {
+    test('handovers use up attempts after the next run has become due', async () => {
       const { service, attempts } = await deploy(17);
       expect(attempts).toHaveLength(16);
       expect(service.messages('JOB_FAILED')).toEqual([
@@ -138,8 +138,13 @@ describe('on a single node,', () => {
   });
 
   test.each([
-    ['retries a handed-over run before the next run is due', 0, [0], []],
-    ['gives up on a handed-over run once the next run is due', -10, [0], [/gave up.*has no recorded result/]],
+    ['retries a run that a handover interrupted if the next run is not yet due', 0, [0], []],
+    [
+      'gives up on a run that a handover interrupted if the next run is already due',
+      -10,
+      [0],
+      [/gave up.*has no recorded result/],
+    ],
   ])('a new leader %s', async (_, due, ticks, errors) => {
     const run = storedRun(due, { result: 'running', term: null, attempt: 3, handovers: 3 });
     const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(due), run }));

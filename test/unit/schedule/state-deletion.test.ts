@@ -15,8 +15,8 @@ import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/s
 forbidUnhandledRejections();
 
 describe.each(KINDS)('on %s,', (kind) => {
-  describe('deleting the state', () => {
-    test('neither repeats nor loses a run while the leader stays up', async () => {
+  describe('when the state is deleted,', () => {
+    test('no run is repeated or lost as long as the leader stays up', async () => {
       const service = await elected(kind);
       service.add({ catchUp: 99 });
       for (const seconds of [10.1, 29.9]) {
@@ -33,7 +33,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       await service.world.advance(1_500);
     };
 
-    test('reports a run that was waiting for a retry as skipped', async () => {
+    test('a run that was waiting for a retry is reported as skipped', async () => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, (_, instance) => instance.work(3_000).then(fail));
       await service.runTo(43.5);
@@ -45,7 +45,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('of an aborted schedule causes the run in progress to be reported as lost if that run then fails', async () => {
+    test('an aborted schedule reports its unfinished run as lost if that run then fails', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -60,7 +60,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     });
 
     test.each(['stop', 'kill'] as const)(
-      'during a run does not prevent a restarted follower from retrying the run after a failover (leader ended by: %s)',
+      'the run in progress is still retried after a failover, even by a follower that has restarted (leader ended by: %s)',
       async (end) => {
         const service = await elected(kind);
         const job: Job = ({ signal }, instance) => instance.work(12_000, signal);
@@ -75,7 +75,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       },
     );
 
-    test('ends a pause and catches up like resume(), even if every process has restarted during the pause', async () => {
+    test('a paused schedule resumes and catches up, even if every process has restarted during the pause', async () => {
       const service = await elected(kind);
       service.add();
       await service.runTo(11);
@@ -90,7 +90,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       ]);
     });
 
-    test('repeats no run if the leader then dies before the followers have seen the last run', async () => {
+    test('no run is repeated, even if the leader dies before the followers have seen the last run', async () => {
       const service = await elected(kind);
       service.add({ catchUp: 99 });
       await service.runTo(20.02);
@@ -103,7 +103,7 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-describe('a node that becomes the leader after it saw the state disappear', () => {
+describe('after noticing that the state was deleted, a node that becomes the leader', () => {
   const running = { run: storedRun(0, { result: 'running' }) };
 
   test.each([
@@ -137,7 +137,7 @@ test('a new leader that finds the state deleted skips the runs that its predeces
   expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(10))]);
 });
 
-test('deleting the state does not revive an attempt from an earlier leadership of the same node', async () => {
+test('after the state is deleted, a re-elected leader does not retry an attempt from its earlier term', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
@@ -178,7 +178,7 @@ describe('a single leader', () => {
     ]);
   });
 
-  test('stores a running attempt again after deleteState, and retries the run when that attempt fails', async () => {
+  test('writes the running attempt back to the state after deleteState(), and retries the run if the attempt fails', async () => {
     const { cluster, record } = singleNode(
       {},
       ({ attempt }, peer) => attempt === 1 && delay(peer, 1_000).then(fail),

@@ -69,7 +69,7 @@ test.each([
   [3_599_999, 10],
   [3_600_000, 99],
 ])(
-  'a restored definition keeps its firstSeenAtMs only if it was replaced less than an hour ago (after %d ms, expected: %d)',
+  'after a rollback, the restored schedule definition keeps its firstSeenAtMs only if it was replaced less than an hour ago (replaced %d ms ago, expected firstSeenAtMs: %d)',
   (ms, firstSeenAtMs) => {
     const replaced = withDefinition(STATE, 'new', 50, 2_000);
     expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([
@@ -87,7 +87,7 @@ test.each([
   [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
   [{ result: 'failed' }, { ...LOSS, firstMs: 1_000, lastMs: 1_000 }],
 ] as const)(
-  'withRun sets, keeps or clears the stored loss according to the run (run: %j, expected loss: %j)',
+  'withRun sets, keeps or clears the stored lost run, depending on the new run (new run: %j, expected lost run: %j)',
   (change, loss) => {
     expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
   },
@@ -105,7 +105,12 @@ describe('the outcome of an attempt', () => {
     ['records a handover', {}, { term: null }, true],
     ['records a handover only once', { term: null }, { term: null }, false],
     ['does not replace a later attempt', { attemptId: 'second' }, { result: 'failed' }, false],
-    ['replaces a later attempt if it is a success', { attemptId: 'second' }, { result: 'succeeded' }, true],
+    [
+      'replaces a later attempt if the earlier attempt succeeded',
+      { attemptId: 'second' },
+      { result: 'succeeded' },
+      true,
+    ],
     ['does not replace a manual run for the same time', { isManual: true }, { result: 'succeeded' }, false],
     [
       'does not replace the result that a later leader has stored',

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { A } from '../../support/constants.js';
 import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 
-test('a run that stops its node through outsideJob is recorded, and not repeated', async () => {
+test('if a job stops its own node through outsideJob(), the run is recorded and is not repeated', async () => {
   const cluster = new ScheduleCluster();
   void cluster.add({}, (_, { node }) => void outsideJob(() => node.stop()));
   await cluster.runTo(11);

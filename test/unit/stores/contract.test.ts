@@ -109,7 +109,7 @@ function emptyDisk(): Disk {
   return { text: null, former: null, kept: null, ip: null, holder: null };
 }
 
-/** A store that is correct except for its fault. */
+/** A store that behaves correctly except for one injected fault. */
 class FaultyStore implements RaftStore {
   readonly durable: boolean = true;
   readonly #disk: Disk;

@@ -80,7 +80,7 @@ interface Disk {
 
 const NOTHING: Data = { revision: { term: 0, seq: 0 }, stampFloor: 0, datums: [], tail: [] };
 
-/** A store that is correct except for its fault, and that locks nothing. */
+/** A store that behaves correctly except for one injected fault. It does not implement locking. */
 class FaultyStore implements RaftStore {
   readonly durable = true;
   readonly #disk: Disk;

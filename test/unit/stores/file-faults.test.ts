@@ -14,7 +14,7 @@ interface InjectedFaults {
   bytesAtOnce: number;
 }
 
-/** Records each file system operation of the store, and fails the one at the index `failAt`. */
+/** Records each file system operation of the store, and makes the operation at index `failAt` fail. */
 const disk = vi.hoisted(() => {
   const steps: string[] = [];
   const faults: InjectedFaults = {

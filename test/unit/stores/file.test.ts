@@ -480,8 +480,8 @@ describe("FileStore's lock", () => {
     const opening = store.open(IP).then(() => {
       opened = true;
     });
-    // Wait for a third file, the store's temporary lock file, which shows that the store has tried to acquire
-    // the lock.
+    // Wait until the store's temporary lock file appears as the third file in the directory. The store has
+    // then tried to acquire the lock.
     while ((await readdir(directory)).length < 3) await tick();
     expect(opened).toBe(false);
     await rmdir(`${path}.lock.takeover`);

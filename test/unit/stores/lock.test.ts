@@ -30,7 +30,7 @@ test('stores import nothing synchronous from node:fs', async () => {
   expect(new Set(imports)).toEqual(new Set(["import { constants } from 'node:fs'"]));
 });
 
-test('on a stalled volume, a lock runs one periodic refresh at a time, and is not reported as lost if the refresh ends after release()', async () => {
+test('on a stalled volume, lock refreshes do not pile up, and a refresh that ends after release() reports no lost lock', async () => {
   const onLost = vi.fn();
   const lock = await FileLock.acquire(path, onLost);
   let resume = (_text: string): void => {};
@@ -81,7 +81,7 @@ test.each([[[]], [['takeover']], [['takeover', 'takeover.1']]])(
   },
 );
 
-test('a lock stays held until its release has finished, so that the release cannot remove the next lock', async () => {
+test('a lock cannot be reacquired until release() has finished, because release() could otherwise remove the new lock', async () => {
   const lock = await FileLock.acquire(path, () => {});
   const text = await fs.readFile(path, 'utf8');
   let outcome: unknown;

@@ -115,7 +115,7 @@ describe('a node in Nacos mode', () => {
     await node.stop();
   });
 
-  test('requires the nacosDatums option to be a datum store, and other nodes reject that option', () => {
+  test('is the only kind of node that accepts the nacosDatums option, which must be a datum store', () => {
     const nacosDatums = new NacosDatumFiles(folder);
     expect(() => new RaftNode({ ip: 'a', nacosDatums })).toThrow('nacosDatums: expected');
     expect(() => new RaftNode({ ip: 'a', rules: 'nacos', nacosDatums: {} as never })).toThrow(

@@ -18,7 +18,7 @@ test.each([
   ['win32', '127.0.0.1%3A7001'],
   ['linux', '127.0.0.1:7001'],
   ['darwin', '127.0.0.1:7001'],
-] as const)('on %s, a store named after its node id is at %s', (platform, name) => {
+] as const)('on %s, the store path derived from a node id is %s', (platform, name) => {
   vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
   const path = './data/127.0.0.1:7001';
   for (const Store of [FileStore, LmdbStore, NacosDatumFiles])

@@ -2,8 +2,8 @@ import { FileStore } from '../../../src/stores/file/file.js';
 import { endWithParent } from '../../support/parent.js';
 
 /**
- * A command from the parent. This process opens, saves and closes file stores on command, and answers each
- * command once.
+ * A command from the parent. This process opens, saves and closes file stores on command, and sends one reply
+ * per command.
  */
 export type Command =
   | { readonly type: 'open'; readonly path: string; readonly ip: string }

@@ -149,7 +149,7 @@ test('worker threads elect a leader and fail over when its thread terminates', a
   await expect.poll(() => agreed().has(first) || agreed().size > 1).toBe(false);
 });
 
-test('BroadcastTransport reports a duplicate node id, and answers a request from the duplicate with a `hello` frame instead of a reply', async () => {
+test('BroadcastTransport reports DUPLICATE_PEER and sends a `hello` frame when a request arrives from a node with the same id', async () => {
   const { port1, port2 } = pair();
   const transport = new BroadcastTransport({ channel: port1 });
   cleanups.push(() => transport.stop());

@@ -4,7 +4,7 @@ import { type BusListener, BusTransport } from '../../../src/transports/shared/b
 import { heapBytes } from '../../support/heap.js';
 import { answerPeer, cleanups, PEER } from '../../support/transports/http.js';
 
-/** More than two liveness check intervals. */
+/** This wait is longer than two intervals of the liveness check. */
 const EVICTION_WAIT_MS = 600;
 
 test('a bus transport evicts idle senders, so that arbitrary ids cannot accumulate', async () => {

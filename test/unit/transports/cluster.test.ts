@@ -92,7 +92,7 @@ test('the hub tolerates a channel that fails to send', () => {
   expect(last.sent).toHaveLength(1);
 });
 
-test('when a process exits, requests to it fail immediately, and its own `hold` requests get their disconnect signal', async () => {
+test('when a process exits, requests to it fail immediately, and the disconnect signals of the `hold` requests that it sent are aborted', async () => {
   const { hub, ports } = hubOf(1);
   const [b] = ports as [Port];
   const signals: (AbortSignal | undefined)[] = [];
@@ -154,7 +154,7 @@ test('child processes elect a leader and fail over as soon as the leader is kill
   await expect.poll(() => known().has(first) || known().size > 1).toBe(false);
 });
 
-test('the hub drops messages to a process after a second of backpressure, until that process reads again', () => {
+test('after one second of backpressure from a process, the hub drops messages to that process until it reads again', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   cleanups.push(() => vi.useRealTimers());
   const { ports } = hubOf(2);

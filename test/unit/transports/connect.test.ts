@@ -40,7 +40,7 @@ function slowLookups() {
   return { asked, answer };
 }
 
-/** Sends a request and aborts it once `begun` resolves. */
+/** Sends a request and aborts it when `begun` resolves. */
 async function givenUp(transport: Transport, to: string, begun: () => Promise<unknown>): Promise<void> {
   const abort = new AbortController();
   const asked = rejection(transport.request(to, PEER, { signal: abort.signal }));

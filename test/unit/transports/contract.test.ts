@@ -38,7 +38,7 @@ describe.each([
   testContract(transportContract(harness, { strict: true }));
 });
 
-/** A correct transport from which the faulty ones derive. */
+/** A correct transport that serves as the base class of the faulty transports. */
 class Wrapped implements Transport {
   readonly inner: MemoryTransport;
 
@@ -83,7 +83,7 @@ class DeafToAbort extends Wrapped {
   }
 }
 
-/** Gives the receiver a disconnect signal that is either never or always aborted. */
+/** Gives the receiver a faulty disconnect signal, which either never aborts or is aborted from the start. */
 class SignalsNothing extends Wrapped {
   readonly #when: 'never' | 'always';
 
@@ -106,7 +106,7 @@ class SendsAborted extends Wrapped {
   }
 }
 
-/** Every peer receives every request, and the addressed one answers. */
+/** Delivers every request to every peer. Only the addressed peer answers. */
 class Broadcasts extends Wrapped {
   override async request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
     const others = ['a', 'b', 'c'].filter((ip) => ip !== to).map((ip) => super.request(ip, request, options));
@@ -142,7 +142,7 @@ const singlePrecision = (_: string, value: unknown): unknown =>
 const isAscii = (_: string, value: unknown): unknown =>
   typeof value === 'string' ? Buffer.from(value, 'latin1').toString('latin1') : value;
 
-/** Passes on the same objects instead of copies, for requests and replies. */
+/** Delivers the original request or reply object instead of a copy. */
 class Shares extends Wrapped {
   static readonly receivers = new WeakMap<MemoryNetwork, Map<string, Receive>>();
   readonly #network: MemoryNetwork;
@@ -332,7 +332,7 @@ class RejectsWithText extends Wrapped {
   }
 }
 
-/** Implements `broadcast` with a faulty delivery function, which is passed as `goes`. */
+/** Creates a transport factory whose `broadcast` method uses the faulty delivery function `goes`. */
 function broadcasting(goes: (to: readonly string[], send: (ip: string, as: string) => void) => void): Make {
   return (network) =>
     new (class extends Wrapped {
@@ -444,7 +444,7 @@ describe('The default contract', () => {
 });
 
 describe('The transport contract', () => {
-  test('has, for each of its cases, a faulty transport that must fail the case', () => {
+  test('is fully exercised: each case is expected to reject at least one faulty transport', () => {
     const refuted = new Set(BROKEN.flatMap(([, , rules]) => rules));
     const rules = transportContract(
       overMemory((network) => network.transport()),
@@ -453,7 +453,7 @@ describe('The transport contract', () => {
     expect([...refuted].sort()).toEqual([...rules].sort());
   });
 
-  test('accepts the correct transport from which the faulty ones derive', async () => {
+  test('accepts the correct transport that the faulty transports extend', async () => {
     expect(await brokenRules((network) => new Wrapped(network))).toEqual([]);
   });
 });

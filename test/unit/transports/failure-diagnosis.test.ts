@@ -14,7 +14,7 @@ describe.each(HTTP_BASED)('When a request fails, %s', (_, Transport) => {
     [504, 'UNREACHABLE'],
     [401, 'BAD_REPLY'],
     [404, 'BAD_REPLY'],
-  ])("reports a proxy's %i as %s", async (status, code) => {
+  ])('reports HTTP status %i from a proxy as %s', async (status, code) => {
     const proxy = await impostor((_, res) => res.writeHead(status).end('no backend'));
     const { transport } = await start({ secret: SECRET });
     expect(await rejection(ask(transport, proxy))).toMatchObject({

@@ -26,7 +26,7 @@ test.each([
   ['', {}, 'BAD_REPLY'],
   [' with a secret', { secret: SECRET }, 'UNAUTHORIZED'],
 ])(
-  'a node%s rejects requests addressed to another node, so that its vote cannot count twice',
+  'a node%s rejects requests that are addressed to another node, so that its vote cannot count twice',
   async (_, options, code) => {
     const asked: unknown[] = [];
     const { ip } = await serve(options, async (request) => {

@@ -35,8 +35,8 @@ function silent() {
   return { receive, next, signals };
 }
 
-describe('The disconnect signal of a `hold` request', () => {
-  test('aborts when the caller stops', async () => {
+describe('The disconnect signal', () => {
+  test('aborts when the sender of a `hold` request stops', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     const caller = await client();
@@ -48,7 +48,7 @@ describe('The disconnect signal of a `hold` request', () => {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('aborts when the connection is lost', async () => {
+  test('aborts when the connection of a `hold` request is lost', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     const body = JSON.stringify(HOLD);
@@ -62,7 +62,7 @@ describe('The disconnect signal of a `hold` request', () => {
     await expect.poll(() => gone.aborted).toBe(true);
   });
 
-  test('does not abort after a normal reply', async () => {
+  test('does not abort after a normal reply to a `hold` request', async () => {
     let gone: AbortSignal | undefined;
     const { ip } = await serve({}, async (_request, _from, signal) => {
       gone = signal;
@@ -73,7 +73,7 @@ describe('The disconnect signal of a `hold` request', () => {
     expect(gone?.aborted).toBe(false);
   });
 
-  test('is not created for other request types', async () => {
+  test('is created only for `hold` requests', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     void rejection(ask(await client(), ip));

@@ -70,7 +70,7 @@ describe('transport.handler', () => {
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
   });
 
-  test('explains the mount order if a parser has consumed the body', async () => {
+  test('says to mount it before any body parser if a parser has consumed the body', async () => {
     const receive = vi.fn(answerPeer);
     const transport = new HttpTransport({ listen: false });
     cleanups.push(() => transport.stop());
@@ -151,7 +151,7 @@ describe('In Fastify the handler', () => {
     expect(await askAs({}, ip)).toEqual(SNAPSHOT);
   });
 
-  test('is not needed with the server option', async () => {
+  test('is not needed if the transport is given the Fastify server through the `server` option', async () => {
     const server = fastify();
     cleanups.push(() => server.close());
     server.get('/hello', async () => 'hello');

@@ -32,7 +32,7 @@ interface Viewer {
   readonly response: http.IncomingMessage;
   /** The data received so far. */
   text(): string;
-  /** Resolves once `count` events have arrived. */
+  /** Resolves when `count` events have arrived. */
   events(count: number): Promise<readonly { readonly now: number; readonly metrics: RaftMetrics }[]>;
   readonly ended: Promise<unknown>;
 }
@@ -262,7 +262,7 @@ describe('Access to the status page', () => {
   });
 
   test.each([1, 'yes', {}, { token: 'short' }, { token: 7 }])(
-    'cannot be configured with ui: %j',
+    'is configured by the `ui` option, which rejects %j',
     async (ui) => {
       const error = await rejection(serve({ ui } as unknown as HttpTransportOptions));
       expect(error).toMatchObject({ code: 'BAD_OPTION' });

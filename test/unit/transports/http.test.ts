@@ -62,7 +62,7 @@ describe('A request between peers', () => {
     ['INTERNAL', 500],
     ['REJOINING', 503],
     ['NOT_RUNNING', 503],
-  ] as const)('gets the error reply %s with status %i', async (code, status) => {
+  ] as const)('that the receiver rejects with %s gets HTTP status %i', async (code, status) => {
     const refusal = { code, message: 'no', term: 9 };
     const { ip } = await serve({}, async () => refusal);
     expect((await post(ip, 'peer', PEER)).status).toBe(status);
@@ -198,7 +198,7 @@ describe('A request fails', () => {
   });
 
   test.each(['content-length', 'transfer-encoding'])(
-    'with BAD_REPLY if the response is oversized (%s), and its connection is closed',
+    'with BAD_REPLY and closes its connection if the response is oversized (%s)',
     async (header) => {
       const closed = new EventEmitter();
       const ip = await impostor((req, res) => {
@@ -222,7 +222,7 @@ describe('A request fails', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('with ABORTED if it is a `hold` request that the caller aborts, and its connection is closed', async () => {
+  test('with ABORTED and closes its connection if the caller aborts a pending `hold` request', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
     const abort = new AbortController();

@@ -172,7 +172,7 @@ describe('a Nacos response', () => {
     expect(thrown).toMatchObject({ code: 'BAD_REPLY' });
   });
 
-  test('does not grant a vote for another term', () => {
+  test('counts as a granted vote only if its term matches the request', () => {
     const peer = {
       ip: 'a:1',
       voteFor: 'a:1',
@@ -191,7 +191,7 @@ describe('a Nacos response', () => {
   });
 
   test.each(['vote', 'beat', 'peer'] as const)(
-    'to a %s request counts as no vote if its voteFor is empty',
+    'to a %s request is decoded as "has not voted" if its voteFor is empty',
     (type) => {
       const peer = { ip: 'a:1', voteFor: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 1, state: 'LEADER' };
       const request = { type, peer, datums: [] } as unknown as RaftRequest;
@@ -253,7 +253,7 @@ describe('a request to Nacos', () => {
   );
 
   test.each(['post-beat-ok-datums-1', 'post-datum-commit-ok-1', 'delete-datum-commit-ok-0'])(
-    'has the headers and field order of %s',
+    'has the same headers and field order as the recording %s',
     async (name) => {
       const recording = recordings.find((known) => known.name === name) as Recording;
       const { headers, body } = await writeRequest(BASE, await requestOf(recording));
@@ -270,7 +270,7 @@ describe('a request to Nacos', () => {
   );
 
   test.each(['post-vote-ok-1', 'get-datum-ok-2', 'delete-datum-ok-1'])(
-    'has the exact path of %s',
+    'has exactly the same path as the recording %s',
     async (name) => {
       const recording = recordings.find((known) => known.name === name) as Recording;
       const { path } = await writeRequest(BASE, await requestOf(recording));
@@ -385,7 +385,7 @@ describe('a request from Nacos', () => {
     ['POST', 'beat', Buffer.from('{}')],
     ['POST', 'vote?', Buffer.alloc(0)],
     ['__proto__', 'constructor', Buffer.alloc(0)],
-  ])('is rejected with BAD_REQUEST if it is a malformed %s %s', async (method, path, body) => {
+  ])('is rejected with BAD_REQUEST if it is malformed (method: %s, path: %s)', async (method, path, body) => {
     const incoming = { ...gzipBomb, body };
     await expect(readRequest(method, path, incoming)).rejects.toMatchObject({ code: 'BAD_REQUEST' });
   });
@@ -416,7 +416,7 @@ describe('a request from Nacos', () => {
   });
 });
 
-/** Returns a few kilobytes that decompress to more than the limit. */
+/** Returns a few kilobytes of compressed data that expand to more than the size limit. */
 function bomb(): string {
   return gzipSync(Buffer.alloc(1_000_001)).toString('base64');
 }

@@ -126,7 +126,8 @@ describe('a cluster over NacosTransport', () => {
 
 describe('recorded Nacos requests', () => {
   /**
-   * Starts a node with the recorded node's id. Its timeouts are too long to fire during the test.
+   * Starts a node with the same id as the Nacos node in the recordings. Its timeouts are too long to fire
+   * during the test.
    */
   async function place(): Promise<{ readonly ip: string; readonly node: RaftNode }> {
     const ip = await freeAddress();
@@ -143,7 +144,7 @@ describe('recorded Nacos requests', () => {
     return { ip, node };
   }
 
-  test("get a vote reply in Nacos's field order, and a rejection for a stale heartbeat", async () => {
+  test('are answered as Nacos answers them (a vote request, then a stale heartbeat)', async () => {
     const { ip, node } = await place();
     const vote = await sendAgain(ip, recorded('post-vote-ok-1'));
     const beat = await sendAgain(ip, recorded('post-beat-ok-0'));
@@ -262,7 +263,7 @@ describe('NacosTransport', () => {
     expect(() => new NacosTransport(options)).toThrow('secret: not supported');
   });
 
-  test('opens no connection for a request that is sent after its client has closed, such as a heartbeat that was still being compressed', async () => {
+  test('opens no connection after its HTTP client has closed (for example, for a heartbeat that was still being compressed)', async () => {
     const exchange = new RawHttpClient({ address: (ip) => ip, bodyLimitBytes: 1, tls: null });
     exchange.close();
     const request = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0) };

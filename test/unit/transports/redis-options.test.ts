@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { answerPeer, rejection } from '../../support/transports/http.js';
 
 test.each(['client', 'subscriber'])(
-  'RedisTransport asks for ioredis if %s is a node-redis client',
+  'RedisTransport rejects a node-redis client as its `%s` option, and says to use ioredis',
   async (option) => {
     const methods = {
       publish: vi.fn(),

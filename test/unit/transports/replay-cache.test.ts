@@ -7,9 +7,9 @@ const WINDOW_MS = 1_000;
 const EPOCH_MS = 1_700_000_000_000;
 
 /**
- * Creates an `HttpAuth` that has been running for `uptimeMs`, and returns a function that submits a request
- * to the `HttpAuth` at the time `nowMs`. That function returns 'admitted' or the error message. Requests with
- * the same `id` have the same digest.
+ * Creates an `HttpAuth` that has been running for `uptimeMs`. Returns a function that submits a request at
+ * the time `nowMs` and returns 'admitted' or the error message. Requests with the same `id` have the same
+ * digest.
  */
 function startAuth(uptimeMs = 3_600_000) {
   const monotonic = vi.spyOn(performance, 'now').mockReturnValue(50_000);

@@ -6,7 +6,7 @@ import { PatientClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { cleanups, rejection } from '../../support/transports/http.js';
 
-/** Each character is three bytes in UTF-8. */
+/** Returns a string of `count` characters, each of which takes three bytes in UTF-8. */
 const characters = (count: number): string => '\u6c49'.repeat(count);
 const bodyLimitBytes = 50_000;
 

@@ -11,15 +11,18 @@ describe.each(HTTP_BASED)('With a list of secrets, %s', (_, Transport) => {
     ['old', 'old,new'],
     ['old,new', 'new,old'],
     ['new,old', 'new'],
-  ])('connects nodes with the secrets [%s] and [%s], whichever of them dials', async (one, other) => {
-    for (const [from, to] of [
-      [one, other],
-      [other, one],
-    ] as const) {
-      const [a, b] = [await start({ secret: secrets(from) }), await start({ secret: secrets(to) })];
-      expect([await ask(a.transport, b.ip), await ask(b.transport, a.ip)]).toEqual([SNAPSHOT, SNAPSHOT]);
-    }
-  });
+  ])(
+    'connects nodes with the secrets [%s] and [%s], regardless of which node opens the connection',
+    async (one, other) => {
+      for (const [from, to] of [
+        [one, other],
+        [other, one],
+      ] as const) {
+        const [a, b] = [await start({ secret: secrets(from) }), await start({ secret: secrets(to) })];
+        expect([await ask(a.transport, b.ip), await ask(b.transport, a.ip)]).toEqual([SNAPSHOT, SNAPSHOT]);
+      }
+    },
+  );
 
   test('signs with the first secret only', async () => {
     const [a, b] = [await start({ secret: secrets('old,new') }), await start({ secret: secrets('new') })];

@@ -32,7 +32,7 @@ beforeEach(() => {
 });
 
 describe('HttpTransport with overdue requests', () => {
-  /** Lets enough requests time out to throttle the peer. The server replies to later requests at once. */
+  /** Lets enough requests time out to throttle the peer. The server replies to later requests immediately. */
   async function throttled() {
     const server = createServer();
     const sockets: Socket[] = [];
@@ -113,7 +113,7 @@ describe('RequestLimiter', () => {
     expect(counts.open).toBeLessThan(MAX_OVERDUE);
   });
 
-  test('sends a burst of requests at once, but limits how many stay open past their deadline', async () => {
+  test('sends a burst of requests without delay, but limits how many stay open past their deadline', async () => {
     const { counts, send } = silentPeer();
     for (let sent = 0; sent < 100; sent++) send();
     await vi.advanceTimersByTimeAsync(500);

@@ -6,14 +6,14 @@ import { cleanups, listening, PEER, rejection, SNAPSHOT } from '../../support/tr
 import { dialed, introduction, next, peer } from '../../support/transports/websocket.js';
 
 /**
- * A node id that sorts before any address. When two nodes dial each other, the connection that the node with
- * the smaller id dialed wins.
+ * A node id that sorts before any address. When two nodes dial each other, they keep the connection that was
+ * opened by the node with the smaller id.
  */
 const LESSER = '!';
 /** A node id that sorts after any address. */
 const GREATER = '~';
 
-/** Starts a fake peer `ip` that the test controls, and a real transport that can reach it. */
+/** Starts a test-controlled fake peer with the id `ip`, and a real transport that can reach the fake peer. */
 async function fakePeer(ip: string) {
   const server = http.createServer();
   const taker = new WebSocketServer({ server, autoPong: false });
@@ -34,7 +34,7 @@ function heard(socket: WebSocket): Promise<unknown> {
 }
 
 describe('When two peers dialed each other', () => {
-  test('the peer that accepted the surviving connection does not close the redundant connection', async () => {
+  test('the peer that accepted the winning connection leaves the redundant connection open', async () => {
     const { b, called, call } = await fakePeer(LESSER);
     const [{ socket }, asked] = await Promise.all([
       called().then((first) => {
@@ -52,7 +52,7 @@ describe('When two peers dialed each other', () => {
     expect(await heard(socket)).toEqual({ a: 1, m: SNAPSHOT });
   });
 
-  test('the peer that dialed the surviving connection drains and closes the redundant connection after both peers have switched', async () => {
+  test('the peer that dialed the winning connection closes the redundant connection, but only after draining it', async () => {
     const { b, called } = await fakePeer(GREATER);
     void rejection(b.ask(GREATER));
     const { socket } = await called();

@@ -140,7 +140,7 @@ describe('A WebSocket request', () => {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('to an unreachable peer backs off between dials', async () => {
+  test('to an unreachable peer fails, and the transport backs off between connection attempts', async () => {
     const target = await freeAddress();
     const proxy = await proxyTo(target);
     const a = await peer({ listen: false, address: () => proxy.ip });
@@ -189,7 +189,7 @@ describe('A WebSocket request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('is served if it is long, and so is the next request, with and without a secret', async () => {
+  test('is served even if it is very large or follows a very large request (with and without a secret)', async () => {
     for (const options of [{}, { secret: 'the secret of all members' }]) {
       const { receive, requests } = counting();
       const b = await peer(options, receive);
@@ -215,7 +215,7 @@ describe('A WebSocket request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('gets TOO_LARGE even with a tiny limit and a long sender id', async () => {
+  test('still gets its TOO_LARGE error reply if the size limit is tiny and the sender id is long', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(1_000) };
     const b = await peer({ bodyLimitBytes: 1 }, async () => large);
     const { socket } = await dialed(b.ip, introduction(b.ip, 'x'.repeat(9_000)));
@@ -256,8 +256,8 @@ test('A connection from a node to itself closes after one reply, but connections
   expect(upgrades()).toBe(2);
 });
 
-describe('The disconnect signal of a `hold` request', () => {
-  test('is aborted when the connection is lost', async () => {
+describe('The disconnect signal', () => {
+  test('aborts when the connection of a `hold` request is lost', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const { a, proxy } = await peerViaProxy(b.ip);
@@ -269,7 +269,7 @@ describe('The disconnect signal of a `hold` request', () => {
     await expect.poll(() => gone?.aborted).toBe(true);
   });
 
-  test('aborts when the caller cancels, without closing the connection', async () => {
+  test('aborts when the caller cancels a `hold` request, and the connection stays open', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer();
@@ -281,7 +281,7 @@ describe('The disconnect signal of a `hold` request', () => {
     await expect.poll(() => gone?.aborted).toBe(true);
   });
 
-  test('is not created for other request types', async () => {
+  test('is created only for `hold` requests', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer();
@@ -291,7 +291,7 @@ describe('The disconnect signal of a `hold` request', () => {
 });
 
 describe('A connection is rejected', () => {
-  test('without valid id headers, which browsers cannot send', async () => {
+  test('if it lacks valid node id headers (a browser cannot send these headers)', async () => {
     const b = await peer();
     expect((await dialed(b.ip, {})).status).toBe(400);
     expect((await dialed(b.ip, { ...introduction(b.ip), 'x-raftbeat-ip': '%' })).status).toBe(400);
@@ -338,7 +338,7 @@ describe('A connection', () => {
     ['is null', 1002, 'null'],
     ['is binary', 1002, Buffer.from('{}')],
     ['is too large', 1009, `{"q":1,"m":"${'x'.repeat(2_000)}"}`],
-  ])('closes on a message that %s, with the close code %i', async (_, expectedCode, message) => {
+  ])('is closed after a message that %s (close code: %i)', async (_, expectedCode, message) => {
     const b = await peer({ bodyLimitBytes: 1_000 });
     const { socket } = await dialed(b.ip, introduction(b.ip));
     socket.send(message);
@@ -356,7 +356,7 @@ describe('A connection', () => {
     expect(requests).toEqual([]);
   });
 
-  test('stays open on empty frames and unsolicited replies', async () => {
+  test('stays open after receiving empty frames and unsolicited replies', async () => {
     const b = await peer();
     const { socket } = await dialed(b.ip, introduction(b.ip));
     for (const frame of [{}, { q: 'x' }, { a: 7 }, { x: 7 }, { a: null, m: 1 }])
@@ -429,7 +429,7 @@ describe("WebSocketTransport's server", () => {
   });
 });
 
-test('Transports that share a server accept only their own upgrades, and unmatched ones are rejected', async () => {
+test('Transports that share a server each accept only their own upgrade requests, and any other upgrade request is rejected', async () => {
   const server = http.createServer();
   const ip = await listening(server);
   for (const name of ['one', 'two']) {

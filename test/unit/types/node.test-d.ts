@@ -78,7 +78,7 @@ describe('A node', () => {
 });
 
 describe('The registry', () => {
-  test('accepts any value and returns unknown', () => {
+  test('accepts values of any type, and returns them as `unknown`', () => {
     expectTypeOf(raft.publish).toBeCallableWith('key', { any: ['value', null] }, { ifTimestamp: 0 });
     expectTypeOf(raft.publish).returns.resolves.toEqualTypeOf<Published>();
     expectTypeOf(raft.getDatum).returns.toEqualTypeOf<Datum | null>();

@@ -68,7 +68,7 @@ describe('The core', () => {
 });
 
 describe('A host', () => {
-  test("has groups with a node's leadership API but no registry", () => {
+  test('has groups that offer the same leadership API as a node, but no registry', () => {
     const group = new RaftHost({ ip: 'a:1' }).group('billing');
     expectTypeOf(group).toEqualTypeOf<RaftGroup>();
     expectTypeOf(group.fencingToken).toEqualTypeOf<number | null>();

@@ -6,7 +6,7 @@ import { overConnection } from '../../../src/workarounds/ws-connection.js';
 import { SNAPSHOT } from '../../support/transports/http.js';
 import { peer } from '../../support/transports/websocket.js';
 
-test('a WebSocket connects although http.request is patched, as by global-agent, and keeps the patch', async () => {
+test('a WebSocket connects even if a library such as global-agent has patched http.request, and the patch stays in place', async () => {
   const patched = vi.spyOn(http, 'request').mockImplementation(() => {
     throw new Error('the request went to the proxy');
   });
@@ -15,7 +15,7 @@ test('a WebSocket connects although http.request is patched, as by global-agent,
   expect(http.request).toBe(patched);
 });
 
-test('if a WebSocket does not use the connection that was prepared for it, both the WebSocket and the connection are closed', () => {
+test('if a WebSocket ignores the connection that was prepared for it, both are closed', () => {
   const connection = new PassThrough();
   const socket = { on: () => socket, terminate: vi.fn() };
   expect(overConnection(connection, () => socket as unknown as WebSocket)).toBeNull();
