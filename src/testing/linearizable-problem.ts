@@ -61,8 +61,8 @@ export function groupBy<T, K>(items: readonly T[], keyOf: (item: T) => K): Map<K
 }
 
 /**
- * The first read of a value. The read shows that the value has `timestamp`, and that the value was published
- * at or before the time `by`.
+ * The first read of a value. The read reveals the value's `timestamp`, and proves that the value was
+ * published no later than the time in `by`.
  */
 interface FirstRead {
   readonly timestamp: number;

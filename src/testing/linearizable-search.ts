@@ -11,16 +11,19 @@ import {
 interface Position {
   readonly state: KeyState;
   readonly from: number;
-  /** All steps before `from` are linearized. Bit i is set if step `from + i` is linearized too. */
+  /**
+   * A bit mask in which bit `i` is set if step `from + i` is linearized. All steps before index `from` are
+   * already linearized.
+   */
   readonly ahead: bigint;
   readonly ranked: number;
   readonly used: readonly number[];
   /**
-   * The state before the last operation, if that operation was a write with an unknown outcome. Otherwise
-   * null.
+   * If the last operation was a write with an unknown outcome, this is the state before that write. Otherwise
+   * it is null.
    */
   readonly unwritten: KeyState | null;
-  /** The last operation and the position before it; null at the start. */
+  /** The most recently linearized operation and the preceding position. Null at the start of the search. */
   readonly last: { readonly op: RegistryOperation; readonly position: Position } | null;
 }
 
@@ -48,9 +51,10 @@ export function search(problem: Problem, budget: number): Order | null | 'unknow
 }
 
 /**
- * Whether `position` is worth visiting. It is redundant if an earlier position had the same remaining steps
- * and the same state, and had used at most as many writes from each pool. The comparison ignores pools of
- * compare-and-swap writes on a past timestamp, because those writes can never succeed.
+ * Whether `position` is worth visiting. A position is redundant if the search has already visited a position
+ * with the same remaining steps and the same state, without using more writes from any pool. The comparison
+ * ignores pools of compare-and-swap writes that expect an outdated timestamp, because those writes can never
+ * succeed.
  */
 function isNew(position: Position, { pools }: Problem, known: Map<string, number[][]>): boolean {
   const { state, from, ahead, unwritten } = position;
@@ -114,10 +118,9 @@ function positionAfterWrite(
 }
 
 /**
- * Whether the previous operation was a write with an unknown outcome that `op` does not need. The write is
- * not needed if `op` would also be valid without it, and the search can then defer or drop the write. If the
- * result of `op` is a conflict, there is a second condition: applying `op` without the write must not rule
- * out any timestamp.
+ * Whether the previous operation was an unnecessary write with an unknown outcome. The write is unnecessary
+ * if `op` would be valid without it, so the search can defer or drop the write. If `op` returned `CONFLICT`,
+ * there is a second condition: applying `op` to the state before the write must leave that state unchanged.
  */
 function isNeedless({ unwritten }: Position, op: RegistryOperation): boolean {
   const after = unwritten === null ? undefined : applyCompleted(unwritten, op);
@@ -129,7 +132,10 @@ function isPast(op: RegistryOperation | undefined, { timestamp }: KeyState): boo
   return condition !== undefined && condition > 0 && condition < timestamp;
 }
 
-/** Timestamps never decrease, so a position that has passed the next required timestamp is a dead end. */
+/**
+ * Whether the position can still lead to a linearization. Timestamps never decrease, so the position is a
+ * dead end if the key's timestamp is already too high for the next result that has a timestamp.
+ */
 function isViable({ state, ranked }: Position, ranks: readonly number[]): boolean {
   return (ranks[ranked] ?? Infinity) > 2 * state.timestamp;
 }

@@ -54,7 +54,7 @@ function completedOperations(operations: readonly RegistryOperation[]): Registry
   return returned.sort((one, other) => Number(one.return) - Number(other.return));
 }
 
-/** Bisects for the longest linearizable prefix. */
+/** Finds the longest linearizable prefix of the history by binary search. */
 function explainFailure(
   operations: readonly RegistryOperation[],
   budget: number,

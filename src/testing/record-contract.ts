@@ -4,18 +4,19 @@ import { type ContractCase, check, show } from './contract.js';
 /** Connects {@link recordContract} to an implementation. */
 export interface RecordHarness {
   /**
-   * Returns a handle to the record `name`. Handles with the same name share one value, and a new name starts
-   * empty.
+   * Returns a handle to the record whose name is `name`. Handles with the same name share one value, and a
+   * new name starts empty.
    */
   open(name: string): SharedRecord | Promise<SharedRecord>;
   /**
-   * Deletes the record `name` as an operator would, without using a handle. If set, the contract checks a
-   * swap after a deletion.
+   * Deletes the named record as an operator would, without using a handle. If this method is provided, the
+   * contract also tests a swap after a deletion.
    */
   remove?(name: string): unknown;
   /**
-   * Like `open`, but the handle shares no connection or pool with any other. If set, the contract checks that
-   * each swap is committed, and that reads do not stay in an old snapshot.
+   * Works like `open`, but returns a handle that shares no connection or pool with any other handle. If this
+   * method is provided, the contract also checks that each swap is committed, and that reads are not stuck in
+   * an old database snapshot.
    */
   openSeparately?(name: string): SharedRecord | Promise<SharedRecord>;
 }
@@ -24,9 +25,9 @@ export interface RecordHarness {
 type Open = (suffix?: string) => Promise<SharedRecord>;
 
 /**
- * Returns the requirements for a `SharedRecord`, as cases for any test runner. They cannot check durability:
- * a record that loses a swap in a crash or failover, such as MongoDB with `w: 1`, passes them all. Test that
- * with a real failover.
+ * Returns the requirements for a `SharedRecord`, as cases for any test runner. The cases cannot check
+ * durability: a record that loses a swap in a crash or failover, such as MongoDB with `w: 1`, passes them
+ * all. Test that with a real failover.
  */
 export function recordContract(harness: RecordHarness): readonly ContractCase[] {
   const { remove, openSeparately } = harness;

@@ -6,8 +6,8 @@ interface Invocation {
   /** The call time, in any unit. An operation that returned at exactly this time counts as concurrent. */
   readonly call: number;
   /**
-   * The return time, not before `call`. Null if the outcome is unknown: the operation may then take effect
-   * once at any time after its call, or never.
+   * The return time, not before `call`. Null if the outcome is unknown: the operation may then take effect at
+   * any time after its call, or never. It takes effect at most once.
    */
   readonly return: number | null;
 }
@@ -18,7 +18,10 @@ interface Condition {
   readonly ifTimestamp?: number | undefined;
 }
 
-/** `CONFLICT`: the compare-and-swap failed. `FAILED`: another error that guarantees no effect. */
+/**
+ * Why an operation had no effect. `CONFLICT` means that the compare-and-swap failed. `FAILED` stands for any
+ * other error that guarantees that nothing changed.
+ */
 export type Refusal = 'CONFLICT' | 'FAILED';
 
 /** A `publish` call. Its output is the timestamp of the new value. */
@@ -56,9 +59,9 @@ export interface KeyState {
   /** The highest timestamp that the key has had, or 0 if it was never written. */
   readonly timestamp: number;
   /**
-   * Null if `timestamp` is exact. A newly created key can start at any timestamp above its earlier ones.
-   * Until a client observes the actual timestamp, `timestamp` is only a lower bound, and this field lists the
-   * higher values that have been ruled out.
+   * The timestamps that have been ruled out, or null if `timestamp` is exact. A newly created key can start
+   * at any timestamp above its earlier timestamps. Until a client observes the actual value, `timestamp` is
+   * therefore only a lower bound.
    */
   readonly except: readonly number[] | null;
 }

@@ -37,7 +37,7 @@ export type Rules<Store extends AnyStore<unknown> = RaftStore> = Readonly<
   Record<string, (fixture: StoreFixture<Store>) => Promise<void>>
 >;
 
-/** Turns `rules` into cases. They are skipped if `skipReason` returns a reason. */
+/** Turns `rules` into test cases. A case is skipped if `skipReason` returns a reason. */
 export function casesOf<Store extends AnyStore<unknown>>(
   rules: Rules<Store>,
   harness: StoreHarness<Store>,

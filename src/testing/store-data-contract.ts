@@ -33,7 +33,7 @@ type Point = readonly [steps: readonly Step[], base: Base, tail: readonly (numbe
 
 const NOTHING: Base = NO_DATA.base;
 const THREE: readonly Step[] = batches(1, 3).map((each) => ({ append: [each] }));
-/** Batches from a later term that overwrite seq 2 and 3. */
+/** Batches from a later term that replace the batches with sequence numbers 2 and 3. */
 const OTHERS: readonly Batch[] = [batch(2, [set('x', 1)], 2), batch(3, [], 2)];
 
 const POINTS: Readonly<Record<string, readonly Point[]>> = {
@@ -199,8 +199,8 @@ function base(seq: number, datums: readonly StoredDatum[], stampFloor = 0): Base
 }
 
 /**
- * Returns checkpoints that verify that the store preserves `entries` in a snapshot, in the log, and after the
- * log is applied.
+ * Returns checkpoints that verify that the store preserves `entries` in three situations: in a snapshot, in
+ * the log, and after the log has been applied to the snapshot.
  */
 function oddPoints(entries: readonly (readonly [key: string, value: string])[]): readonly Point[] {
   const held = entries.map(([key, value]) => datum(key, 1, 1, value));

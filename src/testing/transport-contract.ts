@@ -12,7 +12,7 @@ const DEADLINE_MS = 100;
 
 /** A set of transports under test. */
 export interface TransportNetwork {
-  /** Transports that can reach each other once the contract starts them. */
+  /** Transports that can reach each other after the contract has started them. */
   readonly transports: readonly Transport[];
   /** The address of each transport, in the same order. */
   readonly ips: readonly string[];
@@ -294,10 +294,10 @@ class Peer {
     return within(arrival, 'the arrival of a request');
   }
 
-  /** Sends a request, whose outcome is awaited with {@link checkRejects} or {@link outcomeOf}. */
+  /** Sends a request. Await the outcome with {@link checkRejects} or {@link outcomeOf}. */
   send(to: Peer, request: RaftRequest, signal: AbortSignal = new AbortController().signal): Promise<unknown> {
     const sent = (async () => this.transport.request(to.ip, request, { signal }))();
-    // Avoids an unhandled rejection if the case fails before awaiting this.
+    // Avoids an unhandled rejection if the test case fails before it awaits the request.
     sent.catch(() => {});
     return sent;
   }
@@ -317,7 +317,10 @@ class Peer {
     return within(this.send(to, request), `the reply from ${to.ip}`);
   }
 
-  /** Like {@link ask}, but retries, because a request to a restarted peer may hit a stale connection. */
+  /**
+   * Calls {@link ask} and retries on failure, because a request to a restarted peer may hit a stale
+   * connection.
+   */
   async askWithRetry(to: Peer, request: RaftRequest): Promise<unknown> {
     for (let attempt = 1; attempt < 3; attempt++) {
       const outcome = await outcomeOf(this.sendWithDeadline(to, request), `the reply from ${to.ip}`);
@@ -339,7 +342,7 @@ async function runRule(harness: TransportHarness, rule: Rule, isStrict: boolean)
     await b.start();
     await rule([a, b, c]);
   } finally {
-    // Ignore errors from stop(), which has its own cases. An error here would mask the original failure.
+    // Ignore errors from stop(), which other test cases cover. An error here would mask the original failure.
     await Promise.allSettled(peers.map((peer) => peer.stop()));
     await dispose();
   }

@@ -1,5 +1,6 @@
-// Measures thousands of schedules that are stored in the registry and are due at the same moment. In the
-// first run, the schedules fire on time. In the second run, they catch up after all nodes were stopped.
+// Measures how a cluster handles thousands of schedules that are due at the same moment. The schedules are
+// stored in the registry. In the first run, the schedules fire on time. In the second run, they catch up
+// after all nodes were stopped.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
@@ -23,8 +24,8 @@ const directory = directoryOfRun();
 const members = await freeAddresses(3);
 const children: ChildProcess[] = [];
 try {
-  // The nodes shift their wall clocks. In the first run, 03:00 in Berlin comes soon after the election. The
-  // second run starts three days later.
+  // The nodes shift their wall clocks. In the first run, the clocks reach 03:00 Berlin time soon after the
+  // election. The second run starts three days later.
   const firing = await run('2027-01-04T01:59:40Z');
   const catchingUp = await run('2027-01-07T12:00:00Z');
   console.table({ firing, 'catching up': catchingUp });

@@ -63,8 +63,8 @@ async function measureLeadership(services: readonly Service[], clients: number):
 }
 
 /**
- * Compares the leader's throughput, while its job runs, with the throughput of the same program without
- * raftbeat. Short alternating rounds cancel out machine noise.
+ * Compares the throughput of a leader that is running its job with that of the same program without raftbeat.
+ * Short alternating rounds cancel out machine noise.
  */
 async function measureThroughput(leader: Service): Promise<void> {
   const plain = await startService(null);

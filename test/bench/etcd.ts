@@ -20,8 +20,8 @@ export async function etcdUrls(count: number): Promise<EtcdUrls> {
 }
 
 /**
- * Starts the etcd member with index `at`, with default timings and its data in `directory`. The member exits
- * with this process.
+ * Starts the etcd member whose index is `at`. The member uses the default timings, stores its data in
+ * `directory`, and exits when this process exits.
  */
 export function startEtcd(
   directory: string,

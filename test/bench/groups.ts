@@ -56,7 +56,7 @@ function newHost(ip: string, all: readonly string[], count: number): Worker<Host
   return new Worker<HostCalls>(PROGRAM, [ip, all.join(), directory, String(count)], ['--expose-gc']);
 }
 
-/** The baseline heap size of a host without groups, in bytes. */
+/** Measures the baseline heap size of a host without groups, in bytes. */
 async function heapOfNone(): Promise<number> {
   const all = await freeAddresses(3);
   const host = newHost(all[0] as string, all, 0);
@@ -67,8 +67,8 @@ async function heapOfNone(): Promise<number> {
 }
 
 /**
- * Waits until every host in `asked` knows a leader for every group. The host `gone` does not count as a
- * leader.
+ * Waits until every host in the list `asked` knows a leader for every group. If `gone` is given, that leader
+ * must be a host other than `gone`.
  */
 async function allLed(asked: readonly string[], since: number, gone?: string): Promise<number> {
   for (;;) {

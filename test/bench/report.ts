@@ -5,7 +5,7 @@ import { cpus, loadavg } from 'node:os';
 export class Machine {
   readonly #loadBefore = loadavg();
 
-  /** Prints the load average and saves it to `file` together with `result`. */
+  /** Prints the load average, and saves both the load average and `result` to `file`. */
   report(file: string, result: object): void {
     const machine = {
       node: process.version,

@@ -15,8 +15,8 @@ import type { Command, Setup } from './schedules/member.js';
 
 const { values } = parseArgs({
   options: {
-    // The warm-up is long because V8 compacts the heap once, up to two minutes after a process goes idle.
-    // That startup cost must not count as idle cost.
+    // The warm-up is long because V8 performs a one-time heap compaction up to two minutes after a process
+    // goes idle. That startup cost must not count as idle cost.
     'warm-up': { type: 'string', default: '130' },
     seconds: { type: 'string', default: '60' },
     ticks: { type: 'string', default: '10' },

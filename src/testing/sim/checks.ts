@@ -11,7 +11,7 @@
  *   it.
  * - `L2`: only a transfer or a pre-vote quorum starts a new term, and a vote request never deposes a leader.
  * - `JOB`: a job step starts only under the lease, and a handover waits for the running step.
- * - `HEALTH`: once the faults end, each node's reported health matches the real state.
+ * - `HEALTH`: after the faults end, each node's reported health matches the real state.
  * - `ERROR`: no failed assertions or unhandled rejections.
  *
  * With a registry (section 4):

@@ -231,7 +231,8 @@ export class Clients {
   }
 
   /**
-   * Records a call, and its result if the process is still alive. Resolves to whether it succeeded.
+   * Records a call in the history. Also records the result, if the process is still alive when the call ends.
+   * Resolves to whether the call succeeded.
    *
    * @param answer Maps the result to the history's output and the key's latest timestamp.
    */

@@ -32,7 +32,7 @@ export class CommitChecker {
   readonly #known = new Map<string, KnownBatch>();
   readonly #values = new Map<string, Revision>();
   readonly #failed = new Set<string>();
-  /** The seq of the latest snapshot that each node persisted. */
+  /** The sequence number of the latest snapshot that each node persisted. */
   readonly #baseSeqs = new Map<string, number>();
   readonly #memberLists: { readonly seq: number; readonly voters: ReadonlySet<string> }[] = [];
   readonly #data: HeldData;
@@ -100,7 +100,9 @@ export class CommitChecker {
     for (const { revision } of append) this.#known.get(nameOf(revision))?.holders.add(ip);
   }
 
-  /** Records that node `name`, which is in `term`, considers everything up to `revision` committed. */
+  /**
+   * Records that a node considers everything up to `revision` committed. `term` is the node's current term.
+   */
   onCommitted(name: string, revision: Revision, term: number): void {
     if (revision.seq > this.end.seq) this.#commitThrough(name, revision, term);
     const agreed = this.#at(revision.seq)?.revision;
@@ -108,7 +110,10 @@ export class CommitChecker {
       this.#report('COMMIT', name, `commits ${nameOf(revision)}, where ${nameOf(agreed)} is committed`);
   }
 
-  /** Checks a snapshot that node `name` installs, or loads at startup, against the committed data. */
+  /**
+   * Checks that a snapshot matches the committed data. Called when a node installs a snapshot or loads one at
+   * startup.
+   */
   onSnapshot(name: string, base: Base, term: number): void {
     this.onCommitted(name, base.revision, term);
     const hash = this.#at(base.revision.seq)?.hash;
@@ -139,7 +144,7 @@ export class CommitChecker {
   }
 
   /**
-   * Records that a client was told that its write of `value` definitely failed, and checks that no batch
+   * Records that a write of `value` was reported to the client as definitely failed. Checks that no batch
    * contains the value.
    */
   onWriteFailed(ip: string, value: string, code: string): void {
@@ -155,7 +160,10 @@ export class CommitChecker {
       this.#report('BASE', ip, `returns an uncommitted value for ${key} at ${nameOf(revision)}`);
   }
 
-  /** Whether the datum matches its batch, and no other batch was committed at that seq. */
+  /**
+   * Whether the datum matches the batch that its revision names, and no different batch was committed with
+   * the same sequence number.
+   */
   #matchesBatch({ key, value, timestamp, revision }: Datum): boolean {
     const at = this.#at(revision.seq)?.revision ?? revision;
     const op = this.#known.get(nameOf(revision))?.batch.ops.find((one) => one.key === key);
@@ -235,7 +243,7 @@ export class CommitChecker {
   }
 }
 
-/** An order-independent hash of a snapshot. */
+/** Returns a hash of a snapshot that does not depend on the order of its keys. */
 function hashOf({ stampFloor, datums }: Pick<Base, 'stampFloor' | 'datums'>): number {
   let hash = stampFloor;
   for (const datum of datums.values()) hash = (hash + hashOfDatum(datum)) | 0;

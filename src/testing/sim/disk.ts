@@ -11,7 +11,7 @@ import type { Scheduler } from './scheduler.js';
 interface Write {
   /** Makes the write durable. */
   readonly persist: () => void;
-  /** Notifies the process. Resolves once the resulting microtasks have run. */
+  /** Notifies the process. Resolves after the resulting microtasks have run. */
   readonly done: (error: Error | null) => Promise<void> | undefined;
 }
 
@@ -139,8 +139,8 @@ export class SimDisk {
   }
 
   /**
-   * Waits for the write in flight. Closing a store must do so, or the write could land after the next process
-   * has read the disk.
+   * Waits for the write in flight. A store must wait before it closes. Otherwise the write could complete
+   * after the next process has read the disk.
    */
   async #waitForWrites(): Promise<void> {
     while (this.#write !== null) await this.#written;

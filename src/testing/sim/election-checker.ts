@@ -70,7 +70,10 @@ export class ElectionChecker {
     if (term > this.#highestTerm) this.#report('L2', name, `is in term ${term}, in which no node campaigned`);
   }
 
-  /** Called when a node announces that it won `term`, or sends a heartbeat, which only the winner may do. */
+  /**
+   * Called when a node announces that it won `term`. Also called when a node sends a heartbeat, because only
+   * the winner of a term may send heartbeats.
+   */
   onWin(member: GroupMember, term: number): void {
     const { name } = member;
     const winner = this.#winners.get(term);

@@ -49,10 +49,10 @@ export class FaultGuard {
   }
 
   /**
-   * Whether this node may stay down permanently. A quorum of intact voters must remain, where intact means
-   * never wiped or recovered from a wipe. An intact voter counts even if it considers itself empty or a
-   * learner. With `bootstrap`, however, such a voter does not count, because the cluster may have been formed
-   * without it.
+   * Whether this node may stay down permanently. A quorum of intact voters must remain. A voter is intact if
+   * it was never wiped, or if it has recovered from its wipe. Normally, an intact voter counts even while it
+   * considers itself empty or a learner. With `bootstrap`, a voter in either of these states does not count,
+   * because the cluster may have formed without that voter.
    */
   mayAbandon(machine: Machine): boolean {
     const { options, machines } = this.#state;
@@ -79,7 +79,8 @@ export class FaultGuard {
   }
 
   /**
-   * Whether the node would treat its store as empty, because `bootstrap` is on and it has seen no election.
+   * Whether the node would treat its store as empty, because `bootstrap` is on and the node has seen no
+   * election.
    */
   #wouldBootstrap({ disk }: Machine): boolean {
     return (

@@ -67,7 +67,7 @@ export interface Fault {
   readonly at: number;
   /** The duration, in ms. */
   readonly ms: number;
-  /** The affected node: an index, or the leader at that time. */
+  /** The index of the affected node, or `'leader'` for whichever node is the leader when the fault starts. */
   readonly peer: number | 'leader';
   /** The index of a second node: the other end of a `cut`, or the target of a `transfer`. */
   readonly other: number;

@@ -93,7 +93,7 @@ export class GroupChecker {
     };
   }
 
-  /** Checks the sender's term and vote, which a successful reply carries. */
+  /** Checks the term and vote that a node reports in a successful reply. */
   onReplySent(
     from: GroupMember,
     request: RaftRequest,
@@ -116,7 +116,7 @@ export class GroupChecker {
     } else if (request.type === 'vote') this.#onVoteReplySent(from, request, reply as VoteReply, arrival);
   }
 
-  /** Called when `from` accepts a coalesced heartbeat that covers this group in `term`. */
+  /** Called when the member `from` accepts a coalesced heartbeat that covers this group in `term`. */
   onCoalescedHeartbeatAccepted(
     from: GroupMember,
     { ip, leaderTimeoutMs }: Beats,
@@ -160,8 +160,8 @@ export class GroupChecker {
   }
 
   /**
-   * Cancels the node's pre-vote round. On a host, a round that was opened after the request arrived stays
-   * open. A host batches its replies, so it may have voted as soon as the request arrived.
+   * Cancels the node's pre-vote round. A host batches its replies, so it may have handled the request well
+   * before it sends the reply. On a host, a round that began after the request arrived therefore stays open.
    */
   #cancelPreVoteRound(from: GroupMember, { at }: Arrival): void {
     this.elections.cancelPreVoteRound(from, this.group === '' ? this.#now : at);
@@ -207,8 +207,8 @@ export class GroupChecker {
   }
 
   /**
-   * Checks that a quorum has promised not to replace the leader. The promises are also required during a
-   * handover, when `isLeader()` is false but heartbeats continue until the job ends.
+   * Checks that a quorum has promised not to replace the leader. This also applies during a handover:
+   * `isLeader()` is already false, but the leader keeps sending heartbeats until its job ends.
    */
   #checkLease({ ip, process }: GroupMember): void {
     this.promises.checkLease(ip, this.#state.votersOf(process), this.#now);

@@ -52,8 +52,9 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
     const undo = crash(sim, [machine], true);
     sim.wipe(machine);
     if (!isSoleFounder(sim, machine)) return undo;
-    // A node that founded the cluster alone cannot tell that it was wiped. It starts a second cluster, unless
-    // the operator has emptied its `members` option. Simulate both cases.
+    // A node that started the cluster as its only member cannot detect that its disk was wiped. The node
+    // starts a second cluster, unless the operator has emptied the node's `members` option. Simulate both
+    // cases.
     const listsOnlyItself = sim.state.machines.every((other) => other === machine || other.isJoiner);
     machine.hasEmptyMemberList = !listsOnlyItself || fault.choice < 0.3;
     if (machine.hasEmptyMemberList) return undo;

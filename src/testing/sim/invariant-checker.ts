@@ -43,7 +43,7 @@ export class InvariantChecker implements NetworkListener {
         if (this.faultGuard.hasVotingHistory(machine)) machine.isWiped = false;
         const { data } = disk;
         if (saved.learner !== undefined || data === null) return;
-        // Once a learner is promoted, all the data already on its disk counts toward the commit quorum.
+        // When a learner is promoted, all the data already on its disk counts toward the commit quorum.
         const isPromoted = former?.learner !== undefined;
         this.commits?.onDurable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
       };
@@ -115,7 +115,7 @@ export class InvariantChecker implements NetworkListener {
     for (const groupChecker of this.groupCheckers) groupChecker.promises.onDisconnected(ip, other, arrival);
   }
 
-  /** Returns the process's member in each group that a coalesced heartbeat covers. */
+  /** Returns the process's `GroupMember` for each group that a coalesced heartbeat covers. */
   #membersCoveredBy({ groupMembers }: Process, beats: Beats): readonly GroupMember[] {
     const list = this.#groupLists.coveredBy(beats);
     return [...groupMembers.values()].filter(({ group }) => list.has(group));

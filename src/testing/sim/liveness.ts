@@ -5,7 +5,7 @@ import { checkHealth } from './health.js';
 import { type Cluster, HEAL_PHASE_TIMEOUTS } from './plan.js';
 import type { Simulation } from './simulation.js';
 
-// Checks that the cluster recovers once the faults have ended.
+// Checks that the cluster recovers after the faults have ended.
 
 /** The deadline for a stable leader after the faults, in multiples of the longest election timeout. */
 const HEAL_DEADLINE_TIMEOUTS = 6;
@@ -58,8 +58,8 @@ function checkReadmitted(sim: Simulation): void {
 }
 
 /**
- * Checks that a node that started a second cluster after a wipe no longer leads that cluster. The node is
- * exempt if the original cluster has removed it in the meantime.
+ * A wiped node may have started a second cluster. Checks that such a node has stopped leading that cluster,
+ * unless the original cluster has removed the node in the meantime.
  */
 function checkSecondClusters(sim: Simulation): void {
   for (const { ip, blockedBy } of sim.state.machines)

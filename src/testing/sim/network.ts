@@ -8,7 +8,10 @@ import type { Work } from './scheduler.js';
 import type { Process, SimState } from './state.js';
 import type { TermAndVote } from './term-checker.js';
 
-/** When a message arrived. `order` breaks ties, since a stalled process reads its whole backlog at once. */
+/**
+ * The arrival of a message. `order` ranks messages that have the same arrival time, because a stalled process
+ * reads its whole backlog at once.
+ */
 export interface Arrival {
   readonly at: number;
   readonly order: number;
@@ -38,7 +41,7 @@ export interface NetworkListener {
   onRequestReceived(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null;
   onReplySent(from: Process, request: RaftRequest, reply: RaftReply, arrival: Arrival): void;
   onReplyReceived(by: string, to: Process, request: RaftRequest, reply: RaftReply): void;
-  /** Called when process `at` notices that its connection to `other` closed because `other` exited. */
+  /** Called when a process (`at`) notices that a connection has closed because its peer (`other`) exited. */
   onDisconnected(at: Process, other: string, arrival: Arrival): void;
 }
 
@@ -113,7 +116,10 @@ export class SimNetwork {
       );
   }
 
-  /** Degrades a directed link until `removeWeather` is called with the same object. Effects accumulate. */
+  /**
+   * Applies network faults to one direction of a link until `removeWeather` is called with the same object.
+   * Effects accumulate.
+   */
   addWeather(from: string, to: string, weather: LinkWeather): void {
     this.#link(from, to).weathers.add(weather);
   }
@@ -196,7 +202,10 @@ export class SimNetwork {
     return this.#served.get(ip) ?? [];
   }
 
-  /** Returns the process that listens at `to`. If two processes share that id, picks one at random. */
+  /**
+   * Returns the process that listens at the address `to`. If two processes share that address, picks one at
+   * random.
+   */
   #receiverAt(from: string, to: string): Served | null {
     const all = this.#servedAt(to);
     const choice = all.length < 2 ? 0 : this.#link(from, to).random.below(all.length);
@@ -222,7 +231,7 @@ export class SimNetwork {
       this.#transmit(from, to, message, ms, arrive);
   }
 
-  /** Returns one delay per copy of a message, or Infinity if it is lost. */
+  /** Returns the delay of each copy of a message. A lost message has a delay of Infinity. */
   #delaysMs(link: Link): readonly number[] {
     const { random, weathers } = link;
     const delayMs = this.#latencyMs(link);

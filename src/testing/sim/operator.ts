@@ -27,8 +27,8 @@ export class Operator {
   readonly #commits: CommitChecker;
   readonly #random: SimRandom;
   /**
-   * The probability that a call removes a member when it could have added or promoted one. A low value lets
-   * the cluster grow.
+   * The probability that the operator chooses a removal when it could also add or promote a member. A low
+   * value lets the cluster grow.
    */
   readonly #removalShare: number;
   /**

@@ -48,7 +48,7 @@ export interface SimOptions {
   readonly releaseOnDisconnect?: boolean;
   /** Gives the transports a `broadcast` method for heartbeats. @default false */
   readonly broadcasts?: boolean;
-  /** Checks whose violations are reported, but do not end the run. @default none */
+  /** The checks that may fail without ending the run. Their violations are still reported. @default none */
   readonly allowed?: readonly CheckName[];
   /** Whether the timeline lists each message. @default false */
   readonly traces?: boolean;

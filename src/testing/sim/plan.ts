@@ -110,7 +110,7 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
   ];
 }
 
-/** Draws faults that delay joining: in some of the groups, one random host joins late. */
+/** Generates faults that make one random host join late in some of the groups. */
 function drawLateJoins(
   { seed }: SimOptions,
   { machines, groups, leaderTimeoutMs }: Cluster,

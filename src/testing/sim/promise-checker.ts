@@ -9,11 +9,11 @@ interface VotePromise {
   readonly holder: string;
   readonly until: number;
   /**
-   * The arrival order of the heartbeat that began this promise. Later heartbeats have renewed the promise
-   * without a gap.
+   * The arrival number (`Arrival.order`) of the heartbeat that began this promise. Later heartbeats have
+   * renewed the promise without a gap.
    */
   readonly since: number;
-  /** The arrival order of the latest heartbeat. */
+  /** The arrival number (`Arrival.order`) of the latest heartbeat. */
   readonly order: number;
 }
 
@@ -27,7 +27,7 @@ export class PromiseChecker {
   readonly #promises = new Map<string, VotePromise>();
   /** Heartbeats that were received but not yet answered. */
   readonly #waiting = new Map<Arrival, { readonly voter: string; readonly holder: string }>();
-  /** For each voter and leader, the arrival order of the last disconnect. */
+  /** For each pair of a voter and a leader, the arrival number (`Arrival.order`) of their last disconnect. */
   readonly #released = new Map<string, number>();
 
   constructor(report: Report, clockDrift: number) {
@@ -35,7 +35,10 @@ export class PromiseChecker {
     this.#clockDrift = clockDrift;
   }
 
-  /** Records a promise to `holder`. `promisedMs` is measured on the voter's clock. */
+  /**
+   * Records the voter's promise not to elect any node other than `holder`. `promisedMs` is measured on the
+   * voter's clock.
+   */
   onAcknowledged(voter: string, holder: string, { at, order }: Arrival, promisedMs: number): void {
     if (order < (this.#released.get(`${voter} ${holder}`) ?? 0)) {
       this.#promises.delete(voter);
@@ -48,11 +51,12 @@ export class PromiseChecker {
       const newest = { until: Math.max(known.until, until), order: Math.max(known.order, order) };
       this.#promises.set(voter, { holder, since, ...newest });
     }
-    // Batching can reorder replies, so keep the promise to the leader whose heartbeat arrived last.
+    // Batching can reorder replies. If the voter has acknowledged two leaders, record only its promise to the
+    // leader whose heartbeat arrived last.
     else if (order > (known?.order ?? 0)) this.#promises.set(voter, { holder, until, since: order, order });
   }
 
-  /** Returns the voter's latest promise, which may have expired. */
+  /** Returns the voter's latest promise not to elect another leader. The promise may have expired. */
   promiseOf(voter: string): Pick<VotePromise, 'holder' | 'until'> | null {
     return this.#promises.get(voter) ?? null;
   }
@@ -67,10 +71,11 @@ export class PromiseChecker {
   }
 
   /**
-   * Checks that a vote, pre-vote or candidacy does not break the voter's promise. Not called for a leadership
-   * transfer.
+   * Checks that a vote, pre-vote or candidacy does not break the voter's promise to support its leader. This
+   * method is not called for a leadership transfer.
    *
-   * @param order The request's arrival order. Promises made after it do not apply.
+   * @param order The request's arrival number. Promises that were made after the request arrived do not
+   *   apply.
    */
   checkVote(voter: string, candidate: string, what: string, now: number, order: number = Infinity): void {
     const promise = this.#promises.get(voter);

@@ -151,7 +151,7 @@ export class SimRuntime implements Clock {
     this.#clocksSeen = false;
   }
 
-  /** Suspends the machine and stops `clock`. Returns a function that resumes it. */
+  /** Suspends the machine and stops `clock`. Returns a function that resumes the machine. */
   suspend(clock: SimClock): () => Promise<void> {
     this.isSuspended = true;
     clock.change({ isStopped: true });

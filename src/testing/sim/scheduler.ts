@@ -77,7 +77,7 @@ function deferByMessage(): Defer | null {
  */
 const deferTick: Defer = nodeProcess?.nextTick ?? deferTask;
 
-/** Resolves once the microtask queue is empty. Must be called from a microtask, such as after an `await`. */
+/** Resolves when the microtask queue is empty. Must be called from a microtask, such as after an `await`. */
 export function settle(): Promise<void> {
   return new Promise((resolve) => void deferTick(resolve));
 }

@@ -48,7 +48,7 @@ export class Simulation {
     );
   }
 
-  /** The members that must be running once the faults have ended. */
+  /** The members that must be running after the faults have ended. */
   get liveMembers(): readonly Machine[] {
     return this.members.filter(({ blockedBy }) => blockedBy === null);
   }
@@ -116,7 +116,9 @@ export class Simulation {
     for (const groupChecker of this.checker.groupCheckers) groupChecker.terms.forget(machine.ip);
   }
 
-  /** Starts a process with a duplicate id and an empty disk. Returns a function that kills it. */
+  /**
+   * Starts a process with a duplicate node id and an empty disk. Returns a function that kills the process.
+   */
   async startClone(machine: Machine): Promise<() => void> {
     const disk = new SimDisk(this.state.scheduler, machine.random, null);
     const process = this.#processFactory.create(machine, `${machine.ip}'`, disk);
@@ -142,8 +144,8 @@ export class Simulation {
   }
 
   /**
-   * Restarts a machine that was abandoned. If the machine runs a second cluster, restarts it with an empty
-   * member list instead, as an operator would.
+   * Restarts a machine that was abandoned. A machine that runs a second cluster is restarted with an empty
+   * member list, which is how an operator would repair it.
    */
   async repair(machine: Machine): Promise<void> {
     const { blockedBy } = machine;

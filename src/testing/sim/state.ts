@@ -24,7 +24,7 @@ export interface Process {
   readonly runner: SimRunner;
   readonly node: SimNode | null;
   readonly groupHost: SimGroupHost | null;
-  /** The process's member in each group, by group name. A `RaftNode` uses the empty name. */
+  /** The process's `GroupMember` for each group, by group name. A `RaftNode` uses the empty name. */
   readonly groupMembers: Map<string, GroupMember>;
   /** Checks the process's registry data. Null without a registry. */
   readonly dataChecker: DataChecker | null;
@@ -123,7 +123,7 @@ export interface Machine extends Omit<MachineOptions, 'stored'> {
    * Whether the node's `members` option is empty, because it is a joiner or was reconfigured after a wipe.
    */
   hasEmptyMemberList: boolean;
-  /** Whether the disk was wiped and the node has not become a voter again since. */
+  /** True from the moment the disk is wiped until the node becomes a voter again. */
   isWiped: boolean;
   /**
    * What prevents the node from starting: a `late` or `abandon` fault, or a process that runs a second
@@ -226,8 +226,8 @@ export class SimState {
   }
 
   /**
-   * Whether checks may call `isLeader()` freely. On a host the call processes pending replies, which could
-   * mask a bug.
+   * Whether the checkers may call `isLeader()` at any time. On a host, calling `isLeader()` makes the host
+   * process its pending replies, which could mask a bug.
    */
   get mayCallIsLeader(): boolean {
     return this.options.groups === null || this.options.alwaysCallsIsLeader;

@@ -6,8 +6,8 @@ export interface TermAndVote {
 }
 
 /**
- * Checks that a node's term never decreases (S3) and that it votes only once per term (S4), both on disk and
- * in messages.
+ * Checks that a node's term never decreases (S3), and that a node votes at most once per term (S4). Both
+ * checks apply to the node's disk and to its messages.
  */
 export class TermChecker {
   readonly #report: Report;
@@ -44,7 +44,7 @@ export class TermChecker {
     this.#report('S4', ip, `sent ${show({ term, voteFor })} while its store held ${show(held)}`);
   }
 
-  /** Forgets the terms and votes that a node has sent, because they no longer bind it after a wipe. */
+  /** Forgets the terms and votes that a node has sent, because a wiped node is no longer bound by them. */
   forget(ip: string): void {
     this.#lastSent.delete(ip);
   }

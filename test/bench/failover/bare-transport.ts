@@ -47,7 +47,7 @@ function endpointOf(ip: string): { readonly host: string; readonly port: number 
   return { host, port: Number(port) };
 }
 
-/** Calls `whole` with each complete line that arrives on the socket. */
+/** Calls the callback `whole` with each complete line that arrives on the socket. */
 export function readLines(socket: Socket, whole: (line: string) => void): void {
   let rest = '';
   socket.setEncoding('utf8').on('data', (text: string) => {

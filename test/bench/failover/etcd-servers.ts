@@ -75,8 +75,9 @@ export class EtcdServers implements Candidate {
   }
 
   /**
-   * Polls the members whose indexes are in `places` until each one knows a leader and has a status that
-   * satisfies `holds`. If `any` is true, one such member is enough. Returns the matching statuses.
+   * Polls the etcd members whose indexes are in `places`. Waits until every member knows a leader and its
+   * status passes the predicate `holds`. If the `any` flag is set, one matching member is enough. Returns the
+   * matching statuses.
    */
   async #agreed(
     places: Iterable<number>,

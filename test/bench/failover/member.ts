@@ -66,7 +66,8 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
       return at;
     },
     /**
-     * Waits until this process has become the leader at a time later than `at`, and resolves with that time.
+     * Waits for a leadership of this process that begins after the time `at`, and resolves with its start
+     * time.
      */
     leadsAfter: (at: number): Promise<number> => beliefs.beginsAfter(at),
     /**
@@ -75,7 +76,7 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
      */
     knowsAfter: async (at: number): Promise<Heard | null> =>
       onLeader === undefined ? null : leaders.after(at),
-    /** Returns this process's leadership intervals since `at`. */
+    /** Returns this process's leadership intervals since the given time. */
     beliefsSince: async (at: number): Promise<readonly Belief[]> => beliefs.since(at),
   };
 }

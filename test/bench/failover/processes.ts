@@ -125,7 +125,7 @@ export class Processes implements Candidate {
     return this.#leader();
   }
 
-  /** Measures how long it takes from `at` until another process leads. */
+  /** Measures the delay from the time `at` until another process becomes the leader. */
   async #next(former: Member, at: number): Promise<Failover> {
     const others = this.#members.filter((member) => member !== former).map(({ worker }) => worker);
     const led = await Promise.any(others.map((worker) => worker.ask('leadsAfter', at)));

@@ -21,7 +21,7 @@ class Later<T extends { readonly at: number }> {
     for (const { resolve } of over) resolve(what);
   }
 
-  /** Returns the newest event if it is later than `after`, or else waits for the next one. */
+  /** Returns the newest event if it happened after the given time. Otherwise, waits for the next event. */
   async after(after: number): Promise<T> {
     if (this.#newest !== null && this.#newest.at > after) return this.#newest;
     return new Promise((resolve) => this.#waiting.push({ after, resolve }));
@@ -73,12 +73,12 @@ export class Beliefs {
     this.#looks ??= setInterval(() => this.#look(), LOOK_EVERY_MS);
   }
 
-  /** Resolves with the start of a leadership interval after `at`. */
+  /** Resolves with the start time of a leadership interval that begins after the given time. */
   async beginsAfter(at: number): Promise<number> {
     return (await this.#began.after(at)).at;
   }
 
-  /** Returns the leadership intervals since `at`. */
+  /** Returns the leadership intervals since the given time. */
   since(at: number): readonly Belief[] {
     return this.#all.flatMap(({ from, to }) => (to < at ? [] : [{ from: Math.max(from, at), to }]));
   }

@@ -57,7 +57,7 @@ export function leader(members: Membership, timing: Timing = TIMING): RaftCore {
   return core;
 }
 
-/** The reply from `ip` to the heartbeat sent at `sentAt`. */
+/** Returns the reply from `ip` to the heartbeat that was sent at `sentAt`. */
 export function acknowledgement(ip: string, sentAt: number): BeatReply {
   return { ...snapshot(ip, 'FOLLOWER', TERM + 1), requestTerm: TERM + 1, sentAt };
 }

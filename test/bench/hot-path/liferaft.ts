@@ -18,7 +18,7 @@ const BEAT = { type: 'append', term: TERM, state: 1, address: other, leader: oth
 const VOTE = { type: 'vote', term: TERM, state: 2, address: other, leader: '', last: LAST };
 const TIMES = { 'election min': '1 hour', 'election max': '2 hours', heartbeat: '1 hour' };
 
-/** Cases for liferaft's heartbeat and vote handlers. */
+/** Returns benchmark cases for liferaft's heartbeat and vote handlers. */
 export function liferaft(): { readonly cases: readonly [beat: Case, vote: Case]; readonly end: () => void } {
   const follower = new LifeRaft(self as string, TIMES);
   const voter = new LifeRaft(self as string, TIMES);

@@ -36,7 +36,7 @@ export async function rounds(cases: readonly Case[], count: number): Promise<rea
   return rates;
 }
 
-/** Times `times` calls, including their microtasks. */
+/** Measures the duration of the given number of calls, including their microtasks. */
 async function msOf({ prepare, run }: Case, times: number): Promise<number> {
   prepare?.();
   const since = performance.now();

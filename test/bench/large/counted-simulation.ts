@@ -116,8 +116,8 @@ export class CountedSimulation extends Simulation {
 
   /**
    * Whether all running nodes agree on an active leader in a term above `term`. This method runs after every
-   * event, so it must be fast. It looks for the leader only among the voters, and it starts with the node
-   * that disagreed in the previous call.
+   * event, so it takes two shortcuts. It searches only the voters for the leader, and it first checks the
+   * node that disagreed in the previous call.
    */
   hasLeaderAboveTerm(term: number): boolean {
     const leading = this.#voters.find(({ process }) => process?.node?.state === 'LEADER');

@@ -56,9 +56,9 @@ const calls = {
   publish: async (key: string) => raft.publish(key, value),
   addPeer: async (other: string) => raft.addPeer(other),
   has: async (key: string) => raft.getDatum(key) !== null,
-  /** Incoming traffic since the last call. */
+  /** Returns the incoming traffic since the last call. */
   traffic: async () => transport.takeTraffic(),
-  /** The longest event loop block since the last call, in ms. */
+  /** Returns the longest time for which the event loop was blocked since the last call, in ms. */
   loopBlocked: async () => {
     const longestMs = loop.max / 1e6 - RESOLUTION_MS;
     loop.reset();

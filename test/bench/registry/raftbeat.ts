@@ -87,7 +87,7 @@ export class RaftbeatCluster {
   }
 }
 
-/** Polls until `look` returns true. */
+/** Polls until the callback returns true. */
 export async function until(look: () => Promise<boolean>): Promise<void> {
   while (!(await look())) await delay(POLL_MS);
 }

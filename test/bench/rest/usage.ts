@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** The total CPU time of a process's threads. */
+/** Returns the total CPU time of a process's threads. */
 export function cpuMs(pid: number): number {
   const tasks = `/proc/${pid}/task`;
   return readdirSync(tasks).reduce((sum, task) => sum + ranMs(`${tasks}/${task}`), 0);

@@ -6,7 +6,7 @@ export interface Bounds {
   readonly observers: number;
   /** The election timeout, in time units. */
   readonly timeout: number;
-  /** How many time units longer the first voter's election timeout is. */
+  /** The number of time units that are added to the first voter's election timeout. */
   readonly longer: number;
   /** The highest term that any node may reach. */
   readonly terms: number;

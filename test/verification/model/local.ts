@@ -47,9 +47,9 @@ export interface Local {
   promise: number;
   /** The nodes that granted a pre-vote in the current round, as a bit mask. */
   round: number;
-  /** 1 once this leader has had a lease. */
+  /** 1 if this leader has gained a lease, even if the lease has since expired. */
   gained: number;
-  /** 1 once this leader's lease has expired. */
+  /** 1 if this leader's lease has expired. */
   over: number;
   /** The time left on the lease, in milliseconds. */
   leaseLeft: number;
@@ -71,7 +71,10 @@ export interface Local {
    */
   wiped: number;
   savedTerm: number;
-  /** The longest promise duration that is recorded in the store, in time units. */
+  /**
+   * The longest time for which the node has promised not to elect another leader, as recorded in its store,
+   * in time units.
+   */
   savedPromise: number;
   savedVote: number;
   /** The term in the record that is being saved. */
@@ -188,8 +191,8 @@ export class Cores {
         term: local.term,
       });
       peers.state.lastLeader = leader;
-      // Set the follower's leader as long as its promise has not expired, so that the model also covers the
-      // fast path for steady heartbeats.
+      // While a follower's promise to its leader is in effect, set the follower's current leader. This lets
+      // the model cover the core's fast path for repeated heartbeats from the same leader.
       if (local.state === FOLLOWER && local.promise > 0 && local.lastLeader !== owner)
         peers.state.leader = leader;
     }
@@ -266,7 +269,7 @@ export class Cores {
     };
   }
 
-  /** Returns the reply from `from` to a recovering node. */
+  /** Returns the reply that the node `from` sends to a recovering node. */
   answer(from: number, term: number, empty: boolean): PeerReply {
     const promisedMs = this.#timingOf(from).leaderTimeoutMs;
     return { ...this.snapshot(from, FOLLOWER, term, NONE), empty, promisedMs, id: ID };
@@ -372,7 +375,7 @@ export class Cores {
   }
 }
 
-/** Returns how many whole units are in `ms`, or 0 if it is negative. */
+/** Converts `ms` to whole time units. Returns 0 if `ms` is negative. */
 function unitsIn(ms: number): number {
   if (ms <= 0) return 0;
   if (ms !== Number.POSITIVE_INFINITY && ms % UNIT !== 0)

@@ -20,7 +20,8 @@ import {
 } from './message.js';
 
 /**
- * Flags for the end of a node's round, leadership or candidacy, which makes the related messages obsolete.
+ * These flags mark the end of a node's pre-vote round, leadership or candidacy. The messages of a phase that
+ * has ended are obsolete.
  */
 export const END_ROUND = 1;
 export const END_LEADERSHIP = 2;
@@ -87,7 +88,10 @@ export class MessageSets {
     return id;
   }
 
-  /** Returns the set `id` with `emits` added; `emitsId` is the interned id of that list. */
+  /**
+   * Adds the messages in `emits` to the set whose id is `id`, and returns the id of the resulting set.
+   * `emitsId` is the interned id of `emits`.
+   */
   with(id: number, emits: readonly number[], emitsId: number): number {
     const row = this.#added[id] as number[];
     const known = row[emitsId] ?? -1;
@@ -99,8 +103,9 @@ export class MessageSets {
   }
 
   /**
-   * Removes obsolete messages from set `id`, which `owner` sent, and returns the id of the resulting set.
-   * `what` holds the flags of the phases that `peer` has just ended, such as `END_ROUND`.
+   * Removes obsolete messages from a set, and returns the id of the resulting set. `owner` is the sender of
+   * the messages. The parameter `what` holds flags, such as `END_ROUND`, for the phases that `peer` has just
+   * ended.
    */
   ended(id: number, owner: number, peer: number, what: number): number {
     const key = ((id * 8 + owner) * 8 + peer) * 16 + what;
@@ -126,7 +131,10 @@ export class MessageSets {
     return rest;
   }
 
-  /** Returns set `id` without the acknowledgements to `leader` that are at least `age` old. */
+  /**
+   * Removes old acknowledgements to `leader` from a set, and returns the id of the resulting set. An
+   * acknowledgement is old if its age is at least `age`.
+   */
   withoutAcks(id: number, leader: number, age: number): number {
     const key = (id * 8 + leader) * 8 + age;
     const known = this.#overtaken.get(key);
@@ -140,8 +148,8 @@ export class MessageSets {
   }
 
   /**
-   * Ages the messages in set `id`, which `owner` sent, and returns the id of the resulting set. `peers` is a
-   * bit mask of the nodes whose clocks have advanced by one time unit.
+   * Increases the age of the messages in a set, and returns the id of the resulting set. `owner` is the
+   * sender of the messages. `peers` is a bit mask of the nodes whose clocks have advanced by one time unit.
    */
   aged(id: number, owner: number, peers: number): number {
     const key = (id * 8 + owner) * 256 + peers;
@@ -203,7 +211,10 @@ const RECORDS: readonly number[] = [...VOTES, BEAT];
 
 const isAnswer = (kind: number): boolean => kind === ANSWER || kind === EMPTY_ANSWER;
 
-/** The newest copy of a message subsumes older ones, except for heartbeats and their replies. */
+/**
+ * Whether to keep this copy of a message. Only the newest copy is kept, because it subsumes the older copies.
+ * Heartbeats and their replies are the exception: all of their copies are kept.
+ */
 function isYoungest(code: number, _at: number, codes: readonly number[]): boolean {
   if (kindOf(code) === BEAT || kindOf(code) === ACK) return true;
   return !codes.some((other) => other >> 3 === code >> 3 && other < code);

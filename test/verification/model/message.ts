@@ -54,7 +54,7 @@ export const termOf = (code: number): number => (code >> 6) & 7;
 export const toOf = (code: number): number => (code >> 3) & 7;
 export const ageOf = (code: number): number => code & 7;
 
-/** Returns the message with its addressee renamed according to the permutation `to`. */
+/** Returns the message with its addressee renamed according to the given permutation of the nodes. */
 export function renamed(code: number, to: readonly number[]): number {
   const old = toOf(code);
   return old === ALL ? code : (code & ~(7 << 3)) | ((to[old] ?? 0) << 3);

@@ -11,7 +11,7 @@ import { HashSet } from './hash-set.js';
 import { Cores, FIELDS, NOW, UNIT } from './local.js';
 
 describe('the model checker', () => {
-  test('models or explicitly omits every core field', () => {
+  test('lists every field of the core as either modeled or deliberately omitted', () => {
     const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b'] });
     const { state, timing } = new RaftCore({ peers, random: () => 0, stored: null });
     const fields = (of: object | undefined): string[] => Object.keys(of ?? {}).sort();
@@ -21,7 +21,7 @@ describe('the model checker', () => {
     expect(fields(state.rejoin?.state)).toEqual([...FIELDS.rejoin].sort());
   });
 
-  test('rejects a core with registry data or a learner', () => {
+  test('rejects a core that has a registry or is a learner, because the election model cannot represent it', () => {
     const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b', 'c'] });
     const cores = new Cores(SMALL);
     const started = (more: Partial<RaftCoreOptions>): RaftCore => {
@@ -37,7 +37,7 @@ describe('the model checker', () => {
     expect(() => cores.local(started({ stored: learner }), 0)).toThrow('learners');
   });
 
-  test('has no hash collision in a million states', () => {
+  test('hashes a million distinct states without a collision', () => {
     const set = new HashSet();
     const vector = new Int32Array(3);
     for (let at = 0; at < 1_000_000; at++) {
@@ -80,16 +80,16 @@ describe('a three-node cluster', () => {
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in every state reachable within two terms, when leases are extended late, as for the idle groups of a host', () => {
+  test('satisfies the election invariants in every state reachable within two terms, given the delayed lease renewal that a host uses for idle groups', () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in the first 100,000 states with slow saves', () => {
+  test('satisfies the election invariants in the first 100,000 states explored, given slow disk writes', () => {
     const bounds = { ...SMALL, crashes: 1, transfers: 1, lateSaves: true, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });
 
-  test('satisfies the election invariants in the first 100,000 states with clock drift', () => {
+  test('satisfies the election invariants in the first 100,000 states explored, given clock drift', () => {
     const bounds = { ...SMALL, timeout: 3, slowClocks: 2, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });
@@ -100,7 +100,7 @@ test('two voters and an observer satisfy the election invariants in every state 
   expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
 });
 
-test('a violation is reported as the shortest list of moves', async () => {
+test('the model checker reports the shortest sequence of steps that leads to a violation', async () => {
   const keepsNoPromise = wrong(RaftCore, 'receivedBeat', function (right, beat, now) {
     const reply = right(beat, now);
     this.state.promise.until = now;

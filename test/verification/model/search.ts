@@ -18,7 +18,10 @@ export interface Space {
   moves(vector: Int32Array, visit: Visit): void;
   /** Symmetry reduction: renames the nodes in `next` to a canonical order, and returns the permutation. */
   canonical(): number;
-  /** Checks `next` once, when it is first reached. Returns a violation or null. */
+  /**
+   * Checks the state in `next`. Called only the first time that the search reaches a state. Returns a
+   * violation or null.
+   */
   check?(): string | null;
   /** Returns the moves in a readable form. */
   readable(moves: readonly number[]): readonly string[];

@@ -161,8 +161,8 @@ export class States implements Space {
   }
 
   /**
-   * Returns the only permutation that sorts the nodes by signature, or -1 if two nodes have the same
-   * signature.
+   * Returns the permutation that sorts the nodes by signature. Returns -1 if that permutation is not unique,
+   * because two nodes have the same signature.
    */
   #onlySorted(): number {
     const signatures = this.#signatures;
@@ -263,8 +263,8 @@ export class States implements Space {
   }
 
   /**
-   * Drops the in-flight acknowledgements from node `from` that cannot change anything, because the leader has
-   * already received an equally recent or newer acknowledgement from that node.
+   * Drops a follower's redundant in-flight acknowledgements. An acknowledgement is redundant if the leader
+   * has already received one from the same follower that is at least as recent.
    */
   #dropOvertaken(leader: number, from: number): void {
     const age = this.local(this.next, leader).sent[from] as number;
@@ -379,7 +379,10 @@ function isLess(a: Int32Array, b: Int32Array): boolean {
   return false;
 }
 
-/** Observers, and a voter with a longer timeout, form their own symmetry classes. */
+/**
+ * Returns the index of the first node in a node's symmetry class. The observers form their own class, and so
+ * does a voter with a longer timeout.
+ */
 function firstAlike(at: number, { voters, longer }: Bounds): number {
   if (at >= voters) return voters;
   return longer > 0 && at > 0 ? 1 : 0;

@@ -234,8 +234,8 @@ class Run {
         core.receivedVoteReply(name, { ...cores.snapshot(from, FOLLOWER, term, owner), granted: true }, NOW);
         return undefined;
       case PRE_GRANT: {
-        // Use term 0, because the voter's term cannot matter: it granted a pre-vote, so its term is at most
-        // the candidate's.
+        // Use term 0 as the voter's term. The real value cannot matter, because a voter that grants a
+        // pre-vote never has a higher term than the candidate.
         const peer = cores.snapshot(from, FOLLOWER, 0, NONE);
         core.receivedVoteReply(name, { ...peer, granted: true, round: cores.round }, NOW);
         return undefined;
@@ -252,10 +252,10 @@ class Run {
   }
 
   /**
-   * Extends the lease as the host of an idle group does, but under worst-case assumptions that allow more
-   * than a real host can do. The model assumes that the acknowledgement reached the host at once. It also
-   * assumes that an expired lease ran out only just now, before anything observed the expiry. Every late
-   * acknowledgement can therefore extend the lease.
+   * Extends the lease in the way that a host does for an idle group, but under worst-case assumptions. The
+   * model assumes that the acknowledgement reached the host at once. It also assumes that an expired lease
+   * ran out only just now, before anything observed the expiry. Every late acknowledgement can therefore
+   * extend the lease.
    */
   #extendLease(from: string, sentAt: number): void {
     const { peers, timing, state } = this.#core;
@@ -313,7 +313,7 @@ export function textOfInput(input: number, peer: number, names: readonly string[
   return `${name} learns of term ${input - LEARN}`;
 }
 
-/** Whether a message from `from` is addressed to `to`. */
+/** Whether the message, whose sender is `from`, is addressed to the node `to`. */
 export function reaches(code: number, from: number, to: number): boolean {
   const addressee = (code >> 3) & 7;
   return addressee === ALL ? to !== from : to === addressee;

@@ -19,7 +19,7 @@ function led(term: number, byLease: boolean, rest: Rest): Waypoint {
 /**
  * Directs the search through four terms within one time unit, with two transfers. Node X is the leader of
  * term 1. Node Y misses X's heartbeats and wins term 2. Node X then wins term 3. Node Y can now win term 4,
- * because node Z's promise is to Y. Meanwhile, X still relies on Z's acknowledgement from term 1.
+ * because node Z has promised its support to Y. Meanwhile, X still relies on Z's acknowledgement from term 1.
  */
 export const FOUR_TERMS: Partial<Bounds> = {
   timeout: 1,

@@ -58,7 +58,8 @@ class Types {
     const others = batch.filter(([place]) => !places.has(place));
     const found = refused.map(([, mutant]) => mutant);
     if (refused.length === places.size) return found;
-    // An error appeared outside the mutated code, so bisect for its cause.
+    // An error appeared outside the mutated code, so bisect the batch to find the mutant that caused the
+    // error.
     if (batch.length === 1) return [batch[0][1]];
     if (refused.length > 0) return [...found, ...this.#refusedOf(others)];
     const half = batch.length >> 1;

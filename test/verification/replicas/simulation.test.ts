@@ -6,7 +6,7 @@ import { buildProgram } from '../../support/bundled.js';
 import { compiled } from '../../support/compiled.js';
 import type { RuleName } from '../../support/replicas/rules.js';
 
-test('1,000 simulated runs with clock drift, pauses, partitions and crashes are safe and recover', async () => {
+test('replicas stay safe and recover in 1,000 simulated runs with clock drift, pauses, partitions and crashes', async () => {
   const program = await compiled(new URL('seeds.ts', import.meta.url));
   const { stdout: leaderships } = await promisify(execFile)(process.execPath, [program]);
   expect(Number(leaderships)).toBeGreaterThan(3_000);
@@ -14,7 +14,7 @@ test('1,000 simulated runs with clock drift, pauses, partitions and crashes are 
 
 type Mutant = readonly [rule: number, caughtBy: RuleName, file: string, find: string, replace: string];
 
-/** Each entry removes a rule in section 6 of the protocol, or a part of it. */
+/** Each entry removes all or part of a rule in section 6 of the protocol. */
 const MUTANTS: readonly Mutant[] = [
   [
     1,
@@ -146,7 +146,7 @@ const MUTANTS: readonly Mutant[] = [
 ];
 
 test.each(MUTANTS)(
-  'a build without replica rule %i of the protocol fails the scenario "%s"',
+  'removing replica rule %i from the code is detected by the scenario "%s"',
   async (rule, caughtBy, file, find, replace) => {
     const source = new URL('../../support/replicas/rules.ts', import.meta.url);
     const built = new URL(`../../../node_modules/.cache/raftbeat/replicas/rule-${rule}.mjs`, import.meta.url);

@@ -14,7 +14,10 @@ export type Finder = () => string | null | Promise<string | null>;
 /** How many seeds to try. One is not enough, because a code change can shift which seed exposes a bug. */
 const SEEDS = 100;
 
-/** Runs the simulator from seed `first`. By default, odd seeds use five nodes and even seeds use three. */
+/**
+ * Returns a finder that runs the simulator on successive seeds, starting with `first`. By default, odd seeds
+ * use five nodes and even seeds use three.
+ */
 export function simulator(
   first: number,
   given: Pick<SimOptions, 'registry' | 'groups' | 'peers' | 'faults'> = {},

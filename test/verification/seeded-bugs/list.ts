@@ -48,7 +48,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a promise not to elect another leader remains in force when the term changes',
+    "a voter's promise not to elect another leader remains in force when the term changes",
     model(),
     wrong(RaftCore, 'receivedVoteReply', function (right, from, reply, now) {
       const { term } = this.peers.self;
@@ -71,7 +71,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a node saves the longest time for which it has promised not to elect another leader, so that the promise survives a restart',
+    'a node persists the duration of its longest promise not to elect another leader',
     simulator(27),
     wrong(RaftCore, 'takeOutputs', (right) =>
       right().map((output) =>
@@ -164,14 +164,14 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a transfer request is valid only in its own term',
+    'a leadership transfer request is valid only in the term in which it was sent',
     scenario('late-order'),
     wrong(RaftCore, 'receivedTransfer', function (right, { peer }, now) {
       return right({ peer: { ...peer, term: this.peers.self.term } }, now);
     }),
   ),
   defect(
-    'a voter that has promised not to elect another leader makes an exception only for a leadership transfer',
+    "an ordinary vote request, unlike a leadership transfer, cannot override a voter's promise to support the leader",
     simulator(1),
     wrong(RaftCore, 'receivedVote', (right, vote, now) =>
       right(vote.preVote === true ? vote : { ...vote, transfer: true }, now),
@@ -186,7 +186,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a node recovering from an empty store adopts the highest term',
+    'a node recovering from an empty store adopts the highest term that its peers report',
     model({ wipes: 1 }),
     wrong(Rejoin, 'highestTerm', (right) => Math.max(0, right() - 1)),
   ),
@@ -220,7 +220,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a lease is measured on the monotonic clock or the wall clock, whichever advanced more',
+    'a lease is measured on the monotonic clock or the wall clock, whichever has advanced more',
     scenario('suspended'),
     wrong(RaftCore, 'wallClockGained', () => {}),
   ),
@@ -240,7 +240,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a duplicate vote counts once',
+    'a duplicate vote is counted only once',
     scenario('repeated-vote-rival'),
     wrong(RaftPeerSet, 'decideLeader', function (right, reply) {
       const { votes } = this.state;
@@ -357,7 +357,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Datums, 'stampFloor', () => 0),
   ),
   defect(
-    'a write that was forwarded twice is applied once',
+    'a write that was forwarded twice is applied only once',
     scenario('registry-forward-again'),
     wrong(Forwards, 'isRepeated', () => false),
   ),
@@ -425,7 +425,7 @@ export const DEFECTS: readonly Defect[] = [
   ),
   // ---- Liveness
   defect(
-    'the first election waits until every voter has saved a store',
+    'the first election waits until every voter has initialized its store',
     simulator(1, { faults: ['late', 'abandon'] }),
     wrong(Founding, 'isComplete', () => true),
   ),
@@ -449,14 +449,14 @@ export const DEFECTS: readonly Defect[] = [
     wrong(FollowerStatus, 'isResponsive', () => true),
   ),
   defect(
-    'a voter that awaits readmission does not count toward the quorum that a membership change needs',
+    'the quorum for a membership change excludes a wiped voter that awaits readmission',
     simulator(46, { registry: true, peers: 3, faults: ['wipe'] }),
     wrong(MemberChangePlanner, 'obstacleTo', (right, change, since, isLastChance) =>
       change.action === 'remove' ? null : right(change, since, isLastChance),
     ),
   ),
   defect(
-    'promote() does not turn a learner into a voter',
+    'promote() does not give a vote to a member that is still a learner',
     simulator(1, { registry: true, peers: 1, faults: ['weather'] }),
     wrong(MemberChangePlanner, 'obstacleTo', function (right, change, since, isLastChance) {
       if (change.action !== 'promote') return right(change, since, isLastChance);
@@ -465,18 +465,18 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a node that founded a cluster, lost its store and started a second cluster steps down when it hears from the original cluster',
+    'a wiped node that started a second cluster steps down when it hears from its original cluster',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(SoleFounder, 'mustYieldTo', () => false),
   ),
   defect(
-    'a follower that rejects heartbeats receives data even with sendBeatOnly',
+    'even with `sendBeatOnly`, the leader sends data to a follower that rejects heartbeats',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(MemberChangePlanner, 'needsData', () => false),
   ),
   // ---- Hosts of many groups
   defect(
-    'the lease of an idle group starts at the heartbeat, not when the group wakes',
+    'the lease of an idle group starts when the heartbeat is sent, not when the group becomes active again',
     model({ idleGroups: true }),
     wrong(RaftCore, 'extendLease', function (right, shared) {
       const { lease, now } = this.state;
@@ -486,14 +486,14 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    "a host's reply counts only for the group list that it received",
+    "a host's heartbeat reply acknowledges only the list of groups that the host has received",
     simulator(1, { groups: 3 }),
     wrong(RemoteFollower, 'onReply', (right, reply, sentVersion, now) =>
       right({ ...reply, version: sentVersion }, sentVersion, now),
     ),
   ),
   defect(
-    'a host applies the latest heartbeat to a group before any other input',
+    'a host passes the latest heartbeat to a group before the group handles any other input',
     simulator(1, { groups: 3 }),
     wrong(CoalescedHeartbeats, 'sync', () => {}),
   ),

@@ -33,7 +33,7 @@ export function wrong<T extends object, Name extends keyof T & string>(
   };
 }
 
-/** Calls `look` while all bugs in `plants` are installed. */
+/** Installs all the bugs in `plants`, runs the callback, and then removes the bugs. */
 export async function planted<T>(plants: readonly Plant[], look: () => T | Promise<T>): Promise<T> {
   const undo = plants.map((plant) => plant());
   try {

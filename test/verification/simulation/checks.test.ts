@@ -36,12 +36,15 @@ function memberOf(name: string): GroupMember {
 const NOTHING = { term: 0, seq: 0 };
 const NO_BASE = { revision: NOTHING, stampFloor: 0, datums: new Map() };
 
-/** A batch that publishes `value` under `key`. */
+/** Returns a batch that publishes `value`. */
 function batch(term: number, seq: number, value: string): Batch {
   return { revision: { term, seq }, ops: [{ key: 'key', value: JSON.stringify(value), timestamp: seq }] };
 }
 
-/** Persists the batch `added` after the revision `previous` on each node in `ips`. */
+/**
+ * Records that each node in `ips` has persisted the batch `added`, whose predecessor is the revision
+ * `previous`.
+ */
 function save(commits: CommitChecker, ips: readonly string[], added: Batch, previous: Revision): void {
   for (const ip of ips) {
     commits.onAppended(ip, added, previous);
@@ -50,7 +53,7 @@ function save(commits: CommitChecker, ips: readonly string[], added: Batch, prev
 }
 
 describe('the invariant checker', () => {
-  test('reports an S1 violation for two winners in one term, and for a winner without a quorum', () => {
+  test('reports a violation (S1) when a term has two winners or a node wins without a quorum', () => {
     const { seen, report } = recorder();
     const elections = new ElectionChecker(report, () => new Set(['a', 'b', 'c']));
     const granted = {
@@ -73,7 +76,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S1', 'S1']);
   });
 
-  test('reports an S2 violation if a leader holds a lease that no quorum supports, or if a node votes for a rival while it must still support the leader', () => {
+  test('reports a violation (S2) for a lease without a quorum, and for a vote that breaks a promise to support the leader', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     const voters = new Set(['a', 'b', 'c']);
@@ -86,7 +89,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2', 'S2']);
   });
 
-  test('reports an S2 violation when two nodes claim leadership at once', async () => {
+  test('reports a violation (S2) when two nodes claim leadership at once', async () => {
     const ignoresLease = nodeThat((node) => {
       node.isLeader = () => node.state === 'LEADER';
     });
@@ -98,7 +101,7 @@ describe('the invariant checker', () => {
     expect(checks).toContain('S2');
   });
 
-  test('allows a vote whose request arrived before the voter promised to support another node', () => {
+  test('allows a vote if the vote request arrived before the voter promised to support a different leader', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 10, order: 2 }, 100);
@@ -109,7 +112,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('allows a vote for a node whose heartbeat the voter has received but not yet answered', () => {
+  test("lets a voter switch to a new leader as soon as that leader's heartbeat arrives, even before the voter replies", () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);
@@ -122,7 +125,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('reports an S3 violation when a host replies with an old term, and an S4 violation when it replies with an unsaved term', () => {
+  test('reports a violation when a host replies with an outdated term (S3) or an unsaved term (S4)', () => {
     const { seen, report } = recorder();
     const terms = new TermChecker(report);
     const saved = { term: 2, voteFor: null };
@@ -134,7 +137,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S3', 'S4']);
   });
 
-  test('reports an ERROR violation when a host reuses a version number for its list of led groups, or refers to a version that it never sent', () => {
+  test('reports a violation (ERROR) when a heartbeat gives a reused or unknown version number for the list of groups that a host leads', () => {
     const { seen, report } = recorder();
     const lists = new GroupLists(report);
     const beats = { ip: 'a', process: 1, leaderTimeoutMs: 500, sentAt: 0, since: 0, version: 1, unled: [] };
@@ -147,7 +150,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['ERROR', 'ERROR']);
   });
 
-  test('reports an S3 violation when a term decreases', () => {
+  test('reports a violation (S3) when a term decreases', () => {
     const { seen, report } = recorder();
     const terms = new TermChecker(report);
     terms.checkTransition('a', 'saved', null, { term: 2, voteFor: null });
@@ -156,7 +159,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S3']);
   });
 
-  test('reports an S4 violation when a vote changes within a term, or is sent before it is saved', () => {
+  test('reports a violation (S4) when a vote changes within a term, or is sent before it is saved', () => {
     const { seen, report } = recorder();
     const terms = new TermChecker(report);
     terms.onSent('a', { term: 1, voteFor: 'b' }, { term: 1, voteFor: 'b' });
@@ -166,7 +169,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S4', 'S4']);
   });
 
-  test('reports an L1 violation when there is no leader after the faults have ended', async () => {
+  test('reports a violation (L1) when there is no leader after the faults have ended', async () => {
     const leaderless = nodeThat((node) => {
       Object.defineProperty(node, 'leader', { value: null });
     });
@@ -174,7 +177,7 @@ describe('the invariant checker', () => {
     expect(violations.map(({ check }) => check)).toEqual(['L1']);
   });
 
-  test('reports an L2 violation when a term is raised without pre-votes', () => {
+  test('reports a violation (L2) when a term is raised without pre-votes', () => {
     const { seen, report } = recorder();
     const elections = new ElectionChecker(report, () => new Set(['a', 'b', 'c']));
     const a = memberOf('a');
@@ -187,7 +190,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['L2', 'L2']);
   });
 
-  test('reports a COMMIT violation for conflicting batches or a commit without a quorum', () => {
+  test('reports a violation (COMMIT) for conflicting batches or a commit without a quorum', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a', 'b', 'c']), undefined);
     save(commits, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
@@ -200,7 +203,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['COMMIT', 'COMMIT']);
   });
 
-  test('reports a COMMIT violation when a later leader lacks a committed batch', () => {
+  test('reports a violation (COMMIT) when a later leader lacks a committed batch', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a', 'b', 'c']), undefined);
     save(commits, ['a', 'b'], batch(1, 1, 'x'), NOTHING);
@@ -211,7 +214,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['COMMIT']);
   });
 
-  test('reports a BASE violation when an installed snapshot differs from the committed data', () => {
+  test('reports a violation (BASE) when an installed snapshot differs from the committed data', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a']), undefined);
     save(commits, ['a'], batch(1, 1, 'x'), NOTHING);
@@ -224,7 +227,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['BASE']);
   });
 
-  test('reports an OUTCOME violation when a write is wrongly reported as failed or acknowledged', () => {
+  test('reports a violation (OUTCOME) when a client is wrongly told that its write failed or succeeded', () => {
     const { seen, report } = recorder();
     const commits = new CommitChecker(report, new Set(['a']), undefined);
     save(commits, ['a'], batch(1, 1, 'x'), NOTHING);
@@ -236,7 +239,7 @@ describe('the invariant checker', () => {
     expect(seen).toHaveLength(2);
   });
 
-  test('reports a LISTEN violation when a listener gets a change twice', async () => {
+  test('reports a violation (LISTEN) when a listener gets a change twice', async () => {
     const twice = nodeThat((node) => {
       const listen = node.listen.bind(node);
       node.listen = (pattern, listener) => {
@@ -248,7 +251,7 @@ describe('the invariant checker', () => {
     expect(violations.map(({ check }) => check)).toEqual(['LISTEN']);
   });
 
-  test('reports a LINEAR violation when reads are stale', async () => {
+  test('reports a violation (LINEAR) when reads are stale', async () => {
     const lagging = nodeThat((node) => {
       node.readDatum = async (key) => node.getDatum(key);
     });
@@ -260,7 +263,7 @@ describe('the invariant checker', () => {
     expect([...checks]).toEqual(['LINEAR']);
   });
 
-  test('reports an L3 violation when writes do not succeed after the faults have ended', async () => {
+  test('reports a violation (L3) when writes do not succeed after the faults have ended', async () => {
     const full = nodeThat((node) => {
       node.publish = () => Promise.reject(new RaftError('BUSY', 'always'));
     });
@@ -268,7 +271,7 @@ describe('the invariant checker', () => {
     expect(violations.map(({ check }) => check)).toEqual(['L3']);
   });
 
-  test('reports a JOB violation when a job step runs without the lease, or when leadership is transferred during a step', async () => {
+  test('reports a violation (JOB) when a job step runs without the lease or overlaps a leadership transfer', async () => {
     const ignoresAbort = nodeThat((node) => {
       const whileLeader = node.whileLeader.bind(node);
       const { signal } = new AbortController();
@@ -294,7 +297,7 @@ describe('the invariant checker', () => {
     );
   });
 
-  test('reports an ERROR violation for an unhandled rejection', async () => {
+  test('reports a violation (ERROR) for an unhandled rejection', async () => {
     const rejecting = nodeThat((node) => {
       node.on('makeLeader', () => void Promise.reject(new Error('nobody handles this')));
     });

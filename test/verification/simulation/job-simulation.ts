@@ -69,7 +69,7 @@ export class JobSimulation {
   #restarting: SimNode | null = null;
   #isChaotic = true;
   #ledAt = 0;
-  /** The current leadership, and when it was first sampled. */
+  /** The current leader's fencing token, and the time at which the simulation first saw that token. */
   #leadership = { token: null as number | null, since: 0 };
 
   constructor(cluster: PeerCluster, seed: number) {
@@ -231,7 +231,8 @@ export class JobSimulation {
     if (token !== this.#leadership.token) this.#leadership = { token, since: now };
     const idle = idleJobs(leader);
     // A job that is finishing its last step counts as blocked only after `handoverMs`. The health report
-    // measures that time from the moment the job was aborted. The warning measures it from the election.
+    // measures that time from the moment the job was aborted. The `JOB_NOT_RUNNING` warning measures it from
+    // the election.
     const blockedSince = (since: number) =>
       idle.filter(
         ({ lastRun }) =>

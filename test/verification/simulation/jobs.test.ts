@@ -32,7 +32,7 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plants: readonly
     ],
   ],
   [
-    "a listener inherits the job's context",
+    'an event listener inherits the async context of the job that triggered it',
     /^overlap/,
     [
       wrong(RunningJobs, 'run', (right, work) => right(() => insideJob.run(true, work))),
@@ -57,7 +57,7 @@ describe.each(PEER_CLUSTERS)('the job simulation on a %s', (_, create) => {
   const violationsOf = async (seed: number) => (await new JobSimulation(create(3), seed).run()).violations;
 
   test.each(SEEDS)(
-    'finds no overlapping jobs, unreported idle jobs or loss of availability (seed %i)',
+    'confirms that jobs never overlap, idle jobs are reported, and the cluster stays available (seed %i)',
     async (seed) => {
       expect(await violationsOf(seed)).toEqual([]);
     },

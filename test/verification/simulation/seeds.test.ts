@@ -56,7 +56,7 @@ describe('groups violate no invariant under random faults', () => {
   });
 });
 
-describe('clocks that drift more than clockDrift', () => {
+describe('clocks that drift more than the `clockDrift` option allows', () => {
   test('cause split brain but no other violation', async () => {
     const seen = new Set<CheckName>();
     for (let seed = 1; seed <= 40; seed++) {

@@ -22,7 +22,7 @@ function nodeThat(change: (node: RaftNode) => void): SimNodeClass {
 }
 
 describe('a simulation', () => {
-  test('is reproduced exactly by its seed', async () => {
+  test('gives an identical report when it is repeated with the same seed', async () => {
     for (const peers of [3, 5]) {
       const first = await simulate({ seed: 11, peers });
       const second = await simulate({ seed: 11, peers });
@@ -40,13 +40,13 @@ describe('a simulation', () => {
     expect((await simulate({ seed: 2 })).hash).not.toBe(hash);
   });
 
-  test('is reproduced by the fault schedule in its report', async () => {
+  test('can be replayed from the fault schedule in its report', async () => {
     const first = await simulate({ seed: 5, peers: 5 });
     const second = await simulate({ seed: 5, peers: 5, schedule: first.schedule });
     expect(second.hash).toBe(first.hash);
   });
 
-  test('has no violations with broadcast heartbeats', async () => {
+  test('finds no violations when heartbeats are sent by broadcast', async () => {
     for (const registry of [false, true]) {
       const { violations, elections } = await simulate({ seed: 12, registry, broadcasts: true });
       expect(violations).toEqual([]);
@@ -54,12 +54,12 @@ describe('a simulation', () => {
     }
   });
 
-  test('has one election if there are no faults', async () => {
+  test('needs only one election if there are no faults', async () => {
     const { elections, violations } = await simulate({ seed: 3, faults: [], peers: 5, observers: 1 });
     expect({ elections, violations }).toEqual({ elections: 1, violations: [] });
   });
 
-  test('has one election at the maximum supported latency', async () => {
+  test('needs only one election at the maximum supported network latency', async () => {
     const slow = await simulate({ seed: 3, faults: [], leaderTimeoutMs: 2_000, latencyMs: 25 });
     expect(slow.cluster).toContain('timeout 2000 ms');
     expect(slow.cluster).toContain('latency from 25 ms');
@@ -69,7 +69,7 @@ describe('a simulation', () => {
     });
   });
 
-  test('elects a leader even when the one-way latency exceeds the time allowed for a whole round trip', async () => {
+  test('elects a leader even when every round trip takes longer than `requestTimeoutMs`', async () => {
     const report = await simulate({ seed: 3, peers: 5, latencyMs: 45, faults: ['crashAll'] });
     expect([report.violations, report.elections]).toEqual([[], 1]);
   });
@@ -80,7 +80,7 @@ describe('a simulation', () => {
     expect(healedAfterMs.length).toBeGreaterThan(1);
   });
 
-  test('injects every kind of fault within a few seeds', async () => {
+  test('schedules every kind of fault at least once across eight seeds', async () => {
     const kinds = new Set<string>();
     for (let seed = 1; seed <= 8; seed++) {
       const { schedule } = await simulate({ seed, groups: seed % 2 });
@@ -91,7 +91,7 @@ describe('a simulation', () => {
 });
 
 describe('nodes with releaseOnDisconnect', () => {
-  test('fail over much faster after a crash', async () => {
+  test('fail over at least five times faster after a crash than nodes without the option', async () => {
     const medianMs = async (releaseOnDisconnect: boolean): Promise<number> => {
       const delays: number[] = [];
       for (let seed = 1; seed <= 7; seed++) {
@@ -122,8 +122,8 @@ describe('nodes with releaseOnDisconnect', () => {
 });
 
 test('a leader that is being removed from the cluster does not start a job', async () => {
-  // An uncommitted membership change removes the node. The node is elected anyway, because no other node's
-  // log is recent enough to win.
+  // In this run, an uncommitted membership change removes a node. That node is elected anyway, because no
+  // other node's log is recent enough to win.
   const fault = (
     kind: FaultKind,
     at: number,
@@ -170,7 +170,7 @@ describe('the scheduler', () => {
   });
 });
 
-test('a host that wins the election of a group while it is stopping also waits for the job of that group', async () => {
+test("if a host becomes a group's leader during shutdown, the shutdown waits for that group's job", async () => {
   const { violations } = await simulate({ seed: 41_653, peers: 3, groups: 2 });
   expect(violations).toEqual([]);
 });

@@ -7,7 +7,8 @@ const RUNS = 12;
 const KINDS: readonly FaultKind[] = ['crash', 'cut', 'weather', 'transfer', 'clone'];
 
 test.each([3, 5])('%i nodes recover from repeated disk wipes without an operator', async (peers) => {
-  // Choose seeds in which no node joins later, because all other seeds use the simulated operator.
+  // Choose only seeds in which no node joins later. If a node joins later, the simulation includes an
+  // operator who changes the membership.
   const seeds = Array.from({ length: 10 * RUNS }, (_, at) => 1_000 * peers + at)
     .filter((seed) => drawData(seed, peers, false).joiners === 0)
     .slice(0, RUNS);

@@ -8,8 +8,8 @@ export type Version = Pick<typeof raftbeat, 'RaftCore' | 'RaftPeerSet' | 'Regist
 export type Call = `${'add' | 'promote' | 'remove'} ${'a' | 'b' | 'c'}`;
 
 /**
- * The bounds of a run of the membership model, which has the nodes `a`, `b` and `c`. Each number is an upper
- * limit per run.
+ * The bounds of a run of the membership model. The model has three nodes, with the ids `a`, `b` and `c`. Each
+ * number is an upper limit per run.
  */
 export interface MembershipBounds {
   readonly registry: boolean;
@@ -39,14 +39,14 @@ export interface MembershipBounds {
   /** The nodes that lose their stores, in this order, each at any moment. */
   readonly wipes: readonly string[];
   /**
-   * Whether the process that the first wipe replaces keeps running with its old store. This survivor may
-   * receive any request that is sent to its node id.
+   * Whether the first wipe leaves the node's old process running, with the old store, beside the new process.
+   * The old process may receive any request that is sent to its node id.
    */
   readonly survivor: boolean;
   readonly writes: number;
   /**
-   * How many requests or replies may be delayed, one at a time and for any duration. Message loss is
-   * unlimited.
+   * How many requests or replies may be delayed in a run. Only one message is delayed at a time, but for any
+   * duration. Message loss is unlimited.
    */
   readonly delays: number;
   /**

@@ -25,7 +25,10 @@ export class Continuation {
     this.#cores = new Map(cores.map((core) => [core.self.ip, core]));
   }
 
-  /** Whether a node gains a lease in time and, with a registry, commits a batch of its own term. */
+  /**
+   * Whether any node gains a lease within the time limit. With a registry, that node must also commit a batch
+   * in its own term.
+   */
   electsLeader(): boolean {
     const cores = [...this.#cores.values()];
     const end = this.#now + ELECTION_LIMIT * TIMING.leaderTimeoutMs;

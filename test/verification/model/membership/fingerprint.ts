@@ -6,7 +6,7 @@ import { NODES, NOW } from './setting.js';
 // These functions extract the volatile state of a core that affects its later behavior. Released versions
 // lack some of these fields, or name them differently.
 
-/** The state that still matters once any lease has expired. */
+/** Returns the part of the core's state that still matters after any lease has expired. */
 export function lastingState(core: RaftCore): unknown {
   const { self, registry, peers } = core;
   return [
@@ -16,7 +16,7 @@ export function lastingState(core: RaftCore): unknown {
   ];
 }
 
-/** The state that a leader forgets when it steps down. */
+/** Returns the state that a leader forgets when it steps down. */
 export function leaderState(core: RaftCore): unknown {
   const { self, registry } = core;
   if (self.state !== 'LEADER' || registry === null) return null;
@@ -29,12 +29,12 @@ export function leaderState(core: RaftCore): unknown {
   ];
 }
 
-/** The membership change that this leader has accepted but not yet appended. */
+/** Returns the membership change that this leader has accepted but not yet appended. */
 export function queuedChange({ registry }: RaftCore): MemberChange | null {
   return registry?.changeQueue?.queued?.write?.change ?? null;
 }
 
-/** The voters that a node of a new cluster waits for before its first campaign. */
+/** Returns the voters that a node must wait for before its first campaign in a new cluster. */
 export function awaitedFounders(core: RaftCore): readonly string[] {
   return core.rejoining ? [] : (core.awaitedVoters ?? []).map(({ ip }) => ip).sort();
 }
@@ -44,7 +44,7 @@ function bootstrapState({ state, self, registry }: RaftCore): unknown {
     founders?: readonly number[];
     foundingTerm?: number;
   };
-  // After the first election, only a registry uses the ids of the founders.
+  // After the first election, the ids in `founders` matter only to a core that has a registry.
   return [registry === null && self.term > foundingTerm ? [] : founders.toSorted(), foundingTerm];
 }
 

@@ -32,11 +32,11 @@ describe('a leader can be elected from every reachable state', () => {
     ['when a node restarts while a new cluster forms', { ...FIRST_START, restarts: ['b'] }],
     ['while a new cluster forms with `bootstrap` on', { ...FIRST_START, bootstrap: true }],
     [
-      'when a node restarts while a new cluster without a registry forms',
+      'when a node restarts during the formation of a cluster that has no registry',
       { ...FIRST_START, registry: false, restarts: ['b'], candidates: ['a', 'b', 'c'] },
     ],
     [
-      'when `bootstrap` is on and a node restarts while a new cluster without a registry forms',
+      'when a node restarts during the formation of a cluster that uses `bootstrap` and has no registry',
       { ...FIRST_START, registry: false, restarts: ['b'], bootstrap: true },
     ],
   ])('%s', (_name, bounds) => {
@@ -48,17 +48,17 @@ describe('a leader can be elected from every reachable state', () => {
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 3 });
   });
 
-  test('while either of two voters is removed and the newer voter restarts', () => {
+  test('in a two-voter cluster in which either voter may be removed and the newer voter restarts', () => {
     const calls = ['add b', 'promote b', 'remove a', 'remove b'] as const;
     const outcome = explore({ ...SINGLE, calls, restarts: ['b'], batches: 4 });
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 2 });
   });
 
-  test('while a healthy voter is removed and a wiped voter awaits readmission', () => {
+  test('when an operator removes a healthy voter while a wiped voter awaits readmission', () => {
     expect(explore(REMOVAL)).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
-  test('while a healthy voter is removed and a reply that another voter sent before its disk was wiped is still in flight', () => {
+  test('when an operator removes a healthy voter while an old reply from a wiped voter is still in flight', () => {
     expect(explore({ ...REMOVAL, delays: 1, batches: 4 })).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
@@ -70,7 +70,10 @@ describe('a leader can be elected from every reachable state', () => {
   });
 });
 
-/** Returns a seeded bug that appends changes of this kind without checking whether they can commit. */
+/**
+ * Returns a seeded bug: the leader appends membership changes of the given kind without checking whether they
+ * can commit.
+ */
 function unchecked(action: MemberChange['action']): Plant {
   return wrong(MemberChangePlanner, 'obstacleTo', function (right, change, ...rest) {
     if (change.action !== action) return right(change, ...rest);
@@ -79,8 +82,8 @@ function unchecked(action: MemberChange['action']): Plant {
   });
 }
 
-describe('the checker finds a state in which no leader can be elected', () => {
-  test('and reports the shortest trace, if a node that restarts before the first election turns its peers into learners', async () => {
+describe('the model checker reports a liveness violation', () => {
+  test('with the shortest trace if a restart before the first election wrongly turns the other nodes into learners', async () => {
     const bug = wrong(Rejoin, 'answered', function (right, from, reply) {
       right(from, reply);
       if (reply.empty === false && reply.term === 0) this.state.existingClusterReply = reply;
@@ -107,14 +110,19 @@ describe('the checker finds a state in which no leader can be elected', () => {
       /with a down: .*c is empty/,
     ],
     [
-      'if the leader promotes a node that is still a learner',
+      'if the leader gives a vote to a member that still considers itself a learner',
       unchecked('promote'),
       PROMOTION,
       /voters \[a,b\]; b is a learner/,
     ],
-    ['if a removal leaves no quorum', unchecked('remove'), REMOVAL, /voters \[a,c\].*c is a learner/],
     [
-      'if the quorum check for a removal counts acknowledgements from before the removal was requested',
+      'if the leader removes a member without checking that a quorum remains',
+      unchecked('remove'),
+      REMOVAL,
+      /voters \[a,c\].*c is a learner/,
+    ],
+    [
+      'if the leader approves a member removal based on acknowledgements that predate the request',
       ignoresAge,
       REMOVAL,
       /voters \[a,c\].*c is a learner/,

@@ -16,9 +16,10 @@ export interface Wipe {
 }
 
 /**
- * Whether a wipe leaves fewer than a quorum of intact stores in some member list that may take effect. Such a
- * loss is the only exemption from the liveness check, and is evaluated at the moment of the wipe. If a later
- * membership change leaves too few intact voters, the leader that accepted the change is at fault.
+ * Whether a wipe leaves fewer than a quorum of intact stores in any member list that may take effect. Only
+ * such a wipe exempts a state from the liveness check. The condition is evaluated at the moment of the wipe.
+ * If a later membership change leaves too few intact voters, that is a violation, because the leader should
+ * have rejected the change.
  */
 export function losesQuorum({ before, after, wiped, committed }: Wipe): boolean {
   const isIntact = (voter: StoredMember): boolean =>
@@ -49,8 +50,8 @@ function changed(members: Members, { action, ip }: MemberChange): Members {
 }
 
 /**
- * Whether `process` has been readmitted as `voter`. The member list entry `voter` must name the process's
- * store, and the process's own log must contain such an entry too.
+ * Whether the process has been readmitted as a voter. `voter` is an entry in a member list, and must contain
+ * the id of the process's store. The process's own log must also contain an entry with that store id.
  */
 function isReadmitted({ origin, memberLists }: ProcessState, voter: StoredMember): boolean {
   const isBound = ({ ip, learner, readmit }: StoredMember): boolean =>

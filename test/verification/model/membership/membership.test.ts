@@ -17,8 +17,8 @@ const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SM
 
 describe('in every reachable state, the cluster is safe and can elect a leader', () => {
   test.each<[string, Bounds, number]>([
-    ['when new nodes start before they are in the member list of the running node', GROWING, 0],
-    ['when every in-memory node restarts', ALL_RESTARTED, 3],
+    ['when two new nodes start beside a single-node cluster that does not list them as members', GROWING, 0],
+    ['when all nodes use in-memory stores and every node restarts', ALL_RESTARTED, 3],
     ['when a node loses its disk a second time while it is being readmitted', { wipes: ['c', 'c'] }, 2],
     ['when a node loses its disk and a message is delayed', { delays: 1, batches: 4 }, 1],
     ['when a node is replaced but its old process keeps running with the old store', SURVIVOR, 1],
@@ -34,7 +34,7 @@ describe('in every reachable state, the cluster is safe and can elect a leader',
   });
 });
 
-describe('the checker finds a violation', () => {
+describe('the model checker reports a safety violation', () => {
   test.each<[string, Plant, Bounds, RegExp]>([
     [
       'if a node with an empty store forgets the terms of the requests that it rejects',
@@ -43,19 +43,19 @@ describe('the checker finds a violation', () => {
       /won twice/,
     ],
     [
-      'if a recovering node counts a reply from a peer whose member list does not include the node',
+      'if a node with an empty store trusts a reply from a peer that does not list it as a member',
       wrong(Rejoin, 'isListedIn', () => true),
       GROWING,
       /new node leads/,
     ],
     [
-      'if a wiped node is readmitted as a voter without first having its voting right suspended',
+      'if the leader readmits a wiped voter without first suspending its right to vote',
       wrong(Readmission, 'suspend', (_right, member, learner) => ({ ...member, learner })),
       {},
       /deposed leader/,
     ],
     [
-      'if a wiped node is readmitted as a voter before the suspension of its voting right is committed',
+      'if the leader readmits a wiped voter before committing the change that suspends its right to vote',
       wrong(MemberChangePlanner, 'isIdle', () => true),
       {},
       /deposed leader/,

@@ -27,8 +27,8 @@ export type Input =
   | { readonly type: 'torn save'; readonly message: Message };
 
 /**
- * How a process starts. If `store` is above 0, the process starts with an empty store, and `store` is the id
- * of that store.
+ * Describes how a process starts. A `store` above 0 means that the process starts with a new, empty store
+ * that has this id.
  */
 export interface Origin {
   readonly ip: string;
@@ -44,8 +44,8 @@ export function isRejection(error: unknown): error is RaftError {
 
 /**
  * A real core and its store, with the clock stopped. Before each input, every timer is made due and every
- * promise expires, but a leader's lease stays valid. The model therefore allows more than can happen in
- * reality.
+ * promise not to elect another leader expires, but a leader's lease stays valid. The model therefore allows
+ * more than can happen in reality.
  */
 export class Process {
   core: RaftCore;
@@ -95,7 +95,10 @@ export class Process {
     return messages;
   }
 
-  /** Returns the core for the liveness check, which runs it on an advancing clock from `NOW`. */
+  /**
+   * Returns the core for use in the liveness check. That check runs the core on a clock that starts at `NOW`
+   * and advances.
+   */
   release(): RaftCore {
     expireTimers(this.core);
     return this.core;

@@ -28,7 +28,7 @@ const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, restarts: 13 } 
  * empty cluster sets this entry.
  */
 const FOUNDERS = 14;
-/** This entry is 1 once a wipe has destroyed a quorum. */
+/** This entry is 1 after a wipe has left fewer than a quorum of intact stores. */
 const QUORUM_LOST = 15;
 const SIZE = 16;
 
@@ -40,7 +40,7 @@ type Fate = 'answered' | 'reply lost' | 'reply delayed' | 'request delayed' | 't
 
 interface Move {
   readonly text: string;
-  /** Changes `next`; returns false if the move is not possible. */
+  /** Applies the move to the state vector `next`. Returns false if the move is not possible. */
   readonly apply: () => boolean;
 }
 
@@ -148,8 +148,8 @@ class MembershipSpace implements Space {
   }
 
   /**
-   * Checks that a leader is elected once the faults end. The delayed message is lost, and the survivor of a
-   * wipe is stopped.
+   * Checks that a leader is elected after the faults end. For this check, the delayed message is dropped, and
+   * any old process that survived a wipe is stopped.
    */
   check(): string | null {
     if (this.#entry(QUORUM_LOST) === 1) {
@@ -209,8 +209,8 @@ class MembershipSpace implements Space {
     const change = learner === undefined ? { action, ip } : { action, ip, learner };
     const wasQueued = this.#process(at).queuedChange !== null;
     this.#step(at, this.#input({ type: 'call', change }));
-    // The delayed message predates this call, so backdate it. Otherwise the leader would take it for a fresh
-    // acknowledgement.
+    // The delayed message was sent before this membership call, so give it an earlier send time. Otherwise
+    // the leader would mistake the message for a fresh acknowledgement.
     if (!wasQueued && this.#process(at).queuedChange !== null && this.next[DELAYED] !== NONE)
       this.next[DELAYED] = this.#table.aged(this.#entry(DELAYED));
     return true;
@@ -244,8 +244,8 @@ class MembershipSpace implements Space {
   }
 
   /**
-   * Sends whatever the sender's role calls for: a heartbeat, a vote request, or an empty node's request for
-   * the term.
+   * Sends the request that fits the sender's role. A leader sends a heartbeat, a candidate sends a vote
+   * request, and a node with an empty store asks for the current term.
    */
   #exchange(from: number, to: number, send: number, fate: Fate): boolean {
     if (this.next[from] === NONE || this.next[to] === NONE) return false;

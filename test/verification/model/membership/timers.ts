@@ -5,8 +5,8 @@ import { NOW } from './setting.js';
 // The clock of the search stands still, so time passes by moving deadlines instead.
 
 /**
- * Makes every periodic timer due and ends every promise. A leader keeps a valid lease, which is based on
- * heartbeats sent before `NOW`.
+ * Makes every periodic timer due, and ends the node's promise not to elect another leader. A leader keeps a
+ * valid lease, which is based on heartbeats sent before `NOW`.
  */
 export function expireTimers(core: RaftCore): void {
   const { state, registry, self } = core;
@@ -17,15 +17,16 @@ export function expireTimers(core: RaftCore): void {
   state.lease.state.sentAt.fill(NOW - 1);
   Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
   for (const applicant of registry?.readmission?.applicants.values() ?? []) applicant.since = 0;
-  // A membership call counts only the acknowledgements that follow the call. While no change is queued,
-  // backdate all acknowledgements.
+  // The quorum check for a membership change counts only acknowledgements that arrive after the change was
+  // requested. While no change is queued, move all acknowledgement times into the past.
   const acknowledged = queuedChange(core) === null ? registry?.followers?.acknowledged : undefined;
   for (const ip of acknowledged?.keys() ?? []) acknowledged?.set(ip, NOW - 1);
 }
 
 /**
- * Ends the `bootstrap` grace period or the wait of a queued membership change. This is a separate move,
- * because no node would ever hear from all its peers if these timers were always due.
+ * Expires the `bootstrap` grace period, or the timeout of a queued membership change. These timers get a move
+ * of their own. If they were always due like the other timers, a node would always stop waiting before it had
+ * heard from all its peers.
  */
 export function stopWaiting(core: RaftCore): void {
   const { state, registry } = core;

@@ -75,8 +75,8 @@ export interface RegistryNode {
   readonly stored: { readonly base: ModelBase; readonly tail: readonly Batch[] };
   readonly base: ModelBase;
   /**
-   * The revision just before the first of `batches`. That array holds the committed history, followed by the
-   * uncommitted batches.
+   * The revision that precedes the first element of `batches`. The `batches` array holds the committed
+   * history, followed by the uncommitted batches.
    */
   readonly since: Revision;
   readonly batches: readonly Batch[];

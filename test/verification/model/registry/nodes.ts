@@ -66,7 +66,9 @@ export class RegistryNodes {
     return this.node(core, owner, stored);
   }
 
-  /** Builds a real core from `node`, with its timers due and no promise in effect. */
+  /**
+   * Builds a real core from `node`, with its timers due. The core has not promised its support to any leader.
+   */
   core(node: RegistryNode): RaftCore {
     const { owner, term, voteFor, base, since, batches } = node;
     const tail = batches.slice(base.revision.seq - since.seq);
@@ -237,7 +239,10 @@ function modelBase(datums: Datums): ModelBase {
   return { revision, stampFloor, datums: sorted(map.values()) };
 }
 
-/** A `RegistryNode` omits cached values, so this checks that they match a recomputation. */
+/**
+ * Checks that the cached values in `datums` equal freshly computed values, because a `RegistryNode` does not
+ * store them.
+ */
 function checkDerived(datums: Datums): void {
   const { batches, base, since, tailSize, tailFloor, historySize, tailOps } = datums.state;
   const history = base.seq - since.seq;

@@ -12,14 +12,14 @@ const NOTHING: RegistryNode['stored'] = {
 };
 
 describe('the registry model checker', () => {
-  test('models or explicitly omits every registry field', () => {
+  test('lists every field of the registry as either modeled or deliberately omitted', () => {
     const nodes = new RegistryNodes(SMALL_REGISTRY);
     const registry = registryOf(nodes.core(nodes.started(0, 0, -1, NOTHING)));
     expect(Object.keys(registry.state).sort()).toEqual([...FIELDS.registry].sort());
     expect(Object.keys(registry.datums.state).sort()).toEqual([...FIELDS.datums].sort());
   });
 
-  test('round-trips every visited node state through a real core', () => {
+  test('converts every visited node state to a real core and back without changing it', () => {
     const bounds = { ...SMALL_REGISTRY, terms: 1, history: 0, states: 4_000 };
     const space = new RegistrySpace(bounds);
     new Search(space, { ...bounds, waypoints: [] }).run();
@@ -35,7 +35,7 @@ describe('the registry model checker', () => {
   });
 });
 
-describe('three registry nodes', () => {
+describe('three nodes with a registry', () => {
   const whole = (given: Partial<RegistryBounds>) => exploreRegistry({ ...SMALL_REGISTRY, ...given });
 
   test('satisfy every invariant in every state reachable within two terms', () => {
@@ -44,11 +44,11 @@ describe('three registry nodes', () => {
     expect(states).toBeGreaterThan(3_000);
   });
 
-  test('satisfy every invariant in the first 3,000 states with a crash and a lagging snapshot', () => {
+  test('satisfy every invariant in the first 3,000 states explored, given one crash and a stored snapshot that may lag behind the commits', () => {
     expect(whole({ crashes: 1, lag: true, states: 3_000 })).toMatchObject({ violation: null });
   });
 
-  test('satisfy every invariant in the first 3,000 states when the leader keeps committed batches only for a snapshot transfer in progress', () => {
+  test('satisfy every invariant in the first 3,000 states explored, given a history limit of 0 that forces lagging followers to fetch a snapshot', () => {
     expect(whole({ terms: 1, history: 0, states: 3_000 })).toMatchObject({ violation: null });
   });
 });

@@ -187,7 +187,7 @@ export class RegistrySpace implements Space {
     return inputs;
   }
 
-  /** Returns the inputs that tell a node at `term` about a higher term. */
+  /** Returns the inputs that tell a node about a term above its current `term`. */
   #newTerms(vector: Int32Array, term: number): readonly number[] {
     let known = term;
     for (let from = 0; from < this.#count; from++) known = Math.max(known, this.#node(vector, from).term);

@@ -14,18 +14,19 @@ import type { Content, Message } from './message.js';
 import type { ModelBase, RegistryNode } from './node.js';
 import { NOW, type RegistryNodes, ROUND, registryOf } from './nodes.js';
 
-// These constants are the inputs of one node. The arrival of a message is `DELIVER` plus the message's id.
+// These constants encode the inputs that a node can receive. The arrival of a message is encoded as `DELIVER`
+// plus the message's id.
 /** The node campaigns. A leader loses its lease first. */
 export const CAMPAIGN = 0;
 /** The node's lease ends, and nothing else happens. */
 export const EXPIRE = 1;
-/** The node sends a heartbeat after its pinned snapshot has gone unused. */
+/** The leader releases the unused snapshot that it kept for lagging followers, and sends a heartbeat. */
 export const RELEASE = 3;
 /** The node's catch-up requests time out. */
 export const TIMEOUT = 4;
 /**
- * The node crashes and restarts. Its stored snapshot has all commits applied after `CRASH`, and may lag after
- * `CRASH_LAGGING`.
+ * The node crashes and restarts. With `CRASH`, the stored snapshot includes every committed batch. With
+ * `CRASH_LAGGING`, the snapshot may lack some committed batches.
  */
 export const CRASH = 5;
 export const CRASH_LAGGING = 6;
@@ -81,8 +82,9 @@ export function step(
 }
 
 /**
- * Returns the state after `run`. A leader eagerly sends every heartbeat it could, with and without batches,
- * because late delivery is equivalent to late sending.
+ * Returns the node's state after `run`. If the node is a leader, it immediately sends both possible
+ * heartbeats: one with batches and one without. Later heartbeats need no moves of their own, because late
+ * delivery is equivalent to late sending.
  */
 function settled(model: Model, node: RegistryNode, run: Run): Step {
   const { emits, answers } = run;
@@ -336,8 +338,9 @@ class Run {
   }
 
   /**
-   * Returns the original key list of the open catch-up request that equals `keys`, or `keys` if there is no
-   * such request. The catch-up compares key lists by identity, so a copy would not match.
+   * Finds the open catch-up request whose key list equals `keys`, and returns that request's own list.
+   * Returns `keys` if there is no such request. The catch-up compares key lists by identity, so a copy would
+   * not match.
    */
   #asked(keys: readonly ListedKey[]): readonly ListedKey[] {
     const { catchUp } = registryOf(this.#core).state;
