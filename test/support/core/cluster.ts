@@ -44,15 +44,15 @@ export const E = 'e:1';
 /** An intact store at term 0, which does not trigger empty-store recovery. */
 export const IN_USE: StoredState = { term: 0, voteFor: null, promisedMs: 0 };
 
-/** A reply that is sent only after the outputs before it have run. */
+/** A reply that is not sent until all earlier outputs have run. */
 interface LateReply {
   readonly type: 'reply';
   readonly send: () => void;
 }
 
 /**
- * A core with an in-memory disk. The node records its events and the outcomes of its calls. If it has a
- * registry, the registry starts with a member list.
+ * A test node, which is a core with an in-memory disk. It records its events and the outcomes of its calls.
+ * If the node has a registry, the registry starts with a member list.
  */
 export class CoreNode extends CoreWithDisk {
   /** The outcomes of this node's writes and reads, by call id. */
@@ -129,7 +129,7 @@ export class CoreCluster {
     readonly to: string;
     readonly request: RaftRequest;
   }[] = [];
-  /** Return true to drop a request or reply. */
+  /** Decides whether to drop a request or reply. The message is dropped if this returns true. */
   drops: (from: string, to: string, request: RaftRequest) => boolean = () => false;
   /** Returns a message's delays in milliseconds. Multiple values duplicate the message. */
   delays: (from: string, to: string, request: RaftRequest) => readonly number[] = () => [LATENCY];
@@ -173,7 +173,7 @@ export class CoreCluster {
   }
 
   /**
-   * Kills `ip`; returns the contents of its disk.
+   * Kills the node `ip`, and returns the contents of its disk.
    *
    * @param written how many of the stalled saves reach the disk before the node dies
    */
@@ -211,7 +211,7 @@ export class CoreCluster {
     return id;
   }
 
-  /** Blocks messages from `from` to `to`. */
+  /** Blocks the messages that the node `from` sends to the node `to`. */
   cut(from: string, to: string): void {
     this.#cuts.add(`${from} ${to}`);
   }
@@ -365,7 +365,7 @@ export class CoreCluster {
       this.#mail.push({ at: this.now + ms, from, to, deliver });
   }
 
-  /** Handles a request, and calls `answer` once the outputs of that request have run. */
+  /** Handles a request, and calls `answer` after the outputs of that request have run. */
   #receive(to: string, request: RaftRequest, answer: (reply: RaftReply | RaftError) => void): void {
     if (request.type === 'writes') {
       for (const write of forwardedWrites(request)) this.write(to, write, answer);

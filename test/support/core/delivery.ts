@@ -54,7 +54,7 @@ export function deliverRequest(core: RaftCore, request: RaftRequest, now: number
   });
 }
 
-/** Passes the reply from `from`, or its rejection, to the core that sent `request`. */
+/** Passes a reply or a rejection from the node `from` to the core that sent `request`. */
 export function deliverReply(
   core: RaftCore,
   from: string,

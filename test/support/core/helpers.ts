@@ -58,5 +58,5 @@ export function winner(
   expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
   return node;
 }
-/** Builds B's acknowledgement of the heartbeat sent at `sentAt`. */
+/** Builds node B's acknowledgement of the heartbeat sent at `sentAt`. */
 export const ack = (sentAt: number, term = 6) => ({ ...peer(B, { term }), requestTerm: term, sentAt });

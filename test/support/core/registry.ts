@@ -221,7 +221,7 @@ export class RegistryFixture {
   }
 
   /**
-   * Delivers an acknowledgement from `from` for a heartbeat sent just now. With `match`, the peer also
+   * Makes the peer `from` acknowledge a heartbeat that was sent just now. If `match` is given, the peer also
    * reports that it holds the log up to that revision.
    */
   ack(
@@ -245,7 +245,7 @@ export class RegistryFixture {
     }
   }
 
-  /** Returns the replication data that was last sent to `to`. */
+  /** Returns the replication data that was last sent to the peer `to`. */
   sentTo(to: string): BeatData {
     const data = this.requests('beat', to).findLast((beat) => beat.data !== undefined)?.data;
     if (data === undefined) throw new Error(`no data was sent to ${to}`);

@@ -3,7 +3,7 @@ import { A, B, C, type CoreNode, IN_USE, L, peer } from '../../support/core/clus
 import { candidate, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 // These tests cover rule D6 of the protocol specification.
-describe('checking the sender', () => {
+describe("the core's check of a message's sender", () => {
   const stranger = 'x:1';
 
   test.each([
@@ -12,7 +12,7 @@ describe('checking the sender', () => {
     ['transfer', (node: CoreNode) => node.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, L)],
     ['makeLeader', (node: CoreNode) => node.core.peers.makeLeader(leaderOf(stranger, 9))],
     ['update', (node: CoreNode) => node.core.peers.update(leaderOf(stranger, 9))],
-  ])('rejects an unknown peer without side effects: %s', (_name, call) => {
+  ])('rejects an unknown peer and changes no state (input: %s)', (_name, call) => {
     const node = startNode();
     expect(thrownBy(() => call(node))).toMatchObject({
       code: 'UNKNOWN_PEER',
@@ -44,7 +44,7 @@ describe('checking the sender', () => {
     expect(node.core.isLeader(1)).toBe(true);
   });
 
-  test('rejects and reports a sender that uses the local node id', () => {
+  test("rejects and reports a sender that uses the receiver's own node id", () => {
     const node = startNode();
     expect(thrownBy(() => node.core.receivedVote({ peer: candidate(A, 9) }, L)).code).toBe('DUPLICATE_PEER');
     expect(thrownBy(() => node.core.receivedBeat({ peer: leaderOf(A, 9), datums: [] }, L)).code).toBe(

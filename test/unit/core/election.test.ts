@@ -27,7 +27,7 @@ describe('vote counting', () => {
   }
   const grant = (ip: string, term = 6, voteFor = A) => ({ ...peer(ip, { term, voteFor }), granted: true });
 
-  test('a quorum of votes in its term elects a candidate', () => {
+  test('a candidate wins with a quorum of votes from its current term', () => {
     const { core, self } = candidateOfFive();
     core.receivedVoteReply(B, grant(B), 2_000);
     expect(self.state).toBe('CANDIDATE');
@@ -83,14 +83,14 @@ describe('vote counting', () => {
 
 // These tests cover rule D5 of the protocol specification.
 describe('one vote and one leader per term', () => {
-  test('a heartbeat does not overwrite a vote', () => {
+  test('a heartbeat does not overwrite the vote that a follower has already cast', () => {
     const { core, self } = startNode({}, { term: 5, voteFor: C, promisedMs: 0 });
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self).toMatchObject({ voteFor: C, state: 'FOLLOWER' });
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test('a follower that has not voted records its vote for the sender of a heartbeat', () => {
+  test('a follower that has not voted records the sender of a heartbeat as its vote', () => {
     const { core, self } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self.voteFor).toBe(B);
@@ -110,7 +110,7 @@ describe('one vote and one leader per term', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('a second leader in the same term is rejected by the first leader, and also by a follower that has lost contact with the first leader', () => {
+  test('a second leader in the same term is rejected by the first leader, and even by a follower that no longer hears from the first leader', () => {
     const { core } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.tick(1 + L);
@@ -139,7 +139,7 @@ describe('one vote and one leader per term', () => {
 
 // These tests cover rule D10 of the protocol specification.
 describe('a node with an intermittent connection', () => {
-  test('causes no leader change and no new term when it misses heartbeats, even if it can still send', () => {
+  test('does not disrupt the leader or raise the term when it can send messages but misses heartbeats', () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.elect();
     const [deaf, other] = cluster.ips.filter((ip) => ip !== leader) as [string, string];
@@ -168,7 +168,7 @@ describe('a quorum of one', () => {
     expect(cluster.node(A).disk).toEqual({ term: 1, voteFor: A, promisedMs: 0 });
   });
 
-  test('a sole voter leads and sends heartbeats to its observers', () => {
+  test('the only voter becomes the leader and sends heartbeats to the observers', () => {
     const cluster = new CoreCluster([A, { ip: B, observer: true }]);
     cluster.run(2 * L);
     expect(cluster.leaders).toEqual([A]);

@@ -16,7 +16,7 @@ function emitter(): { readonly it: Emitter<Events>; readonly errors: RaftError[]
 }
 
 describe('an emitter', () => {
-  test('returns whether the event had listeners', () => {
+  test('returns from `emit` whether the event had any listeners', () => {
     const { it } = emitter();
     expect(it.emit('told')).toBe(false);
     it.on('told', () => {});

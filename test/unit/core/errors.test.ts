@@ -17,7 +17,7 @@ describe('errors', () => {
     expect(new RaftError('TIMEOUT', 'no answer')).toMatchObject({ term: undefined, ip: undefined });
   });
 
-  test('textOf converts any thrown value, even an unprintable one', () => {
+  test('textOf converts any thrown value to a string, even an unprintable value', () => {
     expect(textOf(new Error('oh'))).toBe('Error: oh');
     expect(textOf(undefined)).toBe('undefined');
     expect(textOf(Object.create(null))).toBe('an unprintable value');
@@ -38,14 +38,17 @@ describe('errors', () => {
     ['undefined', undefined, 'undefined'],
     ['a value that is not JSON-serializable', 10n, '10'],
     ['a function', () => {}, 'a function'],
-  ])('checkOption names the option and quotes a truncated value: %s', (_, came, shown) => {
-    const { code, message } = thrownBy(() => checkOption('L', false, 'a number', came));
-    expect(code).toBe('BAD_OPTION');
-    expect(message).toMatch(/^L\b.* a number/);
-    expect(message.slice(-shown.length - 1)).toBe(` ${shown}`);
-  });
+  ])(
+    'the error from checkOption names the option and shows the invalid value, truncated if necessary (value: %s)',
+    (_, came, shown) => {
+      const { code, message } = thrownBy(() => checkOption('L', false, 'a number', came));
+      expect(code).toBe('BAD_OPTION');
+      expect(message).toMatch(/^L\b.* a number/);
+      expect(message.slice(-shown.length - 1)).toBe(` ${shown}`);
+    },
+  );
 
-  test('checkOption can omit a secret value', () => {
+  test('checkOption can leave a secret value out of its error message', () => {
     expect(thrownBy(() => checkOption('secret', false, 'a text')).message).toMatch(/^secret\b.* a text$/);
   });
 });

@@ -4,7 +4,10 @@ import { leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 // These tests cover rule D14 of the protocol specification.
 describe('when a node fetches the state of a former leader,', () => {
-  /** Returns a node that followed B in term 5, follows C in term 6, and is fetching B's state. */
+  /**
+   * Returns a follower whose leader has changed from node B (term 5) to node C (term 6). The follower is
+   * fetching node B's state.
+   */
   function changedLeader(): CoreNode {
     const node = startNode();
     node.core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
@@ -25,7 +28,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(node.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('a peer that still claims to lead is asked again at the next heartbeat', () => {
+  test('the request is repeated at the next heartbeat if that peer still claims to be the leader', () => {
     const node = changedLeader();
     fetches(node);
     node.core.receivedPeer(B, leaderOf(B, 5), 3);
@@ -33,7 +36,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a reply with a higher term also completes the fetch, so that the peer can be fetched again', () => {
+  test('a reply with a higher term still completes the request, so the node can query that peer again later', () => {
     const node = changedLeader();
     node.core.receivedPeer(B, leaderOf(B, 9), 3);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
@@ -44,7 +47,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('any failure records the peer as FOLLOWER and ends the fetching', () => {
+  test('a failed request makes the node record that peer as FOLLOWER and stop querying it', () => {
     const node = changedLeader();
     fetches(node);
     const error = thrownBy(() => node.core.peers.makeLeader(leaderOf('x:1', 1)));

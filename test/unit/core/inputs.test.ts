@@ -13,7 +13,7 @@ import { A, B, C, CoreNode, H, IN_USE, L, LEASE, peer, TIMING } from '../../supp
 import { ack, beat, candidate, requests, startNode, thrownBy, winner } from '../../support/core/helpers.js';
 
 describe('input handling', () => {
-  test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects the time %s', (now) => {
+  test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects an invalid current time (%s)', (now) => {
     expect(thrownBy(() => startNode().core.tick(now)).code).toBe('INTERNAL');
   });
 
@@ -73,7 +73,7 @@ describe('input handling', () => {
     expect(startNode().core.getPeer(1, 7)).toMatchObject({ id: 7, empty: false });
   });
 
-  test('an input that needs no reply does not queue a pending save again', () => {
+  test('a pending save is not queued a second time by an input that needs no reply', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), L);
     expect(node.core.takeOutputs()).toMatchObject([{ type: 'save' }]);
@@ -106,7 +106,7 @@ describe('RaftCore', () => {
     expect(thrownBy(() => alone.core.resign(2)).message).toContain('no other voter');
   });
 
-  test('omits the learner field from replies if its store is intact', () => {
+  test("omits the `learner` field from its replies if the node's store is intact", () => {
     expect('learner' in startNode().core.getPeer(0, 7)).toBe(false);
   });
 
@@ -120,7 +120,7 @@ describe('RaftCore', () => {
     expect(thrownBy(() => startNode({ rules: 'nacos', registry: {} })).code).toBe('BAD_OPTION');
   });
 
-  test('requires nacosDatums under the Nacos rules, and rejects it otherwise', () => {
+  test('requires the `nacosDatums` option under the Nacos rules, and rejects that option under the raftbeat rules', () => {
     const nacosDatums = (host: NacosHost): NacosDatums => new NacosDatums(host);
     const start = (rules: RulesName, options: Partial<RaftCoreOptions>): RaftCore =>
       new RaftCore({

@@ -20,15 +20,15 @@ import {
 } from '../../support/core/cluster.js';
 import { ack, candidate, leaderOf, requests, startNode, winner } from '../../support/core/helpers.js';
 
-describe('lease', () => {
-  test('lasts for the election timeout, reduced for clock drift, from when the heartbeat was sent', () => {
+describe('leases', () => {
+  test('a lease starts when the heartbeat is sent, and lasts for the election timeout minus a margin for clock drift', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
     expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
     expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 
-  test('reports its remaining time, which does not grow if the clock goes backwards', () => {
+  test('the remaining time of a lease does not grow if the clock goes backwards', () => {
     const node = winner(2 * L);
     expect(node.core.leaseLeftMs(2 * L)).toBe(0);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
@@ -38,7 +38,7 @@ describe('lease', () => {
     expect(node.core.leaseLeftMs(2 * L + 300)).toBe(0);
   });
 
-  test('is measured from the latest heartbeat that a quorum acknowledged', () => {
+  test('a lease is measured from the latest heartbeat that a quorum acknowledged', () => {
     const node = winner(2 * L, [A, B, C, D, E]);
     node.core.tick(2 * L + H);
     node.core.tick(2 * L + 2 * H);
@@ -50,7 +50,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('heartbeats carry a send time that includes wall-clock jumps, even jumps from before the election', () => {
+  test('the send time in a heartbeat includes wall-clock jumps, even jumps from before the election', () => {
     const node = startNode();
     node.core.wallClockGained(70);
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
@@ -60,7 +60,7 @@ describe('lease', () => {
     expect(requests(node)).toMatchObject([{ type: 'beat', sentAt: 2 * L + 70 }]);
   });
 
-  test('is not shortened by a late acknowledgement of an earlier heartbeat', () => {
+  test('a late acknowledgement of an earlier heartbeat does not shorten the lease', () => {
     const node = winner(2 * L);
     node.core.tick(2 * L + H);
     node.core.receivedBeatReply(B, ack(2 * L + H), 2 * L + H);
@@ -68,7 +68,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
   });
 
-  test('ignores acknowledgements with another term, or a future or missing sentAt', () => {
+  test('an acknowledgement is ignored if it has another term, or if its `sentAt` is missing or in the future', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, { ...ack(2 * L, 5), term: 6 }, 2 * L);
     node.core.receivedBeatReply(B, ack(2 * L + 50), 2 * L);
@@ -78,7 +78,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L)).toBe(true);
   });
 
-  test('ignores acknowledgements from an earlier leadership', () => {
+  test('acknowledgements from an earlier leadership are ignored', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.receivedPeer(C, peer(C, { term: 8 }), 2 * L + 1);
@@ -91,7 +91,7 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + 3)).toBe(false);
   });
 
-  test('does not combine acknowledgements from an earlier term and the current term into a quorum', () => {
+  test('acknowledgements from an earlier term do not count toward a quorum in the current term', () => {
     const node = winner(2 * L, [A, B, C, D, E]);
     for (const ip of [B, C]) node.core.receivedBeatReply(ip, ack(2 * L), 2 * L);
     expect(node.core.isLeader(2 * L)).toBe(true);
@@ -106,13 +106,13 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + 3)).toBe(false);
   });
 
-  test('ignores acknowledgements from observers', () => {
+  test('acknowledgements from observers are ignored', () => {
     const node = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
     node.core.receivedBeatReply(D, ack(2 * L), 2 * L);
     expect(node.core.isLeader(2 * L)).toBe(false);
   });
 
-  test('ignores acknowledgements and disconnects from before a peer joined', () => {
+  test("a peer's acknowledgements and disconnects are ignored if they happened before it became a member", () => {
     const lease = new Lease(resolveTiming(TIMING));
     lease.begin(0, [B], [B], 1);
     lease.acknowledged(C, 5, 5);
@@ -123,7 +123,7 @@ describe('lease', () => {
     expect(lease.tryAcquire(10)).toBe(true);
   });
 
-  test('stays expired for the rest of the term, and the leader steps down on its next input', () => {
+  test('an expired lease cannot be regained in the same term, so the leader steps down on its next input', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     expect(node.core.isLeader(3 * L)).toBe(false);
@@ -135,14 +135,14 @@ describe('lease', () => {
     expect(node.core.isLeader(2 * L + 1)).toBe(false);
   });
 
-  test('can still be gained after an early call to isLeader returned false', () => {
+  test('calling isLeader before the first acknowledgement does not prevent the leader from gaining a lease', () => {
     const node = winner(2 * L);
     expect(node.core.isLeader(2 * L + 1)).toBe(false);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 2);
     expect(node.core.isLeader(2 * L + 2)).toBe(true);
   });
 
-  test('is not renewed after expiry by a queued acknowledgement or by any other input', () => {
+  test('an expired lease is not renewed by a queued acknowledgement or by any other input', () => {
     const inputs: ((node: CoreNode, now: number) => unknown)[] = [
       ({ core }, now) => core.receivedBeatReply(B, ack(now - 1), now),
       ({ core }, now) => core.tick(now),
@@ -184,14 +184,14 @@ describe('lease', () => {
     expect(node.core.nextDeadline()).toBe(2 * L + LEASE);
   });
 
-  test('a forward jump of the wall clock brings nextDeadline forward', () => {
+  test('a forward jump of the wall clock makes nextDeadline earlier', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.wallClockGained(LEASE - H / 2);
     expect(node.core.nextDeadline()).toBeCloseTo(2 * L + H / 2, 9);
   });
 
-  test('an acknowledgement older than the lease duration grants no lease', () => {
+  test('an acknowledgement that is older than the lease duration grants no lease', () => {
     const late = winner(2 * L);
     late.core.receivedBeatReply(B, ack(2 * L), 2 * L + LEASE);
     expect(late.events).toEqual(['leaderElectFinished 6']);
@@ -233,7 +233,7 @@ describe('lease', () => {
     expect(renewed.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('every member gets periodic heartbeats with the election timeout and send time', () => {
+  test('the leader sends every member periodic heartbeats that carry the election timeout and the send time', () => {
     const node = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
     node.core.takeOutputs();
     node.core.tick(2 * L + H - 0.1);
@@ -282,12 +282,12 @@ describe('promisedForMs', () => {
     expect(refusedFor(C, 11)).toBe(0);
   });
 
-  test('a promise to a leader blocks neither a vote for that leader nor a vote in a leadership transfer', () => {
+  test("a follower's promise to its leader still allows a vote for that leader, or a vote in a leadership transfer", () => {
     expect(refusedFor(B, 9)).toBe(0);
     expect(refusedFor(C, 9, true)).toBe(0);
   });
 
-  test('a valid lease blocks every candidate', () => {
+  test('a leader with a valid lease withholds its vote from every candidate', () => {
     const { core } = winner(2 * L);
     core.state.promise.holder = B;
     expect(promisedForMs(core, B, false)).toBe(0);

@@ -32,20 +32,20 @@ describe('another spelling of a node id', () => {
     expect(core.resign(2 * L, upper(C))).toBe(C);
   });
 
-  test("in a disconnect notification still releases the follower's promise to that leader", () => {
+  test("is recognized in a disconnect notification, which releases the follower's promise to that leader", () => {
     const { core } = startNode({ releaseOnDisconnect: true });
     core.receivedBeat(beat(B, 5), 2 * L);
     core.disconnected(upper(B), 2 * L);
     expect(core.peers.leader).toBeNull();
   });
 
-  test('in a stored vote still identifies the same candidate', () => {
+  test('is recognized as the same candidate in a stored vote', () => {
     const { core } = startNode({}, { ...IN_USE, term: 5, voteFor: upper(B) });
     const granted = [C, B].map((ip) => core.receivedVote({ peer: candidate(ip, 5) }, 2 * L).granted);
     expect(granted).toEqual([false, true]);
   });
 
-  test('identifies the observer to promote', () => {
+  test('is accepted in a request to promote an observer', () => {
     const fixture = new RegistryFixture({ members: [A, B, C] });
     const { core } = fixture.node;
     fixture.lead();

@@ -18,7 +18,7 @@ describe('observers', () => {
     expect(cluster.sent.some(({ from }) => from === D)).toBe(false);
   });
 
-  test('neither grant nor receive votes', () => {
+  test('cannot vote, and cannot be voted for', () => {
     const cluster = new CoreCluster(members);
     cluster.run(L);
     expect(cluster.core(D).receivedVote({ peer: candidate(A, 9) }, L)).toMatchObject({

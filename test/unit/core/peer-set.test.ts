@@ -17,7 +17,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('changePeers preserves remaining members and forgets a removed leader', () => {
+  test('changePeers keeps the state of the remaining members, and forgets the leader if it was removed', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const lost: string[] = [];
     peers.on('leaderLost', ({ leader }) => lost.push(leader.ip));
@@ -62,7 +62,7 @@ describe('RaftPeerSet', () => {
     ['members[2].ip', { members: [A, B, ''] }],
     ['members', { members: B }],
     ['rules', { members: [A], rules: 'raft' }],
-  ])('names the invalid option: %s', (name, options) => {
+  ])('names an invalid option in its error (case: %s)', (name, options) => {
     const { message } = thrownBy(() => new RaftPeerSet({ local: A, ...options } as never));
     expect(message.split(': ')[0]).toBe(name);
   });
@@ -123,7 +123,7 @@ describe('RaftPeerSet', () => {
     ]);
   });
 
-  test('members are fixed once the core has started', () => {
+  test('the members cannot be changed after the core has started', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     const core = new RaftCore({ peers, random: () => 0 });
     peers.changePeers([A, B, C]);
@@ -132,7 +132,7 @@ describe('RaftPeerSet', () => {
     expect(peers.ips).toEqual([A, B, C]);
   });
 
-  test('a member that is removed and added again starts with fresh state, and can be fetched again', () => {
+  test('a member that is removed and added again starts with fresh state, and its state can be fetched again', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.makeLeader(leaderOf(B, 1));
     peers.makeLeader(leaderOf(C, 2));
@@ -145,7 +145,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([C, B].map((from) => ({ type: 'fetchPeer', from })));
   });
 
-  test("records a voter's state and later updates in the same term", () => {
+  test('records the state in a vote reply, and applies later updates from the same term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.campaign();
     peers.decideLeader(peer(B, { term: 1, voteFor: A, leaderDueMs: 7 }));
@@ -154,7 +154,7 @@ describe('RaftPeerSet', () => {
     expect(peers.get(B)).toMatchObject({ leaderDueMs: 3 });
   });
 
-  test('update ignores the local node and names an unknown peer in its error', () => {
+  test('update() ignores the local node, and throws an error that names an unknown peer', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(peers.update(peer(A, { term: 9, state: 'LEADER' }))).toMatchObject({ term: 0, state: 'FOLLOWER' });
     expect(thrownBy(() => peers.update(peer('x:1', { term: 9 })))).toMatchObject({
@@ -163,7 +163,7 @@ describe('RaftPeerSet', () => {
     });
   });
 
-  test('a membership change does not duplicate a fetch from a former leader', () => {
+  test("a membership change does not cause a second request for a former leader's state", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     for (const leader of [leaderOf(B, 1), leaderOf(C, 2)]) peers.makeLeader(leader);
     peers.changePeers([A, B, C, 'd:1']);
@@ -220,7 +220,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('emits stateChange with both roles and the term, only on a change', () => {
+  test('emits stateChange only when the role changes, with the old role, the new role and the term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     const seen: unknown[] = [];
     peers.on('stateChange', ({ from, to, term }) => seen.push([from, to, term]));
@@ -244,7 +244,7 @@ describe('RaftPeerSet', () => {
     expect(peers.allPeers().map(({ voteFor }) => voteFor)).toEqual([null, null, null]);
   });
 
-  test('a node that is no longer a member still updates the state of its current leader, and fetches the state of the former leader', () => {
+  test('a node that is no longer a member still tracks the state of its current and former leaders', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     peers.makeLeader(leaderOf(B, 1));
     peers.changePeers([B, C]);
@@ -298,7 +298,7 @@ describe('RaftPeerSet', () => {
     expect(peers.local().equals(peer(B))).toBe(false);
   });
 
-  test("noteLeaderTerm updates the leader's term, and until the next heartbeat also the term that get() reports for that peer", () => {
+  test('noteLeaderTerm always updates `leader.term`, but updates the term that get() reports only until the next heartbeat', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     expect([peers.noteLeaderTerm(5), peers.freshLeader]).toEqual([false, null]);
     peers.makeLeader(leaderOf(B, 1));
@@ -312,7 +312,7 @@ describe('RaftPeerSet', () => {
     expect([peers.leader?.term, peers.get(B)?.term]).toEqual([8, 6]);
   });
 
-  test('noteLeaderTerm and freshLeader do not apply to a local leader', () => {
+  test('noteLeaderTerm changes nothing and freshLeader is null if the local node is the leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A], rules: 'nacos' });
     peers.campaign();
     peers.decideLeader(peers.self);
@@ -326,7 +326,7 @@ describe('RaftPeerSet', () => {
     expect(peers.leader).toBe(peers.self);
   });
 
-  test("a member's timer values come from the `freshDues` option, or default to 0, until the member reports them", () => {
+  test('until a member reports its timer values, they come from the `freshDues` option or default to 0', () => {
     expect(new RaftPeerSet({ local: A, members: [A, B] }).get(B)).toMatchObject({
       leaderDueMs: 0,
       heartbeatDueMs: 0,

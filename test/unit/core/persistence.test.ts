@@ -20,7 +20,7 @@ describe('saving before sending', () => {
     expect(outputs[0]).toMatchObject({ state: { term: 6, voteFor: A } });
   });
 
-  test("a candidate's own vote counts only once its save is confirmed", () => {
+  test("a candidate's own vote does not count until the vote has been saved", () => {
     const { core, self } = startNode();
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     core.receivedVoteReply(B, { ...peer(B, { term: 6, voteFor: A }), granted: true }, 2);
@@ -45,7 +45,7 @@ describe('saving before sending', () => {
   });
 });
 
-describe('a reply while a save is pending', () => {
+describe('while a save is pending,', () => {
   const vote = { peer: candidate(B, 6) };
 
   test.each<[string, (core: RaftCore) => unknown]>([
@@ -55,7 +55,7 @@ describe('a reply while a save is pending', () => {
     ['a rejected heartbeat', (core) => thrownBy(() => core.receivedBeat(beat(C, 5), L))],
     ['a rejected transfer', (core) => thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
     ['a getPeer request', (core) => core.getPeer(L)],
-  ])('waits for an extra save if it answers %s', (_what, reply) => {
+  ])('the reply to %s waits for an extra save', (_what, reply) => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [save] = core.takeOutputs();
@@ -64,7 +64,7 @@ describe('a reply while a save is pending', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('waits for an extra save even if it answers a routine heartbeat', () => {
+  test('even the reply to a routine heartbeat waits for an extra save', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
     const [save] = core.takeOutputs();
@@ -73,7 +73,7 @@ describe('a reply while a save is pending', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('is no longer delayed once all saves are confirmed', () => {
+  test('replies are delayed only until all saves are confirmed', () => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [first] = core.takeOutputs() as readonly SaveOutput[];

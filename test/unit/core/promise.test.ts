@@ -53,13 +53,13 @@ describe('promises to withhold votes', () => {
     }
   });
 
-  test('granting a vote makes no promise', () => {
+  test('granting a vote does not create a promise', () => {
     const { core } = startNode();
     expect(core.receivedVote({ peer: candidate(B, 6) }, L).granted).toBe(true);
     expect(core.receivedVote({ peer: candidate(C, 7) }, L).granted).toBe(true);
   });
 
-  test('a rejected heartbeat makes no promise', () => {
+  test('a rejected heartbeat does not create a promise', () => {
     const { core } = startNode();
     thrownBy(() => core.receivedBeat(beat(B, 4), L));
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
@@ -90,7 +90,7 @@ describe('promises to withhold votes', () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('a promise survives adopting a term, losing the leader and stepping down', () => {
+  test('a promise stays in force when the node adopts a term, loses its leader or steps down', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedPeer(C, peer(C, { term: 9 }), 2 * L + 1);
@@ -109,7 +109,7 @@ describe('promises to withhold votes', () => {
     expect(leader.core.receivedVote({ peer: candidate(C, 10) }, 3 * L - 1).granted).toBe(false);
   });
 
-  test('a promise survives winning an election and resigning', () => {
+  test('a promise stays in force when the node wins an election and then resigns', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L + 1);
@@ -152,7 +152,7 @@ describe('promises to withhold votes', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
-  test('the duration of the longest promise is saved before the heartbeat that caused it is acknowledged', () => {
+  test('a follower saves the duration of its longest promise before it acknowledges the heartbeat that asks for that promise', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([
@@ -196,7 +196,7 @@ describe('the start-up wait', () => {
     ).toMatchObject({ granted: false, promiseMs: 1 });
   });
 
-  test('a restarted node waits for the duration of the longest promise to withhold votes that it ever made', () => {
+  test("after a restart, the wait is as long as the node's longest promise to withhold votes", () => {
     const node = startNode({}, { term: 5, voteFor: null, promisedMs: 3 * L });
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L - 1).granted).toBe(false);
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);

@@ -28,7 +28,7 @@ function coreErrors(texts: readonly string[]): readonly (readonly string[])[] {
   );
 }
 
-/** Code that the core must not contain, and that the compiler rejects there. */
+/** Examples of impure code, which the compiler must reject in src/core. */
 const IMPURE = [
   'setTimeout(() => {}, 1);',
   'setInterval(() => {}, 1);',
@@ -82,7 +82,7 @@ describe('purity', () => {
     expect(run()).toEqual(run());
   });
 
-  test('the core and the node bundle for a browser, without Node modules', async () => {
+  test('the core and the node can be bundled for a browser without any Node modules', async () => {
     const result = await build({
       stdin: { contents: "export * from './index.ts';", resolveDir: source },
       bundle: true,

@@ -18,7 +18,7 @@ import {
 } from '../../support/core/cluster.js';
 import { beat, requests, startNode } from '../../support/core/helpers.js';
 
-describe('ranked timeouts', () => {
+describe('election timeouts ordered by rank', () => {
   const voters = [A, B, C, D, E].map((ip) => ({ ip, priority: 1 }));
   const order = (lastLeader: string | null, term: number, of = voters) =>
     [...of]
@@ -80,7 +80,7 @@ describe('ranked timeouts', () => {
     expect([placeWith(9, 1), placeWith(1, 9)]).toEqual([0, 2]);
   });
 
-  test('retries back off exponentially, up to half the election timeout, from the third election until a leader is known', () => {
+  test('the retry delay grows exponentially to at most half the election timeout, and is reset when a leader is known', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming({ ...TIMING, randomMs: 150 }), () => 1);
     const lasts = Array.from({ length: 8 }, () => timeouts.retryAfter(0));
@@ -94,7 +94,7 @@ describe('ranked timeouts', () => {
     for (const { ip } of voters) expect(firsts.filter((first) => first === ip).length).toBeGreaterThan(20);
   });
 
-  test('higher priorities rank first, and priority 0 is unranked', () => {
+  test('nodes with a higher priority rank first, and a node with priority 0 takes up no rank', () => {
     const ranked = [
       { ip: A, priority: 1 },
       { ip: B, priority: 3 },

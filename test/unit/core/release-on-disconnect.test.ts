@@ -35,8 +35,8 @@ function disconnect(cluster: CoreCluster, ip: string, from: string): void {
   cluster.runOutputs(ip);
 }
 
-describe('with releaseOnDisconnect, a disconnect on a follower', () => {
-  test('causes failover within a few round trips if every follower sees it', () => {
+describe('with releaseOnDisconnect, a disconnect that a follower detects', () => {
+  test('causes a failover within a few round trips if the other followers detect it too', () => {
     const { cluster, leader, followers } = led();
     cluster.kill(leader);
     for (const ip of followers) disconnect(cluster, ip, leader);
@@ -52,7 +52,7 @@ describe('with releaseOnDisconnect, a disconnect on a follower', () => {
     expect(node.leader).toBeNull();
   });
 
-  test("releases only that follower's promise, so the term does not rise", () => {
+  test("ends only that follower's promise to withhold votes, so the term does not rise", () => {
     const { cluster, leader, followers } = led();
     const [first, second] = followers;
     const { term } = cluster.node(second).self;
@@ -65,7 +65,7 @@ describe('with releaseOnDisconnect, a disconnect on a follower', () => {
     expect(cluster.runUntil(() => cluster.leaders.length === 1)).toBeLessThan(L);
   });
 
-  test('does not depose a live leader if only one follower sees it', () => {
+  test('does not depose a live leader if the other followers stay connected', () => {
     const { cluster, leader, followers } = led();
     disconnect(cluster, followers[0], leader);
     disconnect(cluster, leader, followers[0]);
@@ -74,7 +74,7 @@ describe('with releaseOnDisconnect, a disconnect on a follower', () => {
     expect(cluster.node(followers[0]).leader).toBe(leader);
   });
 
-  test('is ignored unless it concerns the leader', () => {
+  test('is ignored unless the lost connection is to the leader', () => {
     const { cluster, followers } = led();
     const [first, second] = followers;
     const { core } = cluster.node(first);
@@ -84,7 +84,7 @@ describe('with releaseOnDisconnect, a disconnect on a follower', () => {
     expect(cluster.node(first).leader).not.toBeNull();
   });
 
-  test('changes nothing when the option is turned off', () => {
+  test('has no effect if the option is set to false', () => {
     const { cluster, leader, followers } = led({});
     for (const ip of followers) {
       const due = cluster.core(ip).nextDeadline();
@@ -112,7 +112,7 @@ describe('with releaseOnDisconnect, a disconnect on a follower', () => {
     },
   );
 
-  test('starts campaigns in rank order', () => {
+  test('makes the followers campaign in rank order', () => {
     const { cluster, leader, followers } = led();
     const dues = followers.map((ip) => {
       disconnect(cluster, ip, leader);
@@ -128,7 +128,7 @@ describe('with releaseOnDisconnect, a disconnect on a follower', () => {
 });
 
 describe('a leader that loses the connection to a follower', () => {
-  test('steps down immediately if its lease loses its quorum', () => {
+  test('steps down immediately if the remaining acknowledgements no longer form a quorum', () => {
     const { cluster, leader, followers } = led();
     disconnect(cluster, leader, followers[0]);
     expect(cluster.leaders).toEqual([leader]);
@@ -214,7 +214,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(fixture.outcome(id)).toBe('read null');
   });
 
-  test('that arrives during a heartbeat round waits for the next round, which serves all such reads', () => {
+  test('shares the next heartbeat round with all other reads that arrive during the current round', () => {
     const fixture = leading();
     fixture.clearSent();
     const first = fixture.read('k');
@@ -229,7 +229,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(later.map((id) => fixture.outcome(id))).toEqual(['read null', 'read null']);
   });
 
-  test('waits for the next heartbeat if the previous heartbeat was sent and acknowledged at the very time of the read', () => {
+  test('is not confirmed by a heartbeat sent at the same instant as the read, and waits for the next heartbeat', () => {
     const fixture = leading();
     fixture.read('k');
     fixture.ack(B);
@@ -258,15 +258,18 @@ describe('a linearizable read with releaseOnDisconnect', () => {
         return 77;
       },
     ],
-  ])('waits for a quorum to confirm leadership, and so does %s', (_what, outcome, ask) => {
-    const fixture = leading();
-    const before = newest(fixture);
-    const id = ask(fixture);
-    fixture.ack(B, undefined, { sentAt: before });
-    expect(fixture.outcome(id)).toBe('open');
-    fixture.ack(B);
-    expect(fixture.outcome(id)).toBe(outcome);
-  });
+  ])(
+    'waits for a quorum to confirm leadership, as does a call that changes nothing (call: %s)',
+    (_what, outcome, ask) => {
+      const fixture = leading();
+      const before = newest(fixture);
+      const id = ask(fixture);
+      fixture.ack(B, undefined, { sentAt: before });
+      expect(fixture.outcome(id)).toBe('open');
+      fixture.ack(B);
+      expect(fixture.outcome(id)).toBe(outcome);
+    },
+  );
 
   test('completes immediately on a sole voter', () => {
     const fixture = new RegistryFixture({

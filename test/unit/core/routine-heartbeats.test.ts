@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { A, B, C, H, L, peer } from '../../support/core/cluster.js';
 import { ack, beat, leaderOf, save, startNode, thrownBy, winner } from '../../support/core/helpers.js';
 
-/** Returns a follower of B in term 5, with no pending outputs. */
+/** Returns a follower of node B in term 5, with no pending outputs. */
 function following() {
   const node = startNode();
   node.core.receivedBeat(beat(B, 5), 2 * L);
@@ -48,7 +48,7 @@ test('a heartbeat triggers a save if it raises the stored `promisedMs`', () => {
   expect(core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 3 * L } }]);
 });
 
-test('a routine heartbeat fetches the state of other peers that are recorded as LEADER', () => {
+test('a routine heartbeat makes the follower fetch the state of any other peer that it has recorded as LEADER', () => {
   const { core } = following();
   core.peers.update(leaderOf(C, 5));
   core.receivedBeat(beat(B, 5), 2.5 * L);
@@ -67,14 +67,14 @@ test('a follower rejects a heartbeat from a non-leader, an older term or a confl
   expect(core.nextDeadline()).toBe(3 * L);
 });
 
-test('a higher term from the same leader is a leader change', () => {
+test('a heartbeat from the same leader with a higher term counts as a leader change', () => {
   const { core } = following();
   core.receivedBeat(beat(B, 6), 2.5 * L);
   expect(core.takeOutputs()).toMatchObject([{ type: 'save', state: { term: 6, voteFor: B } }]);
   expect(core.peers.leader).toMatchObject({ ip: B, term: 6 });
 });
 
-test('a follower records its vote on the first heartbeat from a leader that was set through makeLeader', () => {
+test('if the leader was set through makeLeader, its first heartbeat still makes the follower record a vote for it', () => {
   const { core } = startNode();
   core.peers.makeLeader(leaderOf(B, 5));
   expect(core.receivedBeat(beat(B, 5), 2 * L)).toMatchObject({ voteFor: B });

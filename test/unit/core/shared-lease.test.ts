@@ -25,7 +25,7 @@ function elected(acknowledgedBy: readonly string[] = [B, C]) {
   return { core, shared, quorumAt };
 }
 
-test('extendLease gives the same lease as delivering every acknowledgement on arrival', () => {
+test('extendLease results in the same lease as if the core had received each acknowledgement directly', () => {
   const reply = fc.record({
     from: fc.constantFrom(B, C, D, OBSERVER),
     afterMs: fc.nat(L / 4),
@@ -64,7 +64,7 @@ test.each([
   },
 );
 
-test('extendLease does not revive a lease that was seen to expire', () => {
+test('extendLease does not revive a lease after isLeader has reported it as expired', () => {
   const { core, shared, quorumAt } = elected();
   quorumAt(ELECTED + L / 2);
   expect(core.isLeader(ELECTED + L)).toBe(false);

@@ -10,14 +10,14 @@ describe('a node that sees a higher term', () => {
     expect(self.term).toBe(9);
   });
 
-  test('adopts the term of a granted vote', () => {
+  test('adopts the term of a vote request that it grants', () => {
     const { core, self } = startNode();
     core.receivedVote({ peer: candidate(B, 9) }, L);
     expect(self.term).toBe(9);
   });
 
   test.each(['vote', 'beat', 'peer'] as const)(
-    'steps down as the leader if the term is in the reply to a %s request',
+    'steps down as the leader when that term arrives in the reply to a %s request',
     (kind) => {
       const cluster = new CoreCluster([A, B, C]);
       const leader = cluster.node(cluster.elect());

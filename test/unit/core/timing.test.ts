@@ -72,7 +72,7 @@ describe('timing', () => {
     ['staggerMs', -1, 'at least 0'],
     ['clockDrift', -0.01, 'at least 0'],
     ['clockDrift', 0.5, 'at most 0.499'],
-  ])('rejects %s = %j, which must be %s', (name, value, rule) => {
+  ])('rejects %s = %j, because the value must be %s', (name, value, rule) => {
     const { code, message } = thrownBy(() => resolveTiming({ [name]: value }));
     expect(code).toBe('BAD_OPTION');
     expect(message).toMatch(new RegExp(`^${name}: expected`));

@@ -82,7 +82,7 @@ describe('transfer and resign', () => {
       [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }],
       () => undefined,
     ],
-  ] as const)('rejects a transfer to %s and remains the leader', (_name, members, target) => {
+  ] as const)('the leader rejects a transfer to %s and keeps its leadership', (_name, members, target) => {
     const { cluster, leader, core } = ledCluster(members);
     expect(thrownBy(() => core.resign(cluster.now, target(leader))).code).toBe('BAD_TARGET');
     expect(core.isLeader(cluster.now)).toBe(true);
@@ -94,7 +94,7 @@ describe('transfer and resign', () => {
     expect(thrownBy(() => cluster.core(others[0] as string).resign(cluster.now)).code).toBe('NOT_LEADER');
   });
 
-  test('the target skips the pre-vote and ignores both its promise to the leader and its startup wait, but only for one election', () => {
+  test('the target campaigns immediately despite its promise and its startup wait, and skips the pre-vote for that election only', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 1);
     node.core.takeOutputs();
@@ -117,7 +117,7 @@ describe('transfer and resign', () => {
     expect(later[0]).not.toHaveProperty('transfer');
   });
 
-  test("only the first election's vote requests carry the transfer flag", () => {
+  test('the target sets the transfer flag on its vote requests only in its first election', () => {
     const { cluster, leader, core, others } = ledCluster();
     cluster.drops = (from, _to, request) => from === others[0] && request.type === 'vote';
     core.resign(cluster.now, others[0]);
@@ -160,7 +160,7 @@ describe('transfer and resign', () => {
         node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
       },
     ],
-  ])('rejects a transfer %s', (_name, order) => {
+  ])('a node rejects a transfer request %s', (_name, order) => {
     const node = startNode();
     expect(thrownBy(() => order(node)).code).toBe('REFUSED_TRANSFER');
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 5 });
@@ -169,7 +169,7 @@ describe('transfer and resign', () => {
   test.each([
     ['an observer', [{ ip: A, observer: true }, B, C]],
     ['a peer of priority 0', [{ ip: A, priority: 0 }, B, C]],
-  ])('%s rejects a transfer', (_name, members) => {
+  ])('%s rejects an incoming transfer', (_name, members) => {
     const node = startNode({}, { ...IN_USE, term: 5 }, members);
     expect(thrownBy(() => node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1)).code).toBe(
       'REFUSED_TRANSFER',
@@ -177,7 +177,7 @@ describe('transfer and resign', () => {
     expect(node.self.state).toBe('FOLLOWER');
   });
 
-  test('a leader rejects a transfer', () => {
+  test('a leader rejects an incoming transfer', () => {
     const node = winner(2 * L);
     expect(thrownBy(() => node.core.receivedTransfer({ peer: leaderOf(A, 6) }, 2 * L)).code).toBe(
       'DUPLICATE_PEER',

@@ -84,7 +84,7 @@ describe('pre-vote', () => {
     expect(node.core.takeOutputs()).toEqual([]);
   });
 
-  test("is denied if the proposed term is not higher or the candidate's data is older", () => {
+  test("is denied if the proposed term is not higher than the voter's term, or if the candidate's data is older", () => {
     const node = startNode({ revision: { term: 3, seq: 7 } });
     const ask = (term: number, revision: { term: number; seq: number }) =>
       node.core.receivedVote({ peer: candidate(B, term), preVote: true, round: 1, revision }, L).granted;
@@ -115,7 +115,7 @@ describe('voting', () => {
     );
   });
 
-  test("a request that the voter denies because of its promise to a leader does not raise the voter's term", () => {
+  test('a voter keeps its term when it denies a vote because of its promise to a leader', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 2 * L);
     node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1);
@@ -153,7 +153,7 @@ describe('voting', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true, peer: { term: 6 } }]);
   });
 
-  test("a node that is denied because of a voter's promise retries when that promise expires, if that is before the regular retry", () => {
+  test('if a voter denies a pre-vote because of a promise that expires soon, the node retries as soon as that promise expires', () => {
     const node = startNode();
     const now = L + 3 * TIMING.staggerMs;
     node.core.tick(now);
@@ -192,7 +192,7 @@ describe('voting', () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('a candidate that lost keeps its term until a quorum would elect it', () => {
+  test('a candidate that lost an election does not raise its term again until it wins a pre-vote', () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.drops = (_from, _to, request) => request.type === 'vote' && request.preVote !== true;
     cluster.run(L + 3 * TIMING.staggerMs);

@@ -159,8 +159,8 @@ export class ScenarioCluster {
   }
 
   /**
-   * Delivers a request. The callback `then` receives the reply after the receiver has saved the state behind
-   * that reply.
+   * Delivers a request. The callback `then` gets the reply after the receiving node has saved the state that
+   * the reply depends on.
    */
   deliverTo(
     process: Process,
@@ -232,7 +232,7 @@ export class ScenarioCluster {
 
   #checkLeaders(): void {
     for (const process of this.processes.values()) {
-      // A paused process cannot act as the leader, so it is checked only after it resumes.
+      // A paused process cannot act as the leader, so this check skips it until it resumes.
       if (process.isStalled) continue;
       const leads = process.core.isLeader(process.now);
       if (leads === process.leads) continue;

@@ -213,7 +213,7 @@ function inFlight(cluster: ScenarioCluster, words: readonly string[]): readonly 
   return words.includes('newest') ? found.slice(-1) : found;
 }
 
-/** The next message that the `hold` command has not delayed. */
+/** Returns the next message that the `hold` command has not delayed. */
 function arriving(cluster: ScenarioCluster): Mail | undefined {
   return cluster.mail.find((mail) => Number.isFinite(mail.at));
 }

@@ -1,6 +1,6 @@
 type Part = 'sent' | 'heard' | 'answered';
 
-/** Counts of one leader's routine heartbeats in one term. */
+/** Counts the routine heartbeats that one leader sends in one term. */
 interface Steady {
   readonly from: string;
   readonly text: string;
@@ -38,7 +38,7 @@ export class Log {
     this.#isNotable = true;
   }
 
-  /** Runs `happen`, and keeps its lines together. */
+  /** Runs the callback `happen`, and treats the lines that it logs as one group. */
   group(happen: () => void): void {
     if (this.#isOpen) {
       happen();

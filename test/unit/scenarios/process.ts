@@ -19,7 +19,7 @@ export interface Setup {
   readonly strict: boolean;
   /** Per-node overrides of the election timeout. */
   readonly leaderTimeouts: ReadonlyMap<string, number>;
-  /** The limits of the registry; undefined if there is none. */
+  /** The limits of the registry, or undefined if the nodes have no registry. */
   readonly registry: RegistryLimits | undefined;
   /** Nodes that join later, and start without a member list. */
   readonly joiners: ReadonlySet<string>;
@@ -32,8 +32,9 @@ interface Step {
 }
 
 /**
- * Drives a node's core from one start to the next crash, and logs what it does. Each input is followed by its
- * outputs, its reply and its events, in that order. A stalled save blocks those steps and all later inputs.
+ * Drives a node's core from one start to the next crash, and logs what the core does. After each input, the
+ * process runs the outputs, then sends the reply, and then logs the events. A stalled save blocks these steps
+ * and all later inputs.
  */
 export class Process extends CoreWithDisk {
   /** A number that is unique to this process within the scenario. */
@@ -122,8 +123,7 @@ export class Process extends CoreWithDisk {
   }
 
   /**
-   * Runs the queued steps until a save blocks. If no save blocks, this method then handles the next queued
-   * message.
+   * Runs the queued steps, and then handles the next queued message. Stops early if a save blocks.
    */
   pump(): void {
     for (let step = this.#steps[0]; step !== undefined; step = this.#steps[0]) {

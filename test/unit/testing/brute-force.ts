@@ -37,7 +37,7 @@ function completes(left: readonly RegistryOperation[], state: Concrete, highest:
   });
 }
 
-/** The possible states after `op`. */
+/** Returns the states that the key can be in after `op`. */
 function effects(op: RegistryOperation, { value, top }: Concrete, highest: number): Concrete[] {
   const present = value === null ? 0 : top;
   const unknown = op.return === null;

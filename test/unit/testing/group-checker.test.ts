@@ -9,8 +9,20 @@ import type { RaftReply } from '../../../src/wire/replies.js';
 const RELAYED = { term: 5, voteFor: null, rejoinId: 1 };
 
 test.each([
-  ['accepts an unsaved term that a recovering node only relays', 'peer', RELAYED, null, []],
-  ['reports a relayed term in which no node campaigned', 'peer', { ...RELAYED, term: 6 }, null, ['L2']],
+  [
+    'allows a recovering node to report an unsaved term that it learned from a peer',
+    'peer',
+    RELAYED,
+    null,
+    [],
+  ],
+  [
+    'reports a violation if a recovering node relays a term in which no node campaigned',
+    'peer',
+    { ...RELAYED, term: 6 },
+    null,
+    ['L2'],
+  ],
   [
     'reports an unsaved term from a node that is not recovering',
     'peer',

@@ -28,7 +28,7 @@ function read(times: Times, value?: string, timestamp = 0): RegistryOperation {
 const first = publish([0, 1], 'a', 1);
 const second = publish([2, 3], 'b', 2);
 
-/** Creates a key whose timestamp no client has seen. */
+/** Operations that create a key without revealing its timestamp to any client. */
 const unseen = [publish([0, null], 'a'), publish([1, 2], 'x', 'CONFLICT', 0)];
 
 /** In each history, only the last operation is invalid. */
@@ -63,17 +63,17 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   'a skipped timestamp': [first, publish([2, 3], 'b', 3)],
   'a removal that returned true for an absent key': [first, remove([2, 3], true), remove([4, 5], true)],
   'a removal that returned false for a present key': [first, remove([2, 3], false)],
-  'a write that follows a timestamp which a CONFLICT ruled out': [
+  'a write whose previous timestamp was ruled out by a CONFLICT': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 5),
     publish([5, 6], 'b', 6),
   ],
-  'a write that follows the lowest possible timestamp, which a CONFLICT ruled out': [
+  'a write whose previous timestamp is the lowest possible one and was ruled out by a CONFLICT': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 1),
     publish([5, 6], 'b', 2),
   ],
-  'a read of an unknown write that follows a timestamp which a CONFLICT ruled out': [
+  'a read of an unknown write whose previous timestamp was ruled out by a CONFLICT': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 5),
     publish([5, null], 'y'),
@@ -90,7 +90,7 @@ describe('checkLinearizable', () => {
   });
 
   test.each(Object.entries(BROKEN))(
-    'accepts the history with %s once its last operation is removed',
+    'accepts a non-linearizable history (%s) after its last operation is removed',
     (_, history) => {
       expect(checkLinearizable(history.slice(0, -1))).toEqual({ ok: true });
     },
@@ -226,7 +226,7 @@ describe('the result of checkLinearizable', () => {
     expect(checkLinearizable(history)).toEqual(checkLinearizable(history));
   });
 
-  test('is unknown for keys that exhaust the budget', () => {
+  test('is unknown for a key whose check exhausts the search budget', () => {
     const history = randomHistory({ seed: 1, count: 100, keys: 2, clients: 4, unknown: 0 });
     expect(checkLinearizable(history, { budget: 3 })).toEqual({
       ok: 'unknown',
@@ -234,7 +234,7 @@ describe('the result of checkLinearizable', () => {
     });
   });
 
-  test('is false if one key fails, even when another exhausts the budget', () => {
+  test('is false if one key is not linearizable, even if another key exhausts the search budget', () => {
     const long = randomHistory({ seed: 1, count: 100, keys: 1, clients: 4, unknown: 0 });
     expect(checkLinearizable([...long, read([0, 1], 'x', 1)], { budget: 10 })).toMatchObject({
       ok: false,

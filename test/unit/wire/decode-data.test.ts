@@ -116,7 +116,7 @@ const SHAPES: readonly (readonly [string, Decode, object, string])[] = [
   ['a Nacos remove', decodeRequest, { type: 'nacosRemove', key: 'k', forwarded: false }, 'request'],
 ];
 
-/** Fields that may be absent: null counts as absent. */
+/** The fields that may be absent. A null value counts as absent. */
 const OPTIONAL = new Set([
   'request.writes[0].value',
   'request.writes[0].ifTimestamp',
@@ -144,7 +144,9 @@ const OPTIONAL = new Set([
   'request.source.voteFor',
 ]);
 
-/** The paths of all fields in `value`, except inside Nacos values, which may be any JSON. */
+/**
+ * Returns the paths of all fields in `value`. It skips the contents of Nacos values, which may be any JSON.
+ */
 function pathsIn(value: object): readonly string[] {
   return Object.entries(value).flatMap(([name, inner]) => {
     const own = Array.isArray(value) ? `[${name}]` : `.${name}`;
@@ -183,14 +185,14 @@ describe.each(SHAPES)('%s', (_name, decode, whole, root) => {
   });
 
   test.each(pathsIn(whole))(
-    'is rejected with an error that names %s if that field has the wrong type',
+    'is rejected if the field %s has the wrong type, and the error names that field',
     (path) => {
       for (const value of [Symbol('a'), () => 1])
         expect(objection(decode, changed({ ...whole }, path, set(value)))).toBe(named(path));
     },
   );
 
-  test.each(pathsIn(whole))('requires %s unless it is optional', (path) => {
+  test.each(pathsIn(whole))('is rejected without the field %s, unless that field is optional', (path) => {
     const without = changed(whole, path, (holder, key) => {
       delete holder[key];
     });
@@ -279,7 +281,7 @@ describe('message validation', () => {
     { revisions: ['0/2'], fits: false },
     { revisions: ['2/2', '1/3'], fits: false },
   ])(
-    'accepts batches only if they are consecutive and their terms do not decrease (term/seq of the batches that follow 1/1: $revisions)',
+    'accepts only consecutive batches whose terms never decrease (revisions after 1/1: $revisions)',
     ({ revisions, fits }) => {
       const batches = revisions.map((text) => {
         const [term, seq] = text.split('/').map(Number);
@@ -324,7 +326,7 @@ describe('a Nacos value', () => {
     [{ a: [new Map()] }],
     [{ a: Array(2) }],
     [{ a: 1n }],
-  ])('must be a JSON object, not %s', (value) => {
+  ])('is rejected unless it is an object of plain JSON values (value: %s)', (value) => {
     expect(objection(decodeRequest, publish(value))).toBe('BAD_REQUEST request.value');
   });
 

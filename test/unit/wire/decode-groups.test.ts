@@ -106,7 +106,7 @@ describe('a reply to a coalesced heartbeat', () => {
     }
   });
 
-  test('makes the decoder throw the reported error if it is an error reply', () => {
+  test('is thrown as an error if it is an error reply', () => {
     expect(objection(decodeBeatsReply, { code: 'UNSUPPORTED', message: 'no hosts here' })).toBe(
       'UNSUPPORTED no hosts here',
     );
@@ -114,7 +114,7 @@ describe('a reply to a coalesced heartbeat', () => {
 });
 
 describe('a batch of group requests', () => {
-  test('decodes vote, transfer and peer requests like a node does', () => {
+  test('may contain `vote`, `transfer` and `peer` requests, in the same format as for a single node', () => {
     const requests = [
       { group: 'a', request: { ...VOTE, preVote: true, round: 3 } },
       { group: 'b', request: { type: 'transfer', peer: peer('b:1') } },
@@ -124,7 +124,7 @@ describe('a batch of group requests', () => {
     expect(decodeRequest({ type: 'groups', requests })).toEqual({ type: 'groups', requests });
   });
 
-  test('rejects other request types', () => {
+  test('is rejected if it contains a request other than `vote`, `transfer` or `peer`', () => {
     for (const type of ['beat', 'beats', 'groups', 'state', 'writes', 'x', '', '__proto__'])
       expect(
         objection(decodeRequest, { type: 'groups', requests: [{ group: 'g', request: { ...VOTE, type } }] }),
@@ -146,7 +146,7 @@ describe('a batch of group requests', () => {
   });
 });
 
-test('a batch of replies must have one item per request, and decoding the batch does not validate the items', () => {
+test('decoding a batch of replies requires one item per request, but does not validate the items', () => {
   const decode = (raw: unknown): unknown => decodeGroupReplies(raw, 2);
   expect(decode({ replies: [1, { code: 'x' }] })).toEqual([1, { code: 'x' }]);
   for (const replies of [[], [1], [1, 2, 3], undefined, null, {}, 'ab'])

@@ -160,7 +160,7 @@ const OPTIONAL = new Set([
   'voteFor',
 ]);
 
-/** Sample values of each type, which fields of other types must reject. */
+/** Sample values of each type. A field must reject the samples of every type other than its own. */
 const OF_TYPE = {
   text: 'text',
   empty: '',
@@ -322,7 +322,7 @@ describe.each(CASES)('the field $path of $name', ({ decode, whole, code, root, p
   const field = FIELDS[name];
   if (field === undefined) throw new Error(`no rule for ${path}`);
 
-  test('is named in the error for a wrong type or an out-of-range value', () => {
+  test('is named in the error if its value has the wrong type or is out of range', () => {
     for (const value of wrong(field)) {
       const raw = changed(whole, path, (holder, key) => {
         holder[key] = value;
@@ -418,7 +418,7 @@ describe.each(SHAPES)('$name', ({ decode, whole, code, root }) => {
     expect(decode(whole)).not.toBe(whole);
   });
 
-  test('ignores prototype keys', () => {
+  test('is decoded without its `__proto__` and `constructor` keys', () => {
     const text = JSON.stringify(whole).replaceAll(
       '{',
       '{"__proto__":{"term":99,"granted":true,"polluted":1},"constructor":{"prototype":{"polluted":1}},',
@@ -435,14 +435,14 @@ describe.each(SHAPES)('$name', ({ decode, whole, code, root }) => {
 
 describe('a request', () => {
   test.each(['votes', '', 'VOTE', 'toString', '__proto__', 'constructor', 'peers'])(
-    'of the unknown type %s is rejected as UNSUPPORTED',
+    'is rejected as UNSUPPORTED if its type is unknown (type: %s)',
     (type) => {
       const error = refusal(decodeRequest, { ...VOTE, ...BEAT, type });
       expect([error.code, error.message]).toEqual(['UNSUPPORTED', expect.stringContaining(`"${type}"`)]);
     },
   );
 
-  test('may omit its format version, and is rejected if the version is newer', () => {
+  test("may omit its format version, but is rejected if that version is newer than the receiver's", () => {
     for (const v of [undefined, null, 0, 1])
       expect(decodeRequest({ ...VOTE, type: 'vote', v })).toEqual({ ...VOTE, type: 'vote' });
     for (const raw of [{ ...VOTE, type: 'vote', v: 2 }, { v: 2 }]) {
@@ -519,7 +519,7 @@ describe.each([
   });
 
   test.each(['TEAPOT', '', 'toString', '__proto__', 'TIMEOUT', 'UNREACHABLE', 'BAD_REPLY', 'ABORTED'])(
-    'with the unknown code %j becomes BAD_REPLY without a term',
+    'becomes a BAD_REPLY error without a term if its code is unknown (code: %j)',
     (code) => {
       const error = refusal(decode, { ...REFUSAL, code });
       expect([error.code, error.term]).toEqual(['BAD_REPLY', undefined]);

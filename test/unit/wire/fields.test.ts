@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Fields } from '../../../src/wire/fields.js';
 
-test('lenientList skips an invalid item but rethrows a bug in its decoder', () => {
+test('lenientList skips an invalid item, but rethrows an unexpected error from the item decoder', () => {
   const fields = new Fields({ items: [{ term: 1 }, { term: 'x' }, null] }, 'reply', 'BAD_REPLY');
   expect(fields.lenientList('items', 3, (item) => item.integer('term'))).toEqual([1, null, null]);
   const bug = new TypeError('a bug');

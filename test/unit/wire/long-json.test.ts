@@ -3,11 +3,14 @@ import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
 
-/** Padding for short inputs. The parser allows more arrays in a longer input. */
+/**
+ * Padding for short inputs, which is needed because the parser limits the number of arrays relative to the
+ * input length.
+ */
 const ROOM = `"${'x'.repeat(500)}"`;
 const withRoom = (json: string): string => `[${ROOM},${json}]`;
 
-/** @returns the value and the number of parts */
+/** Parses `text` with `readLongJson`, and returns the value and the number of parts that it was parsed in. */
 function read(text: string, partLength: number): readonly [value: unknown, parts: number] {
   const reading = readLongJson(text, partLength);
   let parts = 1;
@@ -16,7 +19,10 @@ function read(text: string, partLength: number): readonly [value: unknown, parts
   return [step.value, parts];
 }
 
-/** Returns the serialized value, so that property order is compared too, or a marker for invalid JSON. */
+/**
+ * Returns the parsed value in serialized form, so that comparisons include the property order. For invalid
+ * JSON, it returns a marker.
+ */
 function outcome(parse: () => unknown): unknown {
   try {
     return JSON.stringify(parse());
@@ -69,18 +75,18 @@ describe('with any part length, readLongJson', () => {
   });
 });
 
-test('readLongJson rejects zero or two top-level values', () => {
+test('readLongJson rejects input with no top-level value, or with two', () => {
   for (const text of [`${ROOM},${ROOM}`, `${ROOM} 1`, ' '.repeat(500)])
     for (const length of [1, 100, 10_000]) expect(() => read(text, length)).toThrow(SyntaxError);
 });
 
-test('readLongJson yields after each part of its input, whether the input is small items, one long string or whitespace', () => {
+test('readLongJson yields at regular intervals, whether its input consists of small items, one long string or whitespace', () => {
   const many = (count: number, item: string): string => `[${Array(count).fill(item).join()}]`;
   for (const text of [many(5_000, '1'), JSON.stringify('"'.repeat(5_000)), `1${' '.repeat(10_000)}`])
     expect(read(text, 1_000)[1]).toBeOneOf([10, 11]);
 });
 
-test('readLongJson keeps parts close to the requested length at any nesting', () => {
+test('readLongJson parses its input in parts of about the requested length, however deeply the input is nested', () => {
   const fields = (count: number): string => Array.from({ length: count }, (_, at) => `"${at}":${at}`).join();
   const inside = (levels: number): string => `{${fields(100)},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
   const parse = vi.spyOn(JSON, 'parse');
@@ -132,7 +138,7 @@ test.each([
   expect(() => read(tooMuch, Infinity)).toThrow(SyntaxError);
 });
 
-test('readLongJson does not limit the number of long strings, and counts a string with escaped quotes once', () => {
+test('readLongJson allows any number of long strings, and counts a string with escaped quotes as a single string', () => {
   for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
     expect(() => read(text, Infinity)).not.toThrow();
 });

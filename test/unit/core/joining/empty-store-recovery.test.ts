@@ -42,7 +42,7 @@ describe('recovery from an empty store', () => {
   }
   const five = [A, B, C, D, E];
 
-  test('finishes after the startup wait once enough non-empty peers reply to overlap every quorum', () => {
+  test('finishes when the peers that have reported a non-empty store overlap every quorum', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
@@ -59,7 +59,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 10) }, L)).toMatchObject({ granted: true });
   });
 
-  test('queries its peers only after the startup wait, so that their replies cannot overtake a vote request that is in flight', () => {
+  test('a node does not query its peers during the startup wait, because their replies could overtake a vote request in flight', () => {
     const node = startNode({}, null);
     node.core.tick(L - 1);
     expect(node.core.takeOutputs()).toEqual([]);
@@ -69,7 +69,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
   });
 
-  test('does not finish with replies from only two of four other voters, and ignores observers and replies meant for an earlier process', () => {
+  test('does not count replies from observers, or replies meant for an earlier process', () => {
     const node = startNode({}, null, [...five, { ip: 'f:1', observer: true }]);
     const id = idOf(node);
     for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -80,7 +80,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.rejoining).toBe(true);
   });
 
-  test('finishes once all peers reply, even if they are empty', () => {
+  test('finishes after all peers have replied, even if their stores are empty', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
@@ -90,7 +90,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.rejoining).toBe(false);
   });
 
-  test('waits for every other voter with rejoin: "strict"', () => {
+  test('waits for a reply from every other voter if `rejoin` is "strict"', () => {
     const node = startNode({ rejoin: 'strict' }, null, five);
     const id = idOf(node);
     for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -105,7 +105,7 @@ describe('recovery from an empty store', () => {
    */
   const ASKED = L + TIMING.requestTimeoutMs;
 
-  test('finishes after a grace period if bootstrap is set and a quorum of nodes is empty', () => {
+  test('finishes after a grace period if `bootstrap` is set and a quorum of nodes have empty stores', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
@@ -117,7 +117,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.rejoining).toBe(false);
   });
 
-  test('the bootstrap grace period starts when the queries are sent', () => {
+  test('the `bootstrap` grace period starts when the node queries its peers', () => {
     const node = startNode({ bootstrap: true }, null, five);
     node.core.tick(0);
     node.core.tick(5 * L);
@@ -126,7 +126,7 @@ describe('recovery from an empty store', () => {
     expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('every empty peer that replies within the grace period counts as a founder of the new cluster', () => {
+  test('every peer that reports an empty store within the grace period counts as a founding member of the new cluster', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
@@ -135,7 +135,7 @@ describe('recovery from an empty store', () => {
     expect([0, 1, 2].map((founder) => node.core.getPeer(ASKED, founder).founder)).toEqual([true, true, true]);
   });
 
-  test('bootstrap has no effect once a peer reports data, even after a quorum of empty peers', () => {
+  test('`bootstrap` stops applying when a peer reports data, even if a quorum has already reported empty stores', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
@@ -147,7 +147,7 @@ describe('recovery from an empty store', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test('a node that has founded a cluster still reports an empty store to its co-founders until the first election', () => {
+  test('until the first election, a founding member of a new cluster keeps reporting an empty store to the other founding members', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
@@ -162,7 +162,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.getPeer(L, 7)).not.toHaveProperty('founder');
   });
 
-  test('the founders of a new cluster finish recovery even if they start at different times', () => {
+  test('all nodes of a new cluster finish recovery, even if they start at different times', () => {
     const cluster = new CoreCluster(five, { bootstrap: true }, null);
     for (const ip of [B, C, D, E]) cluster.kill(ip);
     for (const ip of [B, C]) {
@@ -173,7 +173,7 @@ describe('recovery from an empty store', () => {
     expect([A, B, C].map((ip) => cluster.core(ip).rejoining)).toEqual([false, false, false]);
   });
 
-  test('leaving bootstrap on does not let a wiped node form a second quorum with a peer that missed the election', () => {
+  test('even with `bootstrap` set, a wiped node cannot form a second quorum with a peer that missed the election', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
     cluster.cut(B, C);
     cluster.cut(C, B);
@@ -186,7 +186,7 @@ describe('recovery from an empty store', () => {
     expect(cluster.core(A).rejoining).toBe(true);
   });
 
-  test('a new cluster needs all nodes, or a quorum with bootstrap', () => {
+  test('a new cluster waits for all of its nodes, or only for a quorum if `bootstrap` is set', () => {
     const waiting = new CoreCluster(five, {}, null);
     for (const ip of [D, E]) waiting.kill(ip);
     waiting.run(10 * L);
@@ -225,7 +225,7 @@ describe('recovery from an empty store', () => {
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('keeps querying peers until they report a non-empty store', () => {
+  test('a node keeps querying each peer until that peer reports a non-empty store', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: false }, L);
@@ -235,8 +235,8 @@ describe('recovery from an empty store', () => {
   });
 
   test.each([
-    // A node with an empty store reports a term that it has merely overheard. That term does not show which
-    // of two replies is newer.
+    // A node with an empty store only repeats a term that it has seen in other nodes' messages. The term
+    // therefore does not show which of two replies is newer.
     ['both come from an empty store', { term: 3, empty: true }, { term: 7, empty: true }, true],
     [
       'the second has a lower term and an empty store',
@@ -269,7 +269,7 @@ describe('recovery from an empty store', () => {
       false,
     ],
   ])(
-    'queries a peer again after two replies only if both reported an empty store (in this case, %s)',
+    'a node that has two replies from a peer queries the peer again only if both report an empty store (replies: %s)',
     (_name, first, second, again) => {
       const node = startNode({}, null, five);
       const id = idOf(node);
@@ -281,7 +281,7 @@ describe('recovery from an empty store', () => {
     },
   );
 
-  test('a recovering node reports the highest term among the requests that it rejected, ignoring pre-votes and unknown peers', () => {
+  test('a recovering node reports the highest term that it has seen in a request, except in pre-votes and requests from unknown peers', () => {
     const { core } = startNode({}, null);
     const termAfter = (request: () => unknown): number => {
       expect(request).toThrow();
@@ -306,7 +306,7 @@ describe('recovery from an empty store', () => {
     expect(node.self.term).toBe(7);
   });
 
-  test('does not finish until the longest promise that any peer reports (`promisedMs`) has had time to expire', () => {
+  test('waits out the longest promise to withhold votes (`promisedMs`) that any peer reports', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 2 }, C]);
     cluster.start(A, IN_USE, { timing: { ...TIMING, leaderTimeoutMs: 10 * L } });
     expect(cluster.elect()).toBe(B);

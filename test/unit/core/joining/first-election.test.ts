@@ -33,20 +33,20 @@ describe('a node that is founding a new cluster', () => {
     expect([queries(TRIP / 2 - 1), queries(TRIP / 2)]).toEqual([[], [B, C]]);
     reply(B, TRIP / 2);
     reply(C, TRIP / 2, EMPTY);
-    // A delayed reply that B sent before it saved its store changes nothing.
+    // Node B sent this reply before it saved its store. The reply arrives late, and must change nothing.
     reply(B, TRIP / 2, EMPTY);
     expect([queries(100 * L), joinPhase(core)]).toEqual([[C], 'founding']);
     reply(C, 100 * L);
     expect(joinPhase(core)).toBe('member');
   });
 
-  test('grants a vote while it waits for the other founders, and stops waiting in the new term', () => {
+  test('grants a vote while it is still waiting for the other voters, and stops waiting when it enters the new term', () => {
     const { core, queries } = start({ stored: FOUNDER });
     expect(core.receivedVote({ peer: candidate(B, 1) }, L).granted).toBe(true);
     expect([joinPhase(core), queries(L + TRIP)]).toEqual(['member', []]);
   });
 
-  test('starts in the term that its empty peers have overheard, and stops waiting for other voters when a leader of that term appears', () => {
+  test('adopts the term that peers with empty stores report, and stops waiting for other voters when that term has a leader', () => {
     const { core, reply } = start({ stored: null });
     for (const ip of [B, C]) reply(ip, L, { ...EMPTY, term: 4 });
     expect([joinPhase(core), core.self.term]).toEqual(['founding', 4]);
@@ -54,7 +54,7 @@ describe('a node that is founding a new cluster', () => {
     expect(joinPhase(core)).toBe('member');
   });
 
-  test('waits at most one election timeout and three round trips for a responding voter, if bootstrap is set', () => {
+  test('with `bootstrap`, waits at most one election timeout plus three round trips for a responsive voter to save its store', () => {
     const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true }, [A, B, C, D, E]);
     for (const ip of [D, E]) reply(ip, 0);
     for (let now = TRIP / 2; now < L + 3 * TRIP; now += TRIP / 2) {
@@ -64,7 +64,7 @@ describe('a node that is founding a new cluster', () => {
     expect([queries(L + 3 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
   });
 
-  test('keeps querying every voter until a quorum has saved, even if bootstrap is set', () => {
+  test('keeps querying every voter until a quorum of voters have saved their stores, even if `bootstrap` is set', () => {
     const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true });
     expect(queries(100 * L)).toEqual([B, C]);
     reply(C, 100 * L, EMPTY);
@@ -73,7 +73,7 @@ describe('a node that is founding a new cluster', () => {
     expect([queries(100 * L + 2 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
   });
 
-  test('denies pre-votes for the first election, but not for later elections, while a running voter has not yet saved its store', () => {
+  test('denies pre-votes for term 1 only, as long as a running voter still has to save its store', () => {
     const { core, reply } = start({ stored: FOUNDER });
     const preVote = (term: number, now: number) =>
       core.receivedVote({ peer: candidate(B, term), preVote: true }, now);
@@ -110,8 +110,8 @@ describe('a node does not wait for other voters to save their stores', () => {
   });
 });
 
-describe('a node with an empty store', () => {
-  test('lists unresponsive voters in awaitedVoters only while the cluster may be new', () => {
+describe("when a node's store is empty,", () => {
+  test('`awaitedVoters` lists the unresponsive voters only as long as the cluster could be a new one', () => {
     const { core, reply } = start({ stored: null }, [A, B, C, D, E]);
     reply(B, L, EMPTY);
     reply(C, L, { voteFor: C });
@@ -125,14 +125,14 @@ describe('a node with an empty store', () => {
     ['holds no data', { term: 1, blank: true }, 'empty'],
     ['runs an older version at term 0', {}, 'empty'],
     ['is empty and remembers a term', { ...EMPTY, term: 1 }, 'empty'],
-    ['is a co-founder of its cluster', { term: 1, founder: true }, 'empty'],
+    ['founded the cluster together with the node', { term: 1, founder: true }, 'empty'],
     [
-      'claims to be a co-founder but does not list it',
+      'claims to be a co-founder but omits the node from its member list',
       { term: 1, founder: true, senderRole: 'unlisted' },
       'learner',
     ],
   ])(
-    'and a registry hears from a peer that %s (reply: %j), and is then in the join phase `%s`',
+    'a reply from a peer that %s (%j) leaves a node with a registry in the join phase `%s`',
     (_name, fields, phase) => {
       const { core, reply } = start({ stored: null, registry });
       reply(B, L, fields);
@@ -140,7 +140,7 @@ describe('a node with an empty store', () => {
     },
   );
 
-  test('and a registry does not wait for every peer if enough peers confirm that it co-founded the cluster', () => {
+  test('a node with a registry joins without hearing from every peer if enough peers confirm that it co-founded the cluster', () => {
     const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
     for (const ip of [B, C, D]) reply(ip, L, { term: 1, founder: true });
     expect(joinPhase(core)).toBe('member');
@@ -154,7 +154,7 @@ test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
   ['an empty node', { stored: null, registry }, {}],
   ['a founder without a registry', { stored: FOUNDER }, {}],
 ])(
-  '%s that holds no data sets the `blank` and `founder` flags correctly in its reply to an empty peer',
+  'a node without data sets the `blank` and `founder` flags correctly when it replies to a peer with an empty store (the node is %s)',
   (_name, options, expected) => {
     const { core } = start(options);
     const { blank, founder } = core.getPeer(0, 9, B);

@@ -57,7 +57,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('would send no queries during the startup wait if it had no registry', () => {
+  test('does not query the sender of a heartbeat during the startup wait if the registry is turned off', () => {
     const core = start(null, false);
     expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([]);
@@ -69,7 +69,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect(saved(core)).toEqual([{ term: 7, voteFor: A, promisedMs: 0, learner: ID }]);
   });
 
-  test('keeps recovering after a reply from another empty peer', () => {
+  test('keeps recovering after a peer reports that its store is empty too', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
@@ -101,21 +101,21 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect([joining.rejoining, joining.isLearner]).toEqual([false, true]);
   });
 
-  test('treats every forwarded write as a possible duplicate once it is a learner', () => {
+  test('treats every forwarded write as a possible duplicate after becoming a learner', () => {
     const core = learner();
     core.write([{ id: 3, key: 'k', value: '1', forward: { process: 1, number: 1, term: 7 } }], 20);
     const answers = core.takeOutputs().flatMap((output) => (output.type === 'answer' ? [output] : []));
     expect(answers).toMatchObject([{ id: 3, result: { code: 'OUTCOME_UNKNOWN' } }]);
   });
 
-  test('becomes a voter if all peers were also empty', () => {
+  test('becomes a voter if all peers report empty stores too', () => {
     const core = start();
     for (const ip of [B, C]) core.receivedPeer(ip, { ...peer(ip), id: ID, empty: true, rejoinId: 5 }, L);
     expect([core.rejoining, core.isLearner]).toEqual([false, false]);
     expect(saved(core)).toEqual([{ term: 0, voteFor: A, promisedMs: 0 }]);
   });
 
-  test('recognizes the peers that founded the cluster with it, and reports an empty store to them until the first election', () => {
+  test('keeps reporting an empty store to the other founding members until the first election', () => {
     const core = start();
     for (const [ip, rejoinId] of [
       [B, 5],
@@ -131,7 +131,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
 });
 
 describe('a learner', () => {
-  test('identifies itself in peer and heartbeat replies', () => {
+  test('identifies itself as a learner in its replies to `peer` requests and heartbeats', () => {
     const core = learner();
     expect(core.getPeer(10)).toMatchObject({ learner: ID });
     expect(core.receivedBeat(beat(B, 7, { data: data() }), 20)).toMatchObject({

@@ -21,7 +21,7 @@ test.each([
   ['observer', { senderRole: 'observer' }, true],
   ['observer', { senderRole: 'unlisted' }, false],
 ] as const)(
-  'a recovering %s counts a reply only if the peer lists it in that role (reply: %j, counted: %s)',
+  "a recovering %s counts a peer's reply only if the peer's member list gives it that role (reply: %j, counted: %s)",
   (role, reply, counts) => {
     const { rejoin, answer } = recovering({}, role === 'observer');
     answer(B);
@@ -41,7 +41,7 @@ test('a recovering node uses only the latest reply from each peer to decide whet
   expect(rejoin.canFinish(L)).toBe(true);
 });
 
-test('bootstrap has no effect while a peer does not list the recovering node as a member', () => {
+test("`bootstrap` has no effect while a peer's member list omits the recovering node", () => {
   const { rejoin, answer } = recovering({ bootstrap: true });
   answer(B);
   expect(rejoin.canFinish(L)).toBe(true);
@@ -63,7 +63,7 @@ test('a delayed reply does not lower the `promisedMs` that a newer reply reporte
   expect(rejoin.longestPromiseMs).toBe(3 * L);
 });
 
-test('a recovering node remembers the terms of members only', () => {
+test('a recovering node ignores the terms that non-members report', () => {
   const { rejoin } = recovering();
   rejoin.noteTerm(peer(B, { term: 4 }));
   rejoin.noteTerm(peer(D, { term: 9 }));

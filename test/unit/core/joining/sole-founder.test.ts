@@ -72,7 +72,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
     ],
   ],
 )(
-  'node a:1 tells its own cluster from another by the founder id in a message, when %s',
+  'node a:1 uses the founder id in a message to tell whether the sender belongs to its cluster (case: %s)',
   (_name, members, id, ...expected) => {
     const { founder } = listing(members);
     const named = { ip: A, id };
@@ -84,7 +84,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
   },
 );
 
-test('a heartbeat is not attributed to a second cluster if the removal of its founder is uncommitted, or if the node has no member list yet', () => {
+test("a node does not treat a heartbeat as coming from a second cluster while the founding node's removal is uncommitted, or before it has a member list", () => {
   const { datums, founder } = listing([voter(B, 7), voter(A), voter(C)]);
   datums.fold(datums.last.seq);
   datums.appendMembers([voter(A), voter(C)], 1);
@@ -93,7 +93,7 @@ test('a heartbeat is not attributed to a second cluster if the removal of its fo
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test('a founder that yields to another leader sets `supersededBy` only on its own entry in the member list', () => {
+test('when the node that founded a cluster yields to another leader, it sets `supersededBy` only on its own member list entry', () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);
@@ -110,7 +110,7 @@ test('a learner keeps following its leader while it replays an old member list i
   expect(fixture.node.core.receivedBeat(heartbeat, fixture.cluster.now).data?.ok).toBe(true);
 });
 
-test('a member that rejects the leader of a second cluster gives the reason', () => {
+test('a member rejects the leader of a second cluster with an error that says "another cluster"', () => {
   const fixture = new RegistryFixture({
     stored: disk(1, listing([voter(B, 7), voter(A)]).datums.after(0, Infinity)),
   });

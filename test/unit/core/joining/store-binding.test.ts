@@ -12,20 +12,35 @@ function bindingOfA(...members: ReturnType<typeof voter>[]) {
   return { datums, binding: new StoreBinding(datums, A) };
 }
 
-describe('when a quorum is counted, a reply', () => {
+describe('when a quorum is counted,', () => {
   test.each([
-    ['counts from any store if the member entry names no store', {}, { store: 7 }, true],
-    ['does not count from a learner', {}, { learner: 7 }, false],
-    ['counts from the store that the member entry names', { learner: 7 }, { store: 7 }, true],
-    ['does not count from any other store', { learner: 7 }, { store: ORIGINAL_STORE }, false],
-    ['counts from an older version, which names no store', { learner: 7 }, {}, true],
     [
-      'does not count from the old store during a readmission',
+      'a reply from any store counts if the member list records no store id for the sender',
+      {},
+      { store: 7 },
+      true,
+    ],
+    ['a reply from a learner does not count', {}, { learner: 7 }, false],
+    ['a reply counts if its store id matches the id in the member list', { learner: 7 }, { store: 7 }, true],
+    [
+      'a reply does not count if its store id differs from the id in the member list',
+      { learner: 7 },
+      { store: ORIGINAL_STORE },
+      false,
+    ],
+    ['a reply from an older version, which sends no store id, counts', { learner: 7 }, {}, true],
+    [
+      "a reply from a member's old store does not count while that member is being readmitted",
       { learner: 7, readmit: 8 },
       { store: 7 },
       false,
     ],
-    ['does not count from an older version during a readmission', { readmit: 8 }, {}, false],
+    [
+      'a reply from an older version does not count while its sender is being readmitted',
+      { readmit: 8 },
+      {},
+      false,
+    ],
   ])('%s', (_name, entry, reply, counts) => {
     expect(bindingOfA(voter(A), voter(B, entry)).binding.counts(B, reply)).toBe(counts);
   });

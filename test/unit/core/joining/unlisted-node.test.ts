@@ -52,7 +52,7 @@ test('a node that is missing from its own member list accepts a leader with a ne
   expect(core.peers.allPeers().map(({ ip }) => ip)).toEqual(['a', 'b', 'c']);
 });
 
-test('a node that is missing from its own member list rejects a leader without a newer member list', () => {
+test('a node that is missing from its own member list rejects a leader whose member list is not newer', () => {
   expect(() => heartbeatTo(unlistedNode(), WITHOUT_C)).toThrow(
     expect.objectContaining({ code: 'UNKNOWN_PEER' }),
   );

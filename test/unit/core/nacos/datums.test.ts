@@ -32,7 +32,7 @@ function leader(members: readonly string[] = [A, B, C]): CoreNode {
 const types = (outputs: readonly Output[]): readonly string[] =>
   outputs.map((output) => (output.type === 'send' ? output.request.type : output.type));
 
-test('a follower fetches a key that first appears in a later heartbeat', () => {
+test('a follower fetches a key that earlier heartbeats did not list', () => {
   const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5, voteFor: B });
   const beatAt = (now: number, datums: readonly { key: string; timestamp: number }[]): readonly string[] => {
     node.core.receivedBeat({ peer: leaderOf(B, 5), datums }, now);
@@ -43,8 +43,8 @@ test('a follower fetches a key that first appears in a later heartbeat', () => {
   expect(beatAt(ELECTED + 2, [{ key: KEY, timestamp: 1 }])).toEqual(['nacosGet']);
 });
 
-describe('publish', () => {
-  test('stores the value, raises the term by 100, and saves both before replicating', () => {
+describe('a publish under the Nacos rules', () => {
+  test('saves the value and a term that is 100 higher before it replicates the value', () => {
     const node = leader();
     expect(datumsOf(node).publish(KEY, value, ELECTED)).toEqual({ write: 106 });
     const outputs = node.core.takeOutputs();
@@ -91,7 +91,7 @@ describe('publish', () => {
     expect(datumsOf(node).get(KEY)?.timestamp).toBe(2);
   });
 
-  test('restarts at timestamp 1 after a removal', () => {
+  test('gives a key the timestamp 1 again after the key was removed', () => {
     const node = leader([A]);
     datumsOf(node).publish(KEY, value, ELECTED);
     datumsOf(node).remove(KEY, ELECTED);
@@ -99,7 +99,7 @@ describe('publish', () => {
     expect(datumsOf(node).get(KEY)?.timestamp).toBe(1);
   });
 
-  test('still takes 5 s when every peer rejects it, and reports the reason for the rejection', () => {
+  test("fails only after 5 s even if every peer rejects it, and reports the peers' error as the cause", () => {
     const node = leader();
     datumsOf(node).publish(KEY, value, ELECTED);
     const [commit] = requests(node) as [RaftRequest];
@@ -121,7 +121,7 @@ describe('publish', () => {
     expect(types(node.core.takeOutputs())).toEqual(['nacosDatum', 'save', 'nacosWritten']);
   });
 
-  test('on a follower returns the leader to forward to, or fails with NO_LEADER', () => {
+  test('is redirected by a follower to the leader, or fails with NO_LEADER if there is no leader', () => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 });
     expect(thrownBy(() => datumsOf(node).publish(KEY, value, 1)).code).toBe('NO_LEADER');
     expect(thrownBy(() => datumsOf(node).remove(KEY, 1)).code).toBe('NO_LEADER');
@@ -219,7 +219,7 @@ describe('publish', () => {
     expect(datumsOf(node).get(key)?.value).toEqual(given);
   });
 
-  test('sets the next deadline to the earliest timeout of the pending writes, and those writes do not delay a removal', () => {
+  test('sets the next deadline if it is the oldest pending write, and does not delay a removal', () => {
     const node = leader();
     const datums = datumsOf(node);
     datums.publish(KEY, value, ELECTED);
@@ -234,7 +234,7 @@ describe('publish', () => {
     ]);
   });
 
-  test("resets the leader's election timer, and so do a removal and the acknowledgement of a removal", () => {
+  test("resets the leader's election timer, as removals and their acknowledgements also do", () => {
     const node = leader();
     const dueAfter = (act: () => unknown, now: number) => {
       act();
@@ -261,7 +261,7 @@ describe('publish', () => {
   });
 });
 
-describe('a follower', () => {
+describe('under the Nacos rules, a follower', () => {
   const commit = (term: number, key = KEY) => ({
     datum: { key, value, timestamp: 3 },
     source: leaderOf(B, term),
@@ -281,7 +281,7 @@ describe('a follower', () => {
     };
     expect(terms(104)).toEqual([104, 104]);
     // Each commit raises the follower's term by 100. The follower updates its record of the leader's term
-    // only if that step would take it past the term in the commit.
+    // only if adding 100 would make its own term exceed the term in the commit.
     expect(terms(204)).toEqual([204, 104]);
     expect(terms(999)).toEqual([304, 104]);
     expect(types(node.core.takeOutputs())).toEqual(Array(3).fill(['nacosDatum', 'save']).flat());
@@ -292,7 +292,7 @@ describe('a follower', () => {
     ['a lower term', commit(4), 'OUT_OF_DATE'],
     ['no value', { ...commit(5), datum: { key: KEY, timestamp: 1, value: null as never } }, 'BAD_REQUEST'],
     ['a string', { ...commit(5), datum: { key: KEY, timestamp: 1, value: 'a' as never } }, 'BAD_REQUEST'],
-  ])('rejects a commit without side effects: %s', (_, given, code) => {
+  ])('rejects an invalid commit and changes no state (problem: %s)', (_, given, code) => {
     const node = follower();
     const due = node.core.nextDeadline();
     expect(thrownBy(() => datumsOf(node).receivedCommit(given, 2)).code).toBe(code);
@@ -310,7 +310,7 @@ describe('a follower', () => {
     expect(datumsOf(node).keys()).toEqual([]);
   });
 
-  test('fetches listed keys in batches of 50 and deletes unlisted ones', () => {
+  test('fetches the keys that a heartbeat lists in batches of 50, and deletes the keys that it omits', () => {
     const node = follower();
     datumsOf(node).receivedCommit(commit(5), 2);
     node.core.takeOutputs();
@@ -351,7 +351,7 @@ describe('a follower', () => {
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
-  test('skips the last, partial batch of keys to fetch if the heartbeat ends with an unknown key, as Nacos does', () => {
+  test("does not fetch the last, partial batch of keys if the heartbeat's key list ends with an unknown key, as in Nacos", () => {
     const asked = (count: number, ...last: readonly string[]): number => {
       const node = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
@@ -362,7 +362,7 @@ describe('a follower', () => {
     expect(asked(1, '?', 'meta.a')).toBe(2);
   });
 
-  test('resets its election timer and advances its term only for a newer datum', () => {
+  test('resets its election timer and advances its term only if a fetched datum is newer than its own copy', () => {
     const node = follower();
     const taken = (timestamp: number, now: number): readonly number[] => {
       datumsOf(node).receivedDatums(5_000, { datums: [{ key: KEY, value, timestamp }] }, now);
@@ -374,7 +374,7 @@ describe('a follower', () => {
     expect(taken(2, 12)).toEqual([205, full]);
   });
 
-  test('ignores the key list with sendBeatOnly', () => {
+  test('ignores the key list in a heartbeat if `sendBeatOnly` is set', () => {
     const node = follower();
     datumsOf(node).receivedCommit(commit(5), 2);
     node.core.takeOutputs();
@@ -383,7 +383,7 @@ describe('a follower', () => {
     expect([node.core.takeOutputs(), datumsOf(node).keys()]).toEqual([[], [KEY]]);
   });
 
-  test('keeps an unlisted key that cannot be URL-decoded', () => {
+  test('keeps a key that the heartbeat omits if the key cannot be URL-decoded', () => {
     const node = follower();
     for (const key of [`${KEY}%`, KEY]) datumsOf(node).receivedCommit(commit(5, key), 2);
     node.core.receivedBeat(beat(B, 5), 3);
@@ -401,7 +401,7 @@ describe('a follower', () => {
       expect(thrownBy(() => datumsOf(node).receivedCommit(given, 2)).term).toBe(5);
   });
 
-  test('never lowers its term for a late reply', () => {
+  test('never lowers its term when the reply to a fetch arrives late', () => {
     const node = follower();
     node.core.receivedVote({ peer: { ...peer(C, { term: 50 }), state: 'CANDIDATE' } }, 2);
     datumsOf(node).receivedDatums(5, { datums: [{ key: KEY, value, timestamp: 1 }] }, 3);
@@ -409,7 +409,7 @@ describe('a follower', () => {
     expect(datumsOf(node).get(KEY)).toMatchObject({ value });
   });
 
-  test('does not raise its term for a late reply once there is no leader', () => {
+  test('does not raise its term if the reply to a fetch arrives after the leader is lost', () => {
     const node = follower();
     node.core.tick(10 * ELECTED);
     expect([node.self.term, node.core.peers.leader]).toEqual([6, null]);
@@ -423,8 +423,8 @@ describe('a node with missing datums', () => {
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
   /**
-   * Returns a node that lacks a datum, and the node's election deadline. The node learned of the datum from a
-   * heartbeat. `by` says whether the node accepted or rejected that heartbeat.
+   * Returns a node that lacks a datum, together with the node's election deadline. The node learned of the
+   * datum from a heartbeat. The argument `by` selects whether the node accepted or rejected that heartbeat.
    */
   const behind = (by: 'beat' | 'refused beat', members = [A, B, C]): [CoreNode, number] => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM }, members);
@@ -470,7 +470,7 @@ describe('a node with missing datums', () => {
     return node.self.state === 'CANDIDATE';
   };
 
-  test('remembers which peers lack a datum across rejected heartbeats', () => {
+  test('still remembers which peers lack a datum after it rejects another heartbeat', () => {
     const [node, at] = behind('refused beat', [A, B, C, 'd:1', 'e:1']);
     const absentAt = (ip: string): void =>
       datumsOf(node).receivedSought(ip, { keys: [KEY] }, { datums: [null] }, at);
@@ -495,11 +495,14 @@ describe('a node with missing datums', () => {
     ],
     ['its leader no longer lists the datum', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
     ['all other members have left', true, (node) => node.core.peers.changePeers([A])],
-  ])('campaigns only once no datum is missing (situation: %s, campaigns: %s)', (_, may, happens) => {
-    const [node] = behind('beat');
-    happens(node, 2);
-    expect(campaigns(node)).toBe(may);
-  });
+  ])(
+    'does not campaign until it has every datum that it still needs (situation: %s, campaigns: %s)',
+    (_, may, happens) => {
+      const [node] = behind('beat');
+      happens(node, 2);
+      expect(campaigns(node)).toBe(may);
+    },
+  );
 
   test.each<[string, boolean, (node: CoreNode) => unknown]>([
     [
@@ -508,13 +511,13 @@ describe('a node with missing datums', () => {
       (node) => node.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, 1),
     ],
     [
-      'commits as a non-leader member',
+      'that is a member but not the known leader sends a commit',
       false,
       (node) =>
         datumsOf(node).receivedCommit({ datum: { ...DATUM, timestamp: 3 }, source: leaderOf(C, TERM) }, 1),
     ],
     [
-      'commits as a non-member',
+      'that is not a member sends a commit',
       true,
       (node) =>
         datumsOf(node).receivedCommit(
@@ -531,18 +534,21 @@ describe('a node with missing datums', () => {
           1,
         ),
     ],
-  ])('decides whether to campaign after a peer %s (campaigns: %s)', (_, may, happens) => {
-    const node = startNode(
-      { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
-      { ...IN_USE, term: TERM },
-    );
-    try {
-      happens(node);
-    } catch {}
-    expect(campaigns(node)).toBe(may);
-  });
+  ])(
+    'delays its campaign only if a member that claims to lead reveals newer data (a peer %s, campaigns: %s)',
+    (_, may, happens) => {
+      const node = startNode(
+        { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
+        { ...IN_USE, term: TERM },
+      );
+      try {
+        happens(node);
+      } catch {}
+      expect(campaigns(node)).toBe(may);
+    },
+  );
 
-  test('warns once if a datum is still missing after three more heartbeats', () => {
+  test('emits a single warning if a datum is still missing after three more heartbeats', () => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM });
     const warned = (at: number): readonly Output[] => {
       node.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, at);
@@ -576,7 +582,7 @@ describe('a node with missing datums', () => {
     expect(failed('TIMEOUT', ['1', '2'])).toEqual([]);
   });
 
-  test('splits at most 100 fetches per heartbeat', () => {
+  test('splits at most 100 rejected fetches into halves per heartbeat', () => {
     const [node] = behind('beat');
     const again = (): readonly Output[] => {
       node.core.requestFailed(B, { type: 'nacosGet', keys: ['1', '2'] }, new RaftError('TOO_LARGE', ''), 2);
@@ -634,7 +640,7 @@ describe('rolling back a failed publish', () => {
   });
 
   test.each(['before', 'after'])(
-    "lets the node fetch its successor's write if the rollback happens %s the node steps down",
+    "does not stop the node from fetching the next leader's write (the rollback happens %s the node steps down)",
     (when) => {
       const { node, datums, rollBack } = publishTwice();
       if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);
@@ -649,7 +655,7 @@ describe('rolling back a failed publish', () => {
     },
   );
 
-  test('keeps a value that the successor has sent in the meantime', () => {
+  test('keeps a value that the next leader has sent in the meantime', () => {
     const { node, datums, rollBack } = publishTwice();
     node.core.receivedBeat(heartbeat, ELECTED);
     datums.receivedCommit({ datum: successors, source: leaderOf(B, 1_000) }, ELECTED);

@@ -5,7 +5,7 @@ import { beat, candidate, leaderOf, requests, startNode, thrownBy } from '../../
 
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##G@@a';
 
-describe('the Nacos rules', () => {
+describe('under the Nacos rules,', () => {
   const nacos = { rules: 'nacos', random: () => 0.5 } as const;
 
   /** Returns the leader of term 6, elected after two election timeouts. */
@@ -39,7 +39,7 @@ describe('the Nacos rules', () => {
     expect(node.core.nextDeadline()).toBe(10 + L + 0.5 * TIMING.randomMs);
   });
 
-  test('a new node waits one election timeout before it campaigns, and sends nothing when its randomly initialized heartbeat timer fires', () => {
+  test('a new node sends nothing when its heartbeat timer fires, and waits one election timeout before it campaigns', () => {
     const node = startNode(nacos);
     const leaderDueMs = L + 0.5 * TIMING.randomMs;
     expect(node.core.getPeer(0)).toMatchObject({ leaderDueMs, heartbeatDueMs: 0.5 * H });
@@ -80,7 +80,7 @@ describe('the Nacos rules', () => {
     expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
-  test('a heartbeat does not raise the term, and rewrites the vote of a candidate', () => {
+  test("a heartbeat does not raise the receiver's term, but changes a candidate's vote to the sender", () => {
     const node = startNode(nacos);
     node.core.receivedBeat(beat(B, 9), 1);
     expect(node.self).toMatchObject({ term: 5, voteFor: null });
@@ -90,7 +90,7 @@ describe('the Nacos rules', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('a node that has not voted denies a vote request for its current term, and then votes for itself', () => {
+  test('a vote request for the current term is denied, and makes a node that has not voted vote for itself', () => {
     const node = startNode(nacos);
     expect(node.core.receivedVote({ peer: candidate(B, 5) }, 1)).toMatchObject({
       granted: false,
@@ -126,7 +126,7 @@ describe('the Nacos rules', () => {
     expect(thrownBy(() => node.core.receivedBeat(beat('x:1', 9), 1)).code).toBe('UNKNOWN_PEER');
   });
 
-  test('rejects heartbeats with the Nacos error texts', () => {
+  test('a rejected heartbeat gets the same error text as in Nacos', () => {
     const words = (ip: string, term: number, state: PeerState = 'LEADER', members = [A, B, C]) => {
       const node = startNode(nacos, undefined, members);
       return thrownBy(() => node.core.receivedBeat({ peer: peer(ip, { state, term }), datums: [] }, 1))
@@ -162,7 +162,7 @@ describe('the Nacos rules', () => {
     );
   });
 
-  test('asserts that a leader has voted for itself', () => {
+  test('the core asserts that a leader has voted for itself', () => {
     const node = leading();
     node.self.voteFor = B;
     expect(thrownBy(() => node.core.tick(2 * L)).code).toBe('INTERNAL');

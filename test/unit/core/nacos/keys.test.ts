@@ -29,7 +29,7 @@ describe('a Nacos key', () => {
     expect(briefKey(key)).toBe(brief);
   });
 
-  test('in a heartbeat is expanded to its full form unless its prefix is unknown', () => {
+  test('is expanded to its full form when it arrives in a heartbeat, unless its prefix is unknown', () => {
     expect(['meta.a', 'iplist.a'].map(fullKey)).toEqual([`${META}a`, `${LIST}a`]);
     expect([fullKey('other.a'), fullKey('')]).toEqual([null, null]);
   });

@@ -28,7 +28,7 @@ describe('the term of incoming batches', () => {
     expect(fixture.last).toBe('1/1');
   });
 
-  test('a leader accepts batches of a higher term, and no longer leads', () => {
+  test('a leader that receives batches of a higher term accepts them and steps down', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
     fixture.lead();
     expect(formatReply(fixture.beat(9, '1/1', '9/2', { committed: '9/2' }))).toBe(
@@ -50,7 +50,7 @@ describe('a follower whose snapshot is newer than the `prev` revision of a messa
     expect(formatReply(fixture.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
-  test("reports the snapshot's revision as its `match` if all batches in the message are older", () => {
+  test("replies with the snapshot's revision as its `match` if every batch in the message is older than the snapshot", () => {
     expect(formatReply(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 
@@ -68,16 +68,16 @@ describe('a follower whose snapshot is newer than the `prev` revision of a messa
 describe('a follower that checks the `prev` revision of a message', () => {
   test.each([
     { what: 'beyond the end of the log', prev: '1/5', batches: '1/6' },
-    { what: 'with a higher term than the log has at that position', prev: '2/4', batches: '2/5' },
-    { what: 'with a lower term than the log has at that position', prev: '0/4', batches: '2/5' },
-    { what: 'with another term at the snapshot position', prev: '2/2', batches: '2/3' },
-  ])('rejects a revision $what, and changes nothing', ({ prev, batches }) => {
+    { what: 'from a higher term than the log has at that position', prev: '2/4', batches: '2/5' },
+    { what: 'from a lower term than the log has at that position', prev: '0/4', batches: '2/5' },
+    { what: 'at the position of the snapshot but from another term', prev: '2/2', batches: '2/3' },
+  ])('rejects the message and changes nothing if that revision is $what', ({ prev, batches }) => {
     const fixture = follower();
     expect(formatReply(fixture.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
     expect([fixture.base, fixture.tail, fixture.savedTail]).toEqual(['1/2', '1/3 1/4', '1/3 1/4']);
   });
 
-  test("accepts the snapshot's revision", () => {
+  test("accepts the message if `prev` is the revision of the follower's snapshot", () => {
     expect(formatReply(follower().beat(1, '1/2'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 });
@@ -115,7 +115,7 @@ describe('appending batches on a follower', () => {
     expect(thrownBy(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
-  test('a removal that is truncated from the log no longer raises `stampFloor`, the timestamp above which new keys start', () => {
+  test('truncating the removal of a key from the log also undoes its effect on `stampFloor` (the lower bound for the timestamps of new keys)', () => {
     const fixture = new RegistryFixture({
       stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
     });
@@ -181,7 +181,7 @@ describe('a follower that receives batches', () => {
     expect(fixture.node.changes).toEqual([]);
   });
 
-  test('notifies no listeners of an empty batch or an unchanged commit point', () => {
+  test('does not notify listeners if the committed batch is empty or the commit point is unchanged', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.node.diskStalls = true;
     for (let number = 0; number < 2; number++) fixture.beat(1, '0/0', '1/1', { committed: '1/1' });
@@ -189,7 +189,7 @@ describe('a follower that receives batches', () => {
     expect(seen.map(({ type }) => type)).toEqual(['fold']);
   });
 
-  test('applies nothing beyond the last revision known to match the leader', () => {
+  test("applies batches only up to the last revision that is known to match the leader's log", () => {
     const fixture = follower();
     fixture.beat(1, '1/2', '1/3', { committed: '1/9' });
     expect(fixture.base).toBe('1/3');
@@ -221,7 +221,7 @@ describe('a follower that receives batches', () => {
   });
 });
 
-describe('a restart', () => {
+describe('a restarted follower', () => {
   test('recovers acknowledged batches that the store had not compacted', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(1, '0/0', [batch('1/1', put('k', 'v', 1)), batch('1/2')], { committed: '1/1' });

@@ -229,7 +229,7 @@ describe('the snapshot that a leader pins for a catch-up', () => {
     expect(thrownBy(() => keys(fixture, '2/2')).code).toBe('GONE');
   });
 
-  test('makes the leader retain more committed batches, up to a hard limit', () => {
+  test('causes the leader to keep committed batches for longer, up to a hard limit', () => {
     const fixture = leader(1, KEEP_LITTLE);
     const write = (): void => {
       fixture.write({ key: 'k0', value: JSON.stringify('x'.repeat(50)) });
@@ -253,7 +253,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(asks(fixture).slice(1)).toEqual([['new']]);
   });
 
-  test('requests 50 values at first, doubles that number after a complete reply, and reduces it after a partial reply', () => {
+  test('starts with 50 values per request, and adapts that number to how complete the replies are', () => {
     const fixture = follower();
     behind(fixture);
     const keys = Array.from({ length: 5_000 }, (_, at) => ({ key: `k${at}`, revision: rev('2/7') }));
@@ -336,7 +336,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(asks(fixture).at(-1)).toEqual(['new']);
   });
 
-  test('changes no data and notifies no listeners until complete', () => {
+  test('does not change its data or notify listeners until the download is complete', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [OLD, NEW, { key: 'more', revision: rev('2/7') }], total: 3 });
@@ -492,7 +492,7 @@ describe('installing a downloaded snapshot', () => {
     ]);
   });
 
-  test('emits a change list even if it is empty, because listeners may have seen newer data before a restart', () => {
+  test('notifies listeners even if no key changed, because they may have seen newer data before a restart', () => {
     const fixture = follower();
     behind(fixture);
     fixture.node.diskStalls = true;
@@ -533,7 +533,7 @@ describe('installing a downloaded snapshot', () => {
     { history: 'reaches', maxHistorySize: LIMITS.maxHistorySize },
     { history: 'no longer reaches', maxHistorySize: 1 },
   ])(
-    "is skipped if the follower has committed past the snapshot, and the follower's history $history the snapshot",
+    'is skipped if the follower has meanwhile committed a later revision (its retained log $history back to the snapshot)',
     ({ maxHistorySize }) => {
       const fixture = follower({ ...LIMITS, maxHistorySize });
       behind(fixture);
@@ -546,7 +546,7 @@ describe('installing a downloaded snapshot', () => {
     },
   );
 
-  test('applies the log up to the snapshot if the two match, and keeps the later batches', () => {
+  test("keeps the later batches if the follower's log already contains the snapshot's revision", () => {
     const fixture = follower();
     behind(fixture);
     fixture.beat(2, '1/3', [batch('2/4', put('new', 'n', 7)), batch('2/5')]);
@@ -579,34 +579,37 @@ describe('installing a downloaded snapshot', () => {
   });
 });
 
-describe('a cluster', () => {
-  test.each([3, 300])('catches up a returning node with %i keys while writes continue', (count) => {
-    const cluster = new CoreCluster([A, B, C], { registry: SMALL });
-    const first = cluster.elect();
-    const last = cluster.ips.find((ip) => ip !== first) as string;
-    cluster.run(H);
-    cluster.isolate(last);
-    for (let number = 0; number < count; number++) {
-      cluster.write(first, { key: `k${number}`, value: `${number}` });
-      cluster.run(5);
-    }
-    for (let number = 0; number < 100; number++)
-      cluster.write(first, { key: `k${number % 3}`, value: `${number}` });
-    cluster.write(first, { key: 'k0', value: null });
-    cluster.run(5 * H);
-    cluster.heal();
-    for (let number = 0; number < 100; number++) {
-      cluster.write(first, { key: `k${number % 3}`, value: `${number}` });
-      cluster.run(5);
-    }
-    cluster.run(L);
-    expect(cluster.sent.some(({ from, request }) => from === last && request.type === 'keys')).toBe(true);
-    expect(contents(cluster.node(last))).toEqual(contents(cluster.node(first)));
-    expect(Object.keys(contents(cluster.node(last)))).toHaveLength(count);
-    expect(tailOf(cluster.node(last))).toBe('');
-  });
+describe('in a cluster,', () => {
+  test.each([3, 300])(
+    'a node that returns from a partition catches up while writes continue (keys: %i)',
+    (count) => {
+      const cluster = new CoreCluster([A, B, C], { registry: SMALL });
+      const first = cluster.elect();
+      const last = cluster.ips.find((ip) => ip !== first) as string;
+      cluster.run(H);
+      cluster.isolate(last);
+      for (let number = 0; number < count; number++) {
+        cluster.write(first, { key: `k${number}`, value: `${number}` });
+        cluster.run(5);
+      }
+      for (let number = 0; number < 100; number++)
+        cluster.write(first, { key: `k${number % 3}`, value: `${number}` });
+      cluster.write(first, { key: 'k0', value: null });
+      cluster.run(5 * H);
+      cluster.heal();
+      for (let number = 0; number < 100; number++) {
+        cluster.write(first, { key: `k${number % 3}`, value: `${number}` });
+        cluster.run(5);
+      }
+      cluster.run(L);
+      expect(cluster.sent.some(({ from, request }) => from === last && request.type === 'keys')).toBe(true);
+      expect(contents(cluster.node(last))).toEqual(contents(cluster.node(first)));
+      expect(Object.keys(contents(cluster.node(last)))).toHaveLength(count);
+      expect(tailOf(cluster.node(last))).toBe('');
+    },
+  );
 
-  test('delivers the final values to listeners after a catch-up', () => {
+  test('listeners receive the final values after a catch-up', () => {
     const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     const last = cluster.ips.find((ip) => ip !== first) as string;

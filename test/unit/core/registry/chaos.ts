@@ -9,7 +9,7 @@ import type { Result } from '../../../support/core/core-with-disk.js';
 const LIMITS = { ...REGISTRY_LIMITS, maxHistorySize: 800, maxMessageSize: 400, maxTailSize: 3_000 };
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f'];
 
-/** A seeded random number generator for [0, 1) (mulberry32). */
+/** Returns a seeded generator of random numbers in [0, 1). It uses the mulberry32 algorithm. */
 export function randomFrom(seed: number): () => number {
   let state = seed | 0;
   return () => {
@@ -20,7 +20,7 @@ export function randomFrom(seed: number): () => number {
   };
 }
 
-/** A client call. Once complete, it serves as a `RegistryOperation` for the linearizability check. */
+/** A client call. After it completes, it serves as a `RegistryOperation` for the linearizability check. */
 interface Operation {
   readonly type: RegistryOperation['type'];
   readonly key: string;
@@ -38,10 +38,10 @@ export class Chaos {
   readonly operations: Operation[] = [];
   readonly #random: () => number;
   /**
-   * The first snapshot seen at each revision.
+   * Maps each revision to the first snapshot that was seen at that revision.
    */
   readonly #bases = new Map<string, string>();
-  /** The first term seen at each sequence number. */
+  /** Maps each sequence number to the first term that was seen for it. */
   readonly #terms = new Map<number, number>();
   readonly #checkedSeq = new WeakMap<CoreNode, number>();
   readonly #seen = new Set<string>();

@@ -46,21 +46,21 @@ describe('committing a batch', () => {
     expect(cluster.node(first).answers.has(id)).toBe(false);
   });
 
-  test("never commits an older term's batch by counting replicas", () => {
+  test('does not happen by counting replicas if the batch is from an older term', () => {
     const fixture = new RegistryFixture({ members: FIVE, stored: disk(1, '1/1 1/2') });
     fixture.lead();
     for (const ip of [B, C, D, E]) fixture.ack(ip, '1/2');
     expect(fixture.base).toBe('0/0');
   });
 
-  test('from the current term also commits all earlier ones', () => {
+  test('also commits all earlier batches if the batch is from the current term', () => {
     const fixture = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     fixture.lead();
     fixture.ack(B, '2/2');
     expect([fixture.base, contents(fixture.node)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
-  test('brings the next heartbeat forward to a tenth of the interval from now, but later acknowledgements of the batch change nothing', () => {
+  test('triggers one early heartbeat, a tenth of the heartbeat interval later', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const due = fixture.node.core.nextDeadline();
@@ -74,7 +74,7 @@ describe('committing a batch', () => {
     expect(steady).toBeGreaterThan(due);
   });
 
-  test('counts the leader only once it has saved the batch', () => {
+  test('does not count the leader toward the quorum until the leader has saved the batch', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.ack(B, '2/1');
@@ -87,7 +87,7 @@ describe('committing a batch', () => {
     expect([fixture.base, fixture.outcome(id)]).toEqual(['2/2', 'ok 1']);
   });
 
-  test("does not wait for the leader's disk if a quorum of followers has it", () => {
+  test("does not wait for the leader's disk if enough followers to form a quorum have the batch", () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.node.diskStalls = true;
@@ -145,7 +145,7 @@ describe('committing a batch', () => {
 describe('a full log', () => {
   const value = JSON.stringify('x'.repeat(300));
 
-  test('rejects writes with BUSY before saving, until there is room', () => {
+  test('rejects writes with BUSY, without saving them, until there is room again', () => {
     const fixture = new RegistryFixture({ registry: SMALL });
     fixture.lead();
     const ids = Array.from({ length: 12 }, (_, at) => fixture.write({ key: `k${at}`, value })[0]);

@@ -27,7 +27,7 @@ describe('takeChanges', () => {
     expect(datums.takeChanges()).toEqual({ cutFrom: 3, append: empties('1/2 2/3') });
   });
 
-  test('reports only the earlier position if the log was truncated twice', () => {
+  test('reports only the lower truncation point if the log was truncated twice', () => {
     const datums = holding('1/1 1/2 1/3');
     datums.cut(2);
     for (const added of empties('2/2 2/3')) datums.append(added);
@@ -35,7 +35,7 @@ describe('takeChanges', () => {
     expect(datums.takeChanges()).toEqual({ cutFrom: 2, append: empties('2/2') });
   });
 
-  test('a new snapshot supersedes pending appends', () => {
+  test('reports a new snapshot instead of the appends that preceded it', () => {
     const datums = holding('');
     datums.append(batch('1/1'));
     const base = { revision: rev('2/9'), stampFloor: 3, datums: new Map() };
@@ -43,7 +43,7 @@ describe('takeChanges', () => {
     expect(datums.takeChanges()).toEqual({ base });
   });
 
-  test('reports no truncation without a conflict', () => {
+  test('reports a truncation only if batches conflicted', () => {
     const datums = holding('1/1 1/2');
     accept(datums, { prev: rev('1/1'), batches: empties('1/2 1/3') });
     expect(datums.takeChanges()).toEqual({ append: empties('1/3') });
@@ -51,7 +51,7 @@ describe('takeChanges', () => {
 });
 
 describe('batches', () => {
-  test('at or before the prev revision are left unchanged', () => {
+  test('are left unchanged if they are at or before the `prev` revision of a message', () => {
     const datums = holding('1/1 1/2 1/3');
     expect(accept(datums, { prev: rev('1/2'), batches: empties('2/2') })).toEqual(rev('1/2'));
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');
@@ -82,7 +82,7 @@ describe('batches', () => {
 describe('memberLists', () => {
   const list = (value: string, timestamp: number) => put(MEMBERS_KEY, value, timestamp);
 
-  test('returns only the committed list and uncommitted ones', () => {
+  test('returns the latest committed member list and all uncommitted member lists', () => {
     const tail = [
       batch('1/1', list('first', 1)),
       batch('1/2', list('second', 2)),
@@ -167,7 +167,7 @@ describe('applying batches', () => {
 
 describe('installing a snapshot', () => {
   test.each(['1/2', '1/1'])(
-    'rejects a snapshot at %s, which is not newer than the current one',
+    "fails if the snapshot's revision (%s) is not newer than the current snapshot's",
     (revision) => {
       const datums = holding('1/1 1/2');
       datums.fold(2);

@@ -35,7 +35,7 @@ test('the deduplicator passes through the result of a local write', () => {
   expect(answers).toEqual(['3 ok 3']);
 });
 
-test('the deduplicator replies once to each duplicate, including those that arrive before the outcome', () => {
+test('the deduplicator answers every duplicate exactly once, even a duplicate that arrives before the outcome is known', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(7));
   expect(forwards.isRepeated(2, forward(7))).toBe(true);
@@ -58,7 +58,7 @@ test.each([
   expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
 });
 
-test('a process that never led treats every write as a possible duplicate', () => {
+test('a process that has never been the leader treats every forwarded write as a possible duplicate', () => {
   const answers: string[] = [];
   const forwards = new Forwards(({ id, result }) => answers.push(`${id} ${formatResult(result)}`));
   expect(forwards.isRepeated(1, forward(1, 1, 0))).toBe(true);
@@ -104,7 +104,7 @@ test('cache evictions are tracked separately for each sending process and each t
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('the highest evicted write number is tracked even if writes arrive out of order', () => {
+test('the deduplicator tracks the highest write number that it has evicted, even if writes arrive out of order', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);

@@ -46,7 +46,7 @@ test('the first batch is empty if a member list is already stored', () => {
   expect(elected(0, encodeMembers(MEMBERS)).appended).toEqual([{ revision: rev('1/1'), ops: [] }]);
 });
 
-test('a read that is given a time waits until a quorum acknowledges a heartbeat sent after that time', () => {
+test('a read that is queued with a time waits until a quorum acknowledges a heartbeat that was sent after that time', () => {
   const { registry } = elected(0, null).core;
   registry?.read(7, 'k', 100);
   registry?.answerReads(100);

@@ -14,7 +14,7 @@ function registry() {
   return datums;
 }
 
-/** Returns the error code, if any, for writing a value of `length` to `key`. */
+/** Returns the error code, if any, for writing a value of `length` characters to `key`. */
 function codeOf(key: string, length: number | null, maxDataSize: number, tailSize = 0): string | undefined {
   const write = { id: 1, key, value: length === null ? null : json(length) };
   return validateWrite(write, registry(), { ...LIMITS, maxDataSize }, tailSize)?.code;

@@ -83,7 +83,7 @@ describe('a forwarded membership change', () => {
     expect([forwarded(fixture, 2, { action: 'remove', ip: C }), fixture.tail]).toEqual(['BUSY', '']);
   });
 
-  test('gets OUTCOME_UNKNOWN from a process that is not the leader of its term', () => {
+  test('gets OUTCOME_UNKNOWN if the receiver is not the leader of the term that the request names', () => {
     const fixture = leader();
     expect(forwarded(fixture, 1, ADD_D, { process: 7, number: 1, term: 1 })).toBe('OUTCOME_UNKNOWN');
     expect(forwarded(fixture, 2, ADD_D)).toBe('open');
@@ -134,7 +134,7 @@ describe('changeMembers', () => {
 });
 
 describe('a membership change', () => {
-  test('is allowed by mayChangeMembers only on the leader, for a valid target, and while no other change is pending', () => {
+  test('passes mayChangeMembers only if the node is the leader, the target is valid and no other change is pending', () => {
     const fixture = leader();
     const may = (what: MemberChange) => fixture.node.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -178,7 +178,7 @@ describe('a membership change', () => {
     expect(fixture.node.core.peers.ips).toEqual(ABC);
   });
 
-  test('is rejected by a peer that does not lead, and by the leader of another term', () => {
+  test('is rejected by a follower, and by a leader whose term differs from the term in the request', () => {
     expect(thrownBy(() => change(new RegistryFixture(), ADD_D)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 1)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 3)).code).toBe('NOT_LEADER');
@@ -203,7 +203,7 @@ describe('a membership change', () => {
     expect([fixture.node.self.state, fixture.node.core.peers.ips]).toEqual(['LEADER', ABC]);
   });
 
-  test('is reverted by truncation', () => {
+  test('is reverted if its batch is truncated from the log', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([voter(A), voter(B)])]);
     expect(fixture.node.core.peers.ips).toEqual([A, B]);
@@ -230,7 +230,7 @@ describe('a new member', () => {
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('can be promoted once caught up, and then counts toward the quorum', () => {
+  test('can be promoted after it has caught up, and then counts toward the quorum', () => {
     const fixture = withD();
     fixture.ack(D, '2/2');
     change(fixture, { action: 'promote', ip: D });
@@ -318,7 +318,7 @@ describe('a leader that removes itself', () => {
     expect(fixture.node.core.isLeader(fixture.cluster.now)).toBe(false);
   });
 
-  test('keeps leading when only earlier writes commit', () => {
+  test('remains the leader when writes that precede its removal commit', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     change(fixture, { action: 'remove', ip: A });
@@ -344,7 +344,7 @@ describe('a voter whose removal is uncommitted', () => {
     return fixture;
   }
 
-  test('may be elected, because it may be the only one with enough data', () => {
+  test('can still be elected, because no other voter may have an up-to-date log', () => {
     const fixture = leaving();
     fixture.elect();
     expect(fixture.node.self).toMatchObject({ state: 'LEADER', term: 3 });
@@ -404,10 +404,10 @@ describe('an observer that may have been promoted', () => {
   });
 });
 
-describe('a candidate known locally as an observer', () => {
+describe("a candidate that the voter's member list shows as an observer", () => {
   /**
-   * Returns a function in which node D requests a vote from node A. Node A lists node D as an observer. The
-   * request carries the member list revision `known`.
+   * Returns a function that sends node A a vote request from node D. Node A's member list shows node D as an
+   * observer. The request carries `known` as its member list revision.
    */
   function asked(known: string | undefined, round: object): () => boolean {
     const fixture = new RegistryFixture({ stored: disk(1) });
@@ -419,14 +419,14 @@ describe('a candidate known locally as an observer', () => {
   }
 
   test.each([[{ preVote: true, round: 1 }], [{}]])(
-    'receives the vote if its member list is newer (extra request fields: %j)',
+    "receives the vote if the candidate's member list is newer (extra request fields: %j)",
     (round) => {
       expect(asked('2/2', round)()).toBe(true);
     },
   );
 
   test.each([['2/1'], [undefined]])(
-    'is rejected unless its member list is newer (its list revision: %s)',
+    "is rejected unless the candidate's member list is newer (candidate's list revision: %s)",
     (known) => {
       expect(thrownBy(asked(known, {})).code).toBe('NOT_A_VOTER');
     },
@@ -472,7 +472,7 @@ describe('a peer omitted by an uncommitted member list', () => {
       ),
     );
 
-  test('is accepted as leader, and restored when the change is truncated', () => {
+  test('is accepted as the leader, and becomes a member again when the uncommitted list is truncated from the log', () => {
     const fixture = without(B);
     expect(fixture.beat(3, '0/0', '3/1').ok).toBe(true);
     expect(fixture.node.leader).toBe(B);
@@ -501,7 +501,7 @@ describe('a peer omitted by an uncommitted member list', () => {
     expect(thrownBy(() => without(B).beat(3, '0/0', '3/1', { from: D })).code).toBe('UNKNOWN_PEER');
   });
 
-  test('is rejected once the change commits', () => {
+  test('is rejected after that list is committed', () => {
     expect(thrownBy(() => without(B, '2/1').beat(3, '0/0', '3/1')).code).toBe('UNKNOWN_PEER');
   });
 
@@ -540,7 +540,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('that used to be the leader still has its state fetched and recorded after a leader change', () => {
+  test('has its state fetched and recorded after a leader change if it was the previous leader', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));
@@ -555,14 +555,17 @@ describe('an unknown peer', () => {
     expect(fixture.input(() => fixture.node.core.receivedVote(vote, fixture.cluster.now)).granted).toBe(true);
   });
 
-  test.each(['0/0', undefined])('is rejected without a newer member list: %s', (known) => {
-    const fixture = new RegistryFixture({ stored: disk(1) });
-    const vote = { peer: candidate(D, 2), ...(known === undefined ? {} : { membersRevision: rev(known) }) };
-    const refused = thrownBy(() =>
-      fixture.input(() => fixture.node.core.receivedVote(vote, fixture.cluster.now)),
-    );
-    expect(refused.code).toBe('UNKNOWN_PEER');
-  });
+  test.each(['0/0', undefined])(
+    'is rejected unless its member list is newer (its list revision: %s)',
+    (known) => {
+      const fixture = new RegistryFixture({ stored: disk(1) });
+      const vote = { peer: candidate(D, 2), ...(known === undefined ? {} : { membersRevision: rev(known) }) };
+      const refused = thrownBy(() =>
+        fixture.input(() => fixture.node.core.receivedVote(vote, fixture.cluster.now)),
+      );
+      expect(refused.code).toBe('UNKNOWN_PEER');
+    },
+  );
 
   test('cannot transfer leadership, because transfers carry no member list revision', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });

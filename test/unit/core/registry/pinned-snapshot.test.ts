@@ -13,7 +13,7 @@ describe('a pinned snapshot', () => {
     return { datums, base: new PinnedBase(datums, { pinned: null, pinnedAskedAt: 0 }, maxReplySize, IDLE) };
   }
 
-  test('keeps the batches that follow it from being trimmed until it is released', () => {
+  test('prevents later batches from being trimmed until the snapshot is released', () => {
     const { base } = pinned();
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
     base.keys(undefined, 0, 0);
@@ -34,7 +34,7 @@ describe('a pinned snapshot', () => {
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('is released before the idle timeout only if the batches that follow it have been trimmed', () => {
+  test('is released early, before the idle timeout, only if later batches have been trimmed from the log', () => {
     const tail = empties('1/1 1/2 1/3 1/4 1/5 1/6');
     const datums = holding(tail, sizeOf(batch('1/1')));
     datums.fold(2);
@@ -63,7 +63,7 @@ describe('a pinned snapshot', () => {
     expect(pinned(131).base.keys(undefined, 0, 0).keys).toHaveLength(1);
   });
 
-  test('limits values, including their keys, to the reply size', () => {
+  test('returns only as many values, with their keys, as fit in a reply', () => {
     for (const [size, count] of [
       [6, 2],
       [5, 1],

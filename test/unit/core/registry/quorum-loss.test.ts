@@ -34,14 +34,19 @@ function change(cluster: CoreCluster, what: MemberChange): string {
   return outcome;
 }
 
-/** Returns the contents of the store after recovering `ip` from `stored`. */
+/**
+ * Runs quorum-loss recovery for the node `ip` on the store contents `stored`, and returns the new contents.
+ */
 function recovered(ip: string, stored: Stored | null): Stored {
   if (stored === null) throw new Error('the store was empty');
   const { state, base } = recover(ip, stored, NOW, stored.data);
   return base === undefined ? state : { ...state, data: { base, tail: [] } };
 }
 
-/** Starts a cluster and passes it to the callback `before`, then permanently kills the nodes in `lost`. */
+/**
+ * Starts a cluster and passes it to the callback `before`. Afterwards, this function permanently kills the
+ * nodes in `lost`.
+ */
 function without(
   members: readonly string[],
   lost: readonly string[],
@@ -58,7 +63,7 @@ function without(
 describe('the survivor of a quorum loss', () => {
   const left = () => without(ABC, [B, C], (cluster) => write(cluster, 'k', 'kept'));
 
-  test('never leads without recovery, even after restarts', () => {
+  test('cannot become the leader until it is recovered, even if it restarts', () => {
     const cluster = left();
     for (let start = 0; start < 3; start++) {
       cluster.restart(A);
@@ -108,7 +113,7 @@ describe('the survivor of a quorum loss', () => {
   });
 });
 
-test('recovery skips every term, revision and timestamp that lost nodes could have used', () => {
+test('recovery from a quorum loss skips every term, revision and timestamp that the lost nodes could have used', () => {
   const cluster = without(ABC, [B, C], (it) => {
     write(it, 'k', 'kept');
     write(it, 'gone', 'x');
@@ -126,7 +131,7 @@ test('recovery skips every term, revision and timestamp that lost nodes could ha
   expect(base?.revision.term).toBe(after.term);
 });
 
-test('every recovery raises the term, even on another node or with the clock set back', () => {
+test('every recovery from a quorum loss raises the term, even if it runs on another node or the clock was set back', () => {
   const lost = { term: 9, voteFor: B, promisedMs: 500 };
   const once = recover(A, lost, NOW).state;
   const again = recover(A, { ...once, term: once.term + 50 }, NOW + 10_000).state;
@@ -181,7 +186,7 @@ test('a recovered node keeps its priority', () => {
   expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([members[1]]);
 });
 
-test("another survivor adopts the recovered node's data, even if its own data was newer", () => {
+test("a second survivor of a quorum loss adopts the recovered node's data, even if the second survivor had newer data", () => {
   const cluster = without(ABCDE, [C, D, E], (it) => {
     write(it, 'k', 'old');
     it.run(L);

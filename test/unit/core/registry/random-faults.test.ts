@@ -15,7 +15,7 @@ describe.each([
   { of: 'five', ips: [A, B, C, D, E] },
 ])('a registry of $of nodes under random faults', ({ ips }) => {
   test.each(Array.from({ length: SEEDS }, (_, at) => FIRST + at))(
-    'converges, keeps acknowledged writes, hides rejected ones and is linearizable: seed %i',
+    'converges and stays linearizable, with no acknowledged write lost and no rejected write visible (seed %i)',
     (seed) => {
       const chaos = new Chaos(seed, ips);
       chaos.run(20_000);

@@ -17,7 +17,7 @@ describe('a linearizable read', () => {
     expect(thrownBy(() => new RegistryFixture().read('k')).code).toBe('NOT_LEADER');
   });
 
-  test('is answered at once within the lease', () => {
+  test("is answered immediately while the leader's lease is valid", () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.write({ key: 'k', value: '"v"' });
@@ -68,7 +68,7 @@ describe('a linearizable read', () => {
     expect([id, removal].map((each) => fixture.outcome(each))).toEqual(['read null', 'ok null']);
   });
 
-  test('fails if leadership is lost first', () => {
+  test('fails if the node loses leadership before it can answer', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const id = fixture.read('k');

@@ -63,7 +63,7 @@ describe('replication progress', () => {
     expect(['b', 'c'].map((ip) => replication.match(ip))).toEqual([2, 3]);
   });
 
-  test('resets when a follower becomes or ceases to be a learner', () => {
+  test('is reset when a follower becomes a learner or stops being a learner', () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), false);
     replication.answered('b', answer('1/1'), true);
@@ -73,7 +73,7 @@ describe('replication progress', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test('retransmits only after a round trip, a failure or a rejection', () => {
+  test('allows a retransmission only after a round trip has passed, or after a failure or rejection', () => {
     const sender = leader();
     expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
     expect(sent(sender, ['b'], false, 99)).toEqual([]);

@@ -30,13 +30,13 @@ describe('a new leader', () => {
     expect(fixture.datums.after(5, 1)[0]?.ops).toEqual([]);
   });
 
-  test('starts replicating from the previous end of its log', () => {
+  test('starts replicating from where its log ended before the election', () => {
     expect(formatBatches(leader().sentTo(B))).toBe('1/5: 2/6');
   });
 });
 
-describe('a heartbeat', () => {
-  test('to an up-to-date follower has no batches, and its `prev` revision is the last revision that the follower acknowledged', () => {
+describe('a heartbeat to an up-to-date follower', () => {
+  test('has no batches, and its `prev` revision is the last revision that the follower acknowledged', () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.ack(C, '2/6');
@@ -72,7 +72,7 @@ describe('replication on the leader', () => {
   });
 
   test.each([{ last: 'an answer' }, { last: 'a local save' }])(
-    '$last commits nothing after the lease has expired',
+    'after the lease has expired, $last no longer commits a batch',
     ({ last }) => {
       const fixture = leader();
       fixture.ack(C, '2/6');
@@ -107,7 +107,7 @@ describe('replication on the leader', () => {
     expect([fixture.node.self.state, fixture.node.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
-  test("after a rejection, the leader resumes from the follower's last revision if that revision is in the leader's log", () => {
+  test("after a rejection, replication resumes from the follower's last revision if the leader's log contains that revision", () => {
     const fixture = leader();
     fixture.clearSent();
     fixture.ack(B, '0/0', { ok: false, last: rev('1/3') });
@@ -150,7 +150,7 @@ describe('replication on the leader', () => {
     expect(fixture.base).toBe('0/0');
   });
 
-  test('limits the message size, but sends at least one batch', () => {
+  test('a message stays within the size limit, but always carries at least one batch', () => {
     const batches = [1, 2, 3, 4].map((seq) => batch(`1/${seq}`, put('k', 'x'.repeat(120), seq)));
     const fixture = leader({ stored: disk(1, batches), registry: SMALL });
     fixture.clearSent();
@@ -173,7 +173,7 @@ describe('replication on the leader', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('1/5: 2/6 2/7 2/8');
   });
 
-  test('holds back writes and membership changes while batches are in flight', () => {
+  test('new writes and membership changes are not sent while earlier batches are in flight', () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.write({ key: 'k', value: '1' });
@@ -188,14 +188,14 @@ describe('replication on the leader', () => {
     expect(fixture.cluster.sent.map(({ to }) => to)).toEqual(['d:1']);
   });
 
-  test('a peer that does not lead sends nothing for a write', () => {
+  test('a node that is not the leader sends nothing when it is given a write', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
     fixture.clearSent();
     const [id] = fixture.write({ key: 'k', value: '1' });
     expect([fixture.outcome(id), fixture.cluster.sent]).toEqual(['NO_LEADER', []]);
   });
 
-  test('retransmits lost batches after a round trip', () => {
+  test('lost batches are retransmitted after a round trip', () => {
     const fixture = leader();
     fixture.clearSent();
     fixture.pass(2 * H);

@@ -23,7 +23,7 @@ describe.each([
     { last: '2/1', granted: false, why: 'is shorter' },
     { last: '1/9', granted: false, why: 'is longer but ends in a lower term' },
   ])(
-    "is granted or denied by comparing logs (the candidate's log $why, granted: $granted)",
+    "is granted only if the candidate's log is at least as up to date as the voter's (the candidate's log $why, granted: $granted)",
     ({ last, granted }) => {
       expect(asked(last, preVote)).toBe(granted);
     },
@@ -33,7 +33,7 @@ describe.each([
     expect(asked('1/1', preVote)).toBe(false);
   });
 
-  test('is requested with the last revision in the log', () => {
+  test("is requested with the last revision in the candidate's log", () => {
     const fixture = new RegistryFixture({ stored: disk(2, '1/1 2/2') });
     fixture.elect();
     const votes = fixture.requests('vote').filter((vote) => (vote.preVote === true) === preVote);

@@ -118,7 +118,7 @@ describe('compare-and-swap', () => {
     { present: 2, ifTimestamp: 2, outcome: 'ok 3' },
     { present: 2, ifTimestamp: 3, outcome: 'CONFLICT' },
   ])(
-    'gives $outcome for a key at timestamp $present and ifTimestamp $ifTimestamp',
+    "returns $outcome if the key's timestamp is $present and `ifTimestamp` is $ifTimestamp",
     ({ present, ifTimestamp, outcome }) => {
       const fixture = leader();
       for (let number = 0; number < present; number++) fixture.write({ key: 'k', value: '1' });
@@ -205,26 +205,26 @@ describe('write outcomes', () => {
   test.each([
     { what: 'key', key: 'k'.repeat(1_025), value: '1' },
     { what: 'value', key: 'k', value: JSON.stringify('x'.repeat(65_535)) },
-  ])('rejects an oversized $what without appending it', ({ key, value }) => {
+  ])('a write with an oversized $what is rejected and not appended', ({ key, value }) => {
     const fixture = leader();
     const [id] = fixture.write({ key, value });
     expect([fixture.outcome(id), fixture.tail]).toEqual(['TOO_LARGE', '']);
   });
 
-  test('rejects reserved keys', () => {
+  test('a write to a reserved key is rejected', () => {
     const fixture = leader();
     const [id] = fixture.write({ key: 'raftbeat:members', value: '[]' });
     expect([fixture.outcome(id), fixture.tail]).toEqual(['BAD_REQUEST', '']);
   });
 
-  test('accepts a key and value of the maximum length', () => {
+  test('a write with a key and a value of the maximum length is accepted', () => {
     const fixture = leader();
     const [id] = fixture.write({ key: 'k'.repeat(1_024), value: JSON.stringify('x'.repeat(65_534)) });
     commit(fixture);
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('accepts a write of any size while the log is within its limit', () => {
+  test('a write of any size is accepted as long as the log is within `maxTailSize`', () => {
     const { tailSize } = (() => {
       const fixture = leader();
       fixture.write({ key: 'k', value: '1' });
@@ -328,7 +328,7 @@ describe('forwarded writes', () => {
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'ok 2']);
   });
 
-  test('a rejected write stays rejected', () => {
+  test('a duplicate of a rejected write is rejected too, even if it would now succeed', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     commit(fixture);
@@ -343,7 +343,7 @@ describe('forwarded writes', () => {
     ]);
   });
 
-  test('a write for a term that this process did not lead has an unknown outcome', () => {
+  test("a write has an unknown outcome if this process was not the leader of the write's term", () => {
     const fixture = leader();
     const id = fixture.forward(1, 3, { key: 'k', value: '1' });
     expect([fixture.outcome(id), fixture.tail]).toEqual(['OUTCOME_UNKNOWN', '']);
@@ -355,7 +355,7 @@ describe('forwarded writes', () => {
     expect(fixture.outcome(fixture.forward(1, 3, { key: 'k', value: '1' }))).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('a duplicate after stepping down gets the original result', () => {
+  test('a duplicate that arrives after the leader has stepped down gets the original result', () => {
     const fixture = leader();
     const first = fixture.forward(1, 2, { key: 'k', value: '1' });
     depose(fixture);
@@ -364,7 +364,7 @@ describe('forwarded writes', () => {
     expect(fixture.outcome(fixture.forward(2, 2, { key: 'k', value: '1' }))).toBe('NO_LEADER');
   });
 
-  test('a duplicate in a later leadership is neither reapplied nor reported as failed', () => {
+  test('a duplicate that arrives after the leader is re-elected gets OUTCOME_UNKNOWN, and is not applied again', () => {
     const fixture = leader();
     fixture.forward(1, 2, { key: 'k', value: '1' });
     fixture.beat(3, '2/2');
