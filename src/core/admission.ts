@@ -9,10 +9,11 @@ import type { Revision } from './revision.js';
 import type { Core } from './state.js';
 import { isNewerMemberList, mayEverCampaign, pendingMemberEntries } from './voting-rights.js';
 
-// Admission checks, which `core.ts` applies to each message before a role handles it.
+// This file holds the admission checks. `core.ts` applies them to each message before a role handles the
+// message.
 
 /**
- * Rejects a sender that is not a member (D6), and every sender if this node is not a member.
+ * Rejects a sender that is not a member (D6). If this node is itself not a member, it rejects every sender.
  *
  * Member lists can differ during a membership change. A sender is therefore also admitted if the sender's
  * list is newer, or if an uncommitted change could make the sender a member. For example, a newly added node
@@ -60,8 +61,9 @@ function isOwnObserver(core: Core, ip: string): boolean {
 }
 
 /**
- * Like `checkSender`, but rejects a sender that is not in the member list while this node's promise to the
- * current leader lasts. Such a sender could be the leader of another cluster that lists this node by mistake.
+ * Applies `checkSender` to the sender of a heartbeat. While this node's promise to the current leader lasts,
+ * this check also rejects a sender that is not in the member list. Such a sender could be the leader of
+ * another cluster that lists this node by mistake.
  */
 export function checkBeatSender(core: Core, ip: string, membersRevision?: Revision): void {
   const isAdmitted = checkSender(core, ip, membersRevision);
@@ -71,7 +73,7 @@ export function checkBeatSender(core: Core, ip: string, membersRevision?: Revisi
   if (mayBeForeign && promisedForMs(core, ip, false) > 0) throw unknownPeer(core, ip);
 }
 
-/** Like `checkSender`, but the candidate must also be a voter, or have a newer member list. */
+/** Applies `checkSender` to a candidate. The candidate must also be a voter, or have a newer member list. */
 export function checkCandidate(core: Core, { peer, preVote, membersRevision }: Vote): void {
   const { ip } = peer;
   const isAdmitted = checkSender(core, ip, membersRevision);

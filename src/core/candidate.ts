@@ -7,9 +7,9 @@ import { save } from './persistence.js';
 import type { Core, PreVoteRound } from './state.js';
 import { replyCounts } from './voting-rights.js';
 
-// When its election timer fires, a follower first holds a pre-vote. Only if a quorum agrees does it increment
-// its term and request votes. Otherwise a node returning from a network partition would depose a healthy
-// leader with its higher term.
+// When its election timer fires, a follower first holds a pre-vote. The follower increments its term and
+// requests votes only if a quorum agrees. Otherwise a node returning from a network partition would depose a
+// healthy leader with its higher term.
 
 export function openRound(core: Core): void {
   core.state.roundNumber++;

@@ -108,7 +108,10 @@ export class RaftCore {
     return joinPhase(this) === 'empty';
   }
 
-  /** Whether this node lost its store in a cluster that holds data, and replicates without voting. */
+  /**
+   * Whether this node is a learner. A learner lost its store in a cluster that holds data, and now replicates
+   * without voting.
+   */
   get isLearner(): boolean {
     return joinPhase(this) === 'learner';
   }
@@ -157,8 +160,8 @@ export class RaftCore {
   }
 
   /**
-   * Milliseconds left on the lease at `now`, or 0 if this node is not the leader. The result is Infinity for
-   * a sole voter and under the Nacos rules, because neither needs a lease.
+   * Returns the milliseconds left on the lease at `now`, or 0 if this node is not the leader. The result is
+   * Infinity for a sole voter and under the Nacos rules, because neither needs a lease.
    */
   leaseLeftMs(now: number): number {
     this.#checkQueryTime(now);
@@ -166,16 +169,16 @@ export class RaftCore {
   }
 
   /**
-   * The highest sequence number that `ip` is known to hold, and whether `ip` is a learner. Returns null on a
-   * follower or without a registry.
+   * Returns the highest sequence number that `ip` is known to hold, and whether `ip` is a learner. Returns
+   * null on a follower or without a registry.
    */
   progressOf(ip: string): { readonly seq: number; readonly isLearner: boolean } | null {
     return this.self.state === 'LEADER' ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
   }
 
   /**
-   * The time by which `tick` must be called, in milliseconds on the caller's clock; -Infinity before the
-   * first input.
+   * Returns the time by which `tick` must be called, in milliseconds on the caller's clock. Before the first
+   * input, the result is -Infinity.
    */
   nextDeadline(): number {
     if (this.state.now === -Infinity) return -Infinity;
@@ -223,7 +226,7 @@ export class RaftCore {
    *   `REJOINING`
    */
   receivedBeat(beat: Beat, now: number): BeatReply {
-    // Take a shortcut for a repeated heartbeat that only moves the timers. The steps below would give the
+    // Take a shortcut if the heartbeat changes nothing except the timers. The steps below would give the
     // same result.
     if (isSteady(this, beat)) return acceptSteady(this, beat, now);
 
@@ -246,7 +249,7 @@ export class RaftCore {
       this.elections.becomeFollower(this, heartbeat); // By default, this is `follower.becomeFollower`.
       follower.resetTimers(this, heartbeat);
       this.peers.makeLeader(remote);
-      const progress = follower.syncData(this, heartbeat); // Does nothing with `sendBeatOnly`.
+      const progress = follower.syncData(this, heartbeat); // Does nothing if `sendBeatOnly` is set.
       return follower.localPeerReply(this, heartbeat, progress);
     });
   }
@@ -269,8 +272,8 @@ export class RaftCore {
   }
 
   /**
-   * Returns this node's state. A peer recovering from an empty store passes its recovery `id`, and its node
-   * id as `sender`.
+   * Returns this node's state. A peer that is recovering from an empty store passes its recovery id as `id`
+   * and its node id as `sender`.
    */
   getPeer(now: number, id?: number, sender?: string): PeerReply {
     this.#checkQueryTime(now);
@@ -343,8 +346,8 @@ export class RaftCore {
       markDurable(this, state);
       if (data !== undefined) this.registry?.saved(data);
       if (this.self.state === 'LEADER') leader.commit(this);
-      // A candidate's own vote counts only once it is durable (D4). In any other role, `decide` has no
-      // effect.
+      // A candidate's own vote does not count until the vote is on disk (D4). In any other role, `decide` has
+      // no effect.
       if (state.term === this.self.term) candidate.decide(this, this.self);
     });
   }
@@ -364,8 +367,9 @@ export class RaftCore {
   }
 
   /**
-   * Writes to the registry on the leader, in one batch if possible. Each result arrives as an `answer` output
-   * with the write's id. The result is a `WriteReply` once the write is committed, or a RaftError.
+   * Writes to the registry, in one batch if possible. This node must be the leader. Each result arrives as an
+   * `answer` output with the write's id. The result is either a RaftError or, after the write has committed,
+   * a `WriteReply`.
    *
    * The codes `NO_LEADER`, `BAD_REQUEST`, `BUSY`, `TOO_LARGE` and `CONFLICT` mean that nothing was written.
    * After `OUTCOME_UNKNOWN`, the write may still commit.
@@ -383,16 +387,17 @@ export class RaftCore {
   }
 
   /**
-   * Adds, promotes or removes a member on the leader of `asked.term`. Only one change can be pending. The
-   * change takes effect once a quorum of the new member list has acknowledged a heartbeat, and an `answer`
-   * output follows when it is committed.
+   * Adds, promotes or removes a member. This node must be the leader of `asked.term`. Only one change can be
+   * pending. The change takes effect after a quorum of the new member list has acknowledged a heartbeat. An
+   * `answer` output follows when the change is committed.
    *
    * Some rejections arrive as an `answer` output instead of being thrown:
    * - `BUSY`, if no quorum of the new member list responds within one election timeout.
    * - Any rejection of a forwarded change.
    * - `BAD_TARGET` with `releaseOnDisconnect`, because the leader must first confirm its leadership.
    *
-   * @throws RaftError `NOT_LEADER`, `BUSY`, `BAD_TARGET`, `UNSUPPORTED`; nothing was changed
+   * @throws RaftError `NOT_LEADER`, `BUSY`, `BAD_TARGET` or `UNSUPPORTED`. After any of these errors, the
+   *   members are unchanged
    */
   changeMembers(asked: MembersWrite, now: number): void {
     runInput(this, now, () => {
@@ -409,8 +414,9 @@ export class RaftCore {
   }
 
   /**
-   * Performs a linearizable read on the leader: the result reflects every write committed before the call. It
-   * arrives as an `answer` output with `id`, holding a `ReadReply` or a RaftError `NO_LEADER`.
+   * Performs a linearizable read on the leader: the result reflects every write committed before the call.
+   * The result arrives as an `answer` output that carries `id`, and is either a `ReadReply` or a RaftError
+   * `NO_LEADER`.
    *
    * Normally the lease proves that there is no other leader. With `releaseOnDisconnect` the lease cannot
    * prove that, so the read waits for a heartbeat round.
@@ -452,7 +458,8 @@ export class RaftCore {
   }
 
   /**
-   * Returns the values of `keys` in snapshot `at` for a follower that is catching up.
+   * Returns the values of `keys` for a follower that is catching up. The values come from the snapshot whose
+   * revision is `at`.
    *
    * @throws RaftError `NOT_LEADER`, `GONE`, `UNSUPPORTED`
    */
@@ -477,17 +484,17 @@ export class RaftCore {
   }
 
   /**
-   * Steps down and transfers leadership to `to`, by default the most up-to-date voter.
+   * Steps down and transfers leadership to the node `to`. The default target is the most up-to-date voter.
    *
    * @returns the target's node id
-   * @throws RaftError in the same cases as `successor`, without stepping down
+   * @throws RaftError in the same cases as `successor`. After an error, this node has not stepped down
    */
   resign(now: number, to?: string): string {
     return runInput(this, now, () => leader.handOver(this, this.successor(to)));
   }
 
   /**
-   * The voter that would become the leader if this node resigned now.
+   * Returns the voter that would become the leader if this node resigned now.
    *
    * @throws RaftError `NOT_LEADER`; `BAD_TARGET` unless the target is another voter with a priority above 0;
    * `UNSUPPORTED` under the Nacos rules
@@ -498,8 +505,8 @@ export class RaftCore {
   }
 
   /**
-   * @internal The voters that could take over from this leader and have acknowledged a recent heartbeat, best
-   *   first.
+   * @internal Returns the voters that could take over from this leader and have acknowledged a recent
+   *   heartbeat, best first.
    */
   liveSuccessors(): readonly string[] {
     return leader.liveSuccessors(this);

@@ -3,8 +3,8 @@ import type { Core } from './state.js';
 // jitter.
 
 /**
- * Schedules a campaign for the time `base`, plus a delay that depends on this node's rank. The node `leader`
- * ranks last. By default, `leader` is the last known leader.
+ * Schedules a campaign for the time `base`, plus a delay that depends on this node's rank. The node whose id
+ * is `leader` ranks last. That id defaults to the id of the last known leader.
  */
 export function campaignAfter(core: Core, base: number, leader?: string): void {
   core.state.electionDue = core.timeouts.after(base, leader);

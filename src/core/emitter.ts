@@ -16,8 +16,8 @@ interface Registrations {
 }
 
 /**
- * An emitter that isolates its listeners: if one throws or rejects, the others still run and an `error` event
- * reports it.
+ * An emitter that isolates its listeners. If a listener throws or rejects, the other listeners still run, and
+ * an `error` event reports the failure.
  */
 export class Emitter<Events extends { error: (error: RaftError) => void }> extends EventEmitter<Events> {
   /**
@@ -30,7 +30,7 @@ export class Emitter<Events extends { error: (error: RaftError) => void }> exten
   ): boolean {
     const registered = (this as unknown as Registrations)._events[name];
     if (registered === undefined) return false;
-    // Iterate over a copy, because a listener may register another one.
+    // Iterate over a copy, because a listener may register another listener.
     for (const listener of Array.isArray(registered) ? [...registered] : [registered]) {
       if (listener.once)
         this.removeListener(name, listener.fn as EventEmitter.EventListener<Events, Name>, undefined, true);

@@ -73,7 +73,7 @@ export interface RaftErrorDetails {
   readonly cause?: unknown;
 }
 
-/** The class of all raftbeat errors. Use `code` to tell them apart. */
+/** The class of all raftbeat errors. Use `code` to tell the errors apart. */
 export class RaftError extends Error {
   override readonly name = 'RaftError';
   readonly code: RaftErrorCode;

@@ -22,8 +22,8 @@ abstract class LeaderEvent {
 export class MakeLeaderEvent extends LeaderEvent {}
 
 /**
- * Emitted when this node wins an election. It must not act as the leader until `MakeLeaderEvent` signals its
- * first lease.
+ * Emitted when this node wins an election. The node must not act as the leader until `MakeLeaderEvent`
+ * signals that it has gained a lease.
  */
 export class LeaderElectFinishedEvent extends LeaderEvent {}
 

@@ -22,7 +22,9 @@ export function tickFollower(core: Core): void {
   else openRound(core);
 }
 
-/** When `tickFollower` must next run, either to declare the leader lost or to campaign. */
+/**
+ * Returns the time at which `tickFollower` must next run, either to declare the leader lost or to campaign.
+ */
 export function nextDue(core: Core): number {
   const { electionDue, promise } = core.state;
   const silenceDue = core.peers.leader === null ? Infinity : promise.until;
@@ -30,8 +32,8 @@ export function nextDue(core: Core): number {
 }
 
 /**
- * Becomes a follower of the heartbeat's sender, in the sender's term, and promises not to elect another node
- * (section 3, promise). A new term or a longer promise is saved before the reply is sent.
+ * Makes this node a follower of the heartbeat's sender, in the sender's term. This node also promises not to
+ * elect another node (section 3, promise). A new term or a longer promise is saved before the reply is sent.
  */
 export function becomeFollower(core: Core, beat: Beat): void {
   const { peer } = beat;

@@ -5,11 +5,14 @@ import type { PeerTable } from './peer-table.js';
 // previous leader's state, as Nacos does (D14). Other messages may overtake the reply and make it stale.
 
 export interface FormerLeaders {
-  /** How many peers are recorded as LEADER. This saves scanning all members on every heartbeat. */
+  /**
+   * How many peers are recorded as LEADER. Keeping this count avoids a scan of all members on every
+   * heartbeat.
+   */
   leaderCount: number;
   /**
-   * Fetches in flight, by node id. A fetch is stale once newer state has arrived, and its reply is then
-   * ignored.
+   * The fetches that are in flight, by node id. A fetch becomes stale when newer state arrives. The reply to
+   * a stale fetch is ignored.
    */
   fetching: Map<string, 'current' | 'stale'> | null;
 }
@@ -21,8 +24,8 @@ export function setPeerState(former: FormerLeaders, peer: RaftPeer, state: PeerS
 }
 
 /**
- * Starts a fetch for each peer other than `leader` that is recorded as LEADER and has no fetch in flight.
- * Returns the ids of those peers.
+ * Starts a fetch for each former leader, unless a fetch is already in flight. A former leader is a peer other
+ * than `leader` that is still recorded as LEADER. Returns the ids of the peers to fetch from.
  */
 export function startFetches(former: FormerLeaders, table: PeerTable, leader: string): readonly string[] {
   former.fetching ??= new Map();

@@ -5,8 +5,9 @@ import { assertOwnVoteSaved, save, saveForReply } from './persistence.js';
 import type { Registry } from './registry/registry.js';
 import type { Core } from './state.js';
 
-// These steps surround every input: advance the clock, step down if the lease has expired, and save changes
-// before any message or event reveals them.
+// This file holds the steps that surround every input. Before an input, the node advances its clock and steps
+// down if its lease has expired. After an input, the node saves its changes before any message or event
+// reveals them.
 
 /** Runs `act` as one input. */
 export function runInput<T>(core: Core, now: number, act: () => T): T {

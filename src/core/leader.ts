@@ -41,9 +41,9 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
 }
 
 /**
- * Sends followers the data that they are missing. With `isBeat`, every follower gets a message. Sending need
- * not wait for the leader's own save, because the leader counts toward the quorum only after that save
- * completes.
+ * Sends each follower the data that it is missing. If `isBeat` is true, even an up-to-date follower gets a
+ * message. The leader may send data before saving it, because the leader does not count toward the quorum
+ * until that save completes.
  */
 export function sendData(core: Core, isBeat: boolean): void {
   if (core.registry === null || core.self.state !== 'LEADER') return;
@@ -80,14 +80,19 @@ function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity 
     activateMembers(core);
 }
 
-/** Sends a heartbeat if one is due, and appends or rejects a queued membership change whose wait is over. */
+/**
+ * Sends a heartbeat if one is due. If a queued membership change has reached its deadline, also appends or
+ * rejects that change.
+ */
 export function tickLeader(core: Core): void {
   if (core.state.now >= core.state.heartbeatDue) beat(core);
   if (core.state.now >= changeDue(core) && core.registry?.changeQueue.retry(core.self.term, true))
     activateMembers(core);
 }
 
-/** The time at which the leader stops waiting to append the queued membership change. */
+/**
+ * Returns the deadline of the queued membership change, at which the leader must append or reject the change.
+ */
 export function changeDue(core: Core): number {
   return core.registry?.changeQueue.queued?.until ?? Infinity;
 }
@@ -144,7 +149,7 @@ export function commit(core: Core): void {
 }
 
 /**
- * Announces leadership once this node gains its first lease (D8). Until then, the other nodes may not know
+ * Announces leadership when this node gains its first lease (D8). Until then, the other nodes may not know
  * the election result.
  */
 function leadOnceLeased(core: Core): void {
@@ -193,7 +198,10 @@ export function checkLeads(core: Core, term: number = core.self.term): void {
     throw refusal(core, 'NOT_LEADER', `${core.self.ip} is not the leader`);
 }
 
-/** The voter that takes over if this leader resigns. @throws RaftError `BAD_TARGET`, `UNSUPPORTED` */
+/**
+ * Returns the voter that takes over if this leader resigns.
+ * @throws RaftError `BAD_TARGET`, `UNSUPPORTED`
+ */
 export function successor(core: Core, to?: string): string {
   if (core.peers.isNacos)
     throw refusal(core, 'UNSUPPORTED', 'the Nacos rules do not support leadership transfer');
@@ -203,7 +211,7 @@ export function successor(core: Core, to?: string): string {
   throw refusal(core, 'BAD_TARGET', `cannot transfer leadership: ${problem} voter with priority > 0`);
 }
 
-/** The possible successors that have acknowledged a recent heartbeat, best first. */
+/** Returns the possible successors that have acknowledged a recent heartbeat, best first. */
 export function liveSuccessors(core: Core): readonly string[] {
   const { lease } = core.state;
   const since = lease.majoritySentAt - core.timing.leaderTimeoutMs / 2;
@@ -213,7 +221,8 @@ export function liveSuccessors(core: Core): readonly string[] {
 }
 
 /**
- * The transfer target: `to`, or by default the most up-to-date voter. Undefined if no voter is eligible.
+ * Returns the target of a leadership transfer: the node `to` if given, and otherwise the most up-to-date
+ * voter. Returns undefined if no voter is eligible.
  */
 function bestTarget(core: Core, to?: string): string | undefined {
   const upToDate = rankSuccessors(core);
@@ -230,7 +239,7 @@ function rankSuccessors(core: Core): readonly { readonly ip: string }[] {
  * data is the same, the more recent acknowledgement wins.
  */
 function freshness(core: Core, a: string, b: string): number {
-  // Rank a learner last, because it would reject the transfer however much data it has.
+  // Rank a learner last, because a learner rejects a transfer no matter how much data it has.
   const match = (ip: string): number => (core.registry?.isLearner(ip) ? -1 : (core.registry?.match(ip) ?? 0));
   const ahead = match(a) - match(b);
   return ahead || core.state.lease.sentAt(a) - core.state.lease.sentAt(b);

@@ -1,9 +1,9 @@
 import { leaseMs, type Timing } from './timing.js';
 
 /**
- * A follower's promise to vote only for `holder` before `until` (section 3, promise). At startup, `holder` is
- * null, and the node waits until any promise from before the restart has expired. A promise stays in force
- * even if the node enters a new term, loses its leader or steps down.
+ * A follower's promise not to vote for any node except `holder` before the time `until` (section 3, promise).
+ * At startup, `holder` is null, and the node waits until any promise from before the restart has expired. A
+ * promise stays in force even if the node enters a new term, loses its leader or steps down.
  */
 export interface LeaderPromise {
   holder: string | null;
@@ -142,12 +142,15 @@ export class Lease {
     return this.state.majoritySentAt;
   }
 
-  /** The send time of the latest heartbeat acknowledged by `ip`, or -Infinity. */
+  /** Returns the send time of the latest heartbeat acknowledged by `ip`, or -Infinity. */
   sentAt(ip: string): number {
     return this.state.sentAt[this.state.others.indexOf(ip)] ?? -Infinity;
   }
 
-  /** Returns true once per term: on the first call after a quorum has acknowledged a heartbeat in time. */
+  /**
+   * Acquires the lease if a quorum has acknowledged a heartbeat in time. Returns true only from the call that
+   * acquires the lease, which happens at most once per term.
+   */
   tryAcquire(now: number): boolean {
     if (this.state.isGained || this.timeOf(now) >= this.state.end) return false;
     this.state.isGained = true;
@@ -160,7 +163,7 @@ export class Lease {
   }
 
   /**
-   * Whether the lease is valid at `now`. Once this method has found the lease expired, it returns false for
+   * Whether the lease is valid at `now`. After this method has found the lease expired, it returns false for
    * the rest of the term.
    */
   checkValid(now: number): boolean {
@@ -169,7 +172,10 @@ export class Lease {
     return !this.state.isOver;
   }
 
-  /** Milliseconds left at `now`. Meaningful only while the lease is valid. */
+  /**
+   * Returns the milliseconds left on the lease at `now`. The result is meaningful only while the lease is
+   * valid.
+   */
   leftMs(now: number): number {
     return this.state.end - this.timeOf(now);
   }

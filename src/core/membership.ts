@@ -42,7 +42,7 @@ export class Membership {
   readonly #places: ReadonlyMap<string, number>;
   readonly #standpoints = new Map<string, Standpoint>();
 
-  /** @internal Skips validation; use `of` for untrusted input. */
+  /** @internal Creates a member list without validating it. Use `Membership.of` for untrusted input. */
   constructor(members: readonly Required<Member>[]) {
     this.members = members;
     this.ips = members.map(({ ip }) => ip);
@@ -52,23 +52,26 @@ export class Membership {
     );
   }
 
-  /** Validates a member list. @throws RaftError `BAD_OPTION` for an invalid or duplicate member */
+  /**
+   * Validates a member list.
+   * @throws RaftError `BAD_OPTION` for an invalid or duplicate member
+   */
   static of(members: readonly (string | Member)[]): Membership {
     return new Membership(checkMembers(members));
   }
 
-  /** The index of `ip` in the member list. Any spelling of the id matches. */
+  /** Returns the index of `ip` in the member list. Any spelling of the id matches. */
   placeOf(ip: string): number | undefined {
     return this.#places.get(ip) ?? this.#places.get(nodeIdKey(ip));
   }
 
-  /** The entry of `ip`, or null. */
+  /** Returns the member entry whose id is `ip`, or null. */
   member(ip: string): Required<Member> | null {
     const place = this.placeOf(ip);
     return place === undefined ? null : (this.members[place] as Required<Member>);
   }
 
-  /** The member list from the point of view of `ip`, which does not have to be a member. */
+  /** Returns the member list from the point of view of `ip`, which does not have to be a member. */
   seenBy(ip: string): Standpoint {
     let standpoint = this.#standpoints.get(ip);
     if (standpoint === undefined) {
@@ -94,7 +97,10 @@ function checkMembers(given: readonly (string | Member)[]): readonly Required<Me
   return members;
 }
 
-/** @throws RaftError `BAD_OPTION` naming `name` */
+/**
+ * Validates a member and fills in its defaults.
+ * @throws RaftError `BAD_OPTION`, with `name` as the option name in the message
+ */
 export function checkMember(name: string, given: string | Member): Required<Member> {
   const {
     ip,
@@ -110,7 +116,10 @@ export function checkMember(name: string, given: string | Member): Required<Memb
 /** The maximum length of a node id, which allows for a host name, a port and a path. */
 export const MAX_IP_LENGTH = 300;
 
-/** @throws RaftError `BAD_OPTION` naming `name` */
+/**
+ * Validates a node id.
+ * @throws RaftError `BAD_OPTION`, with `name` as the option name in the message
+ */
 export function checkIp(name: string, ip: unknown): string {
   const isIp =
     typeof ip === 'string' && ip.length > 0 && ip.length <= MAX_IP_LENGTH && !/[\s\p{Cc}]/u.test(ip);

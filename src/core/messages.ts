@@ -49,7 +49,10 @@ export interface Beat {
    * it.
    */
   readonly sentAt?: number;
-  /** Replication data. Omitted without a registry, and from idle heartbeats with `sendBeatOnly`. */
+  /**
+   * The replication data. It is omitted if there is no registry. If `sendBeatOnly` is set, idle heartbeats
+   * omit it too.
+   */
   readonly data?: BeatData;
   /** Set if the cluster grew from a single voter that is still a member (section 4, sole founder). */
   readonly founder?: Founder;
@@ -67,7 +70,7 @@ export interface VoteReply extends PeerSnapshot, StoreIdentity {
   /** The request's pre-vote round. */
   readonly round?: number;
   /**
-   * If the vote was denied, the milliseconds until the obstacle ends. The obstacle is a promise to a leader,
+   * For a denied vote, how many more milliseconds the voter must deny it. The cause is a promise to a leader,
    * the voter's own lease, or the wait for the founders of a new cluster.
    */
   readonly promiseMs?: number;
@@ -87,7 +90,7 @@ export interface BeatReply extends PeerSnapshot, StoreIdentity {
   readonly jobFailed?: boolean;
 }
 
-/** A long poll from a follower to its leader, which lets both detect a disconnect (D17). */
+/** A long poll from a follower to its leader, which lets both nodes detect a disconnect (D17). */
 export interface HoldRequest {
   /** The follower. */
   readonly ip: string;
@@ -120,9 +123,12 @@ export interface Beats {
   /** The version that the delta applies to, or 0 for a full list. */
   readonly since: number;
   readonly version: number;
-  /** Groups added to the list, or re-elected in another term, after version `since`. */
+  /**
+   * The groups that have changed after version `since`: either the group was added to the list, or the sender
+   * now leads the group in another term.
+   */
   readonly led: readonly LedGroup[];
-  /** Groups that the sender no longer leads. */
+  /** The groups that the sender no longer leads. */
   readonly unled: readonly string[];
 }
 
@@ -150,7 +156,7 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
    */
   readonly founder?: boolean;
   /**
-   * Whether the responder's registry has never held any data. A learner omits it, and so does version 0.3.0.
+   * Whether the responder's registry has never held any data. Learners and version 0.3.0 omit this field.
    */
   readonly blank?: boolean;
   /** The role of the request's `sender` in the responder's member list. Version 0.2.0 omits it. */

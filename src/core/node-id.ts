@@ -6,10 +6,10 @@
 // The functions in this file are for ids that are not normalized yet, and for code that has no peer set, such
 // as transports and stores.
 
-/** Matches ids that need no normalization, as is true of most ids. */
+/** Matches ids that need no normalization. Most ids match. */
 const PLAIN = /^[a-z\d:_-]+(?:\.[a-z\d_-][a-z\d:_-]*)*$/;
 
-/** A lookup key shared by all spellings of a node id. It is not necessarily a valid address. */
+/** Returns a lookup key shared by all spellings of a node id. It is not necessarily a valid address. */
 export function nodeIdKey(ip: string): string {
   if (PLAIN.test(ip)) return ip;
   const bare = ip.replace(/^\[(.*)\](?=:\d+$|$)/, '$1').replace(/(?<=.)\.(?=:\d+$|$)/, '');

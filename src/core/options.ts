@@ -52,7 +52,7 @@ export interface RaftCoreOptions {
   readonly releaseOnDisconnect?: boolean;
   /**
    * The group name, when a host runs many cores. The name varies the campaign order, which spreads leaders
-   * across hosts. A core with a group name leaves periodic heartbeats to its host.
+   * across hosts. A core with a group name sends no periodic heartbeats, because its host sends them.
    *
    * @default none
    */
@@ -77,7 +77,10 @@ export interface RaftCoreOptions {
   readonly nacosDatums?: ((host: NacosHost) => NacosDatums) | undefined;
 }
 
-/** @throws RaftError `BAD_OPTION` */
+/**
+ * Validates the options of a `RaftCore`.
+ * @throws RaftError `BAD_OPTION`
+ */
 export function checkCoreOptions(options: RaftCoreOptions): void {
   checkOption('peers', options?.peers?.self !== undefined, 'a RaftPeerSet', options?.peers);
   const { peers, random, registry, releaseOnDisconnect, nacosDatums } = options;

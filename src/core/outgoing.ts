@@ -6,7 +6,7 @@ import type { Core } from './state.js';
 import { MAX_MS } from './timing.js';
 // These functions build and queue what a node sends to its peers.
 
-/** The local peer, as sent in messages. */
+/** Returns this node's state as it appears in messages. */
 export function snapshot(core: Core, now: number = core.state.now): PeerSnapshot {
   core.self.leaderDueMs = toWireMs(core.state.electionDue - now);
   core.self.heartbeatDueMs = toWireMs(core.state.heartbeatDue - now);
@@ -17,7 +17,7 @@ export function refusal(core: Core, code: RaftErrorCode, message: string): RaftE
   return new RaftError(code, message, { term: core.self.term, ip: core.self.ip });
 }
 
-/** A rejection that is also emitted as an `error` event, because it needs an operator's attention. */
+/** Creates a rejection that needs an operator's attention, and also emits it as an `error` event. */
 export function reportedRefusal(core: Core, code: RaftErrorCode, message: string): RaftError {
   const error = refusal(core, code, message);
   core.peers.report(error);
@@ -28,12 +28,15 @@ export function send(core: Core, to: readonly string[], request: RaftRequest): v
   if (to.length > 0) core.peers.output({ type: 'send', to, request });
 }
 
-/** This node's latest revision. Voters compare it so that a node with stale data cannot win (D11). */
+/**
+ * Returns this node's latest revision. Voters compare revisions so that a node with stale data cannot win
+ * (D11).
+ */
 export function lastRevision(core: Core): Revision {
   return core.registry?.datums.last ?? core.revision;
 }
 
-/** Rounds and clamps a remaining time for the wire, where Nacos expects a non-negative integer. */
+/** Rounds and clamps a remaining time for use in a message, because Nacos expects a non-negative integer. */
 export function toWireMs(ms: number): number {
   return Math.round(Math.min(Math.max(ms, 0), MAX_MS));
 }

@@ -37,7 +37,10 @@ export class OutputBuffer extends Emitter<RaftEvents> {
     this.#holds++;
   }
 
-  /** Ends a `hold`. The outermost call emits the deferred events, including any that listeners cause. */
+  /**
+   * Ends a `hold`. The outermost call emits the deferred events, and any further events that their listeners
+   * trigger.
+   */
   release(): void {
     if (this.#holds === 1 && this.#events !== null) {
       for (const emit of this.#events) emit();

@@ -18,8 +18,8 @@ export interface RaftPeerSetOptions {
   /** The protocol rules. Use `nacos` in a cluster that includes Nacos servers. @default 'raftbeat' */
   readonly rules?: RulesName;
   /**
-   * Supplies `leaderDueMs` and `heartbeatDueMs` for a member that has not reported its state yet, as Nacos
-   * does.
+   * Supplies initial values of `leaderDueMs` and `heartbeatDueMs`, as Nacos does. They apply to a member that
+   * has not reported its state yet.
    * @default both are 0
    */
   readonly freshDues?: () => Dues;
@@ -86,9 +86,9 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * The local node.
+   * Returns the local node.
    *
-   * @throws RaftError `UNKNOWN_PEER` when it is not among the members
+   * @throws RaftError `UNKNOWN_PEER` if the local node is not a member
    */
   local(): RaftPeer {
     if (this.#isMember) return this.self;
@@ -105,8 +105,9 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * The leader, if it is a remote node and its member entry has not been updated since the leader change.
-   * Otherwise null. The returned term includes any update made by `noteLeaderTerm`.
+   * The leader, provided that it is a remote node whose member entry has not been updated since the leader
+   * change. In any other case, the value is null. The returned term includes any update made by
+   * `noteLeaderTerm`.
    */
   get freshLeader(): PeerSnapshot | null {
     return this.state.isLeaderFresh && this.state.leader !== this.self ? this.state.leader : null;
@@ -122,7 +123,7 @@ export class RaftPeerSet extends OutputBuffer {
     return this.#standpoint.otherVoters.length === 0 && this.isVoter(this.self.ip);
   }
 
-  /** The member `ip`, or null. */
+  /** Returns the member whose id is `ip`, or null. */
   get(ip: string): RaftPeer | null {
     return this.#table.find(ip) ?? null;
   }
@@ -151,7 +152,7 @@ export class RaftPeerSet extends OutputBuffer {
     return leader !== null && leader.ip === this.spelled(ip);
   }
 
-  /** All members. */
+  /** Returns all members. */
   allPeers(): readonly RaftPeer[] {
     return this.ips.map((ip) => this.#known(ip));
   }
@@ -186,21 +187,22 @@ export class RaftPeerSet extends OutputBuffer {
     return this.member(ip)?.observer === false;
   }
 
-  /** The entry of `ip` in the list of members, or null. */
+  /** Returns the entry of `ip` in the list of members, or null. */
   member(ip: string): Required<Member> | null {
     return ip === this.self.ip ? this.#standpoint.self : this.#table.membership.member(ip);
   }
 
-  /** The quorum size for n voters: `floor(n / 2) + 1`. */
+  /** Returns the quorum size for n voters: `floor(n / 2) + 1`. */
   majorityCount(): number {
     return Math.floor(this.voters.length / 2) + 1;
   }
 
   /**
-   * Replaces the member list; remaining members keep their state. Allowed only before the core starts,
-   * because nodes with different lists could each elect a leader.
+   * Replaces the member list; remaining members keep their state. This call is allowed only before the core
+   * starts, because nodes with different lists could each elect a leader.
    *
-   * @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` after the start; the list is then unchanged
+   * @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` if the core has already started. After an error, the
+   *   list is unchanged
    */
   changePeers(ips: readonly (string | Member)[]): void {
     if (this.#isFixed)
@@ -232,7 +234,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Normalizes a node id to the spelling under which this node knows it. An unknown id is returned unchanged.
+   * Normalizes a node id to the spelling that this node uses for that id. An unknown id is returned
+   * unchanged.
    */
   spelled(ip: string): string {
     return this.#table.idOf(ip) ?? (isSameNodeId(ip, this.self.ip) ? this.self.ip : ip);
@@ -268,9 +271,10 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Records another member's state. Ignores the local node, and state from an older term.
+   * Records another member's state. Does nothing if the state describes the local node or comes from an older
+   * term.
    *
-   * @throws RaftError `UNKNOWN_PEER`: a message never adds a member (D6)
+   * @throws RaftError `UNKNOWN_PEER` for an unknown peer, because a message never adds a member (D6)
    */
   update(peer: PeerSnapshot): RaftPeer {
     const known = this.#known(peer.ip);
@@ -287,7 +291,7 @@ export class RaftPeerSet extends OutputBuffer {
    * former leaders, and updates the leader's member entry. These are the steps of `RaftPeerSet.makeLeader` in
    * Nacos.
    *
-   * @throws RaftError `UNKNOWN_PEER`; nothing changes
+   * @throws RaftError `UNKNOWN_PEER`, in which case nothing has changed
    */
   makeLeader(candidate: PeerSnapshot): RaftPeer {
     const known = this.#known(candidate.ip);
@@ -355,7 +359,7 @@ export class RaftPeerSet extends OutputBuffer {
     this.release();
   }
 
-  /** Enters a higher term, as a follower that has not voted in it and knows no leader (D1). */
+  /** Enters a higher term as a follower, with no vote cast and no known leader (D1). */
   adopt(term: number): void {
     this.hold();
     this.state.votes = null;
@@ -365,7 +369,10 @@ export class RaftPeerSet extends OutputBuffer {
     this.release();
   }
 
-  /** Changes the local role. Emits `stateChange`, even when a candidate starts another election. */
+  /**
+   * Changes the local role. Emits `stateChange` even if the role stays the same because a candidate starts
+   * another election.
+   */
   become(state: PeerState): void {
     const from = this.self.state;
     if (from === state && state !== 'CANDIDATE') return;
@@ -375,8 +382,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Emits `makeLeader` for the current leader. For the winner of an election, call this when it gains its
-   * first lease (D8).
+   * Emits `makeLeader` for the current leader. If this node won the election, call this method when the node
+   * gains its first lease (D8).
    */
   announceLeader(): void {
     const { leader: known } = this.state;

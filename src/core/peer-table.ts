@@ -3,8 +3,8 @@ import { nodeIdKey } from './node-id.js';
 import { type PeerSnapshot, RaftPeer } from './peer.js';
 
 /**
- * The limit on admitted peers that are not in the local member list. It is far higher than the number of
- * nodes that ever join at once.
+ * The maximum number of peers that can be admitted without being in the local member list. The limit is far
+ * higher than the number of nodes that ever join at the same time.
  */
 const MAX_UNLISTED = 1_000;
 
@@ -25,7 +25,7 @@ export class PeerTable {
     this.#freshDues = freshDues;
   }
 
-  /** The last known state of `ip`, or undefined for an unknown peer. */
+  /** Returns the last known state of `ip`, or undefined for an unknown peer. */
   find(ip: string): RaftPeer | undefined {
     const place = this.membership.placeOf(ip);
     if (place === undefined) return this.#unlisted?.get(nodeIdKey(ip));
@@ -33,7 +33,7 @@ export class PeerTable {
     return this.#members[place];
   }
 
-  /** The spelling under which `ip` is known, or undefined for an unknown peer. */
+  /** Returns the spelling under which `ip` is known, or undefined for an unknown peer. */
   idOf(ip: string): string | undefined {
     return (this.membership.member(ip) ?? this.#unlisted?.get(nodeIdKey(ip)))?.ip;
   }
@@ -42,7 +42,7 @@ export class PeerTable {
     return Object.assign(new RaftPeer(ip), this.#freshDues?.());
   }
 
-  /** All peers with a recorded state. */
+  /** Returns all peers with a recorded state. */
   all(): readonly RaftPeer[] {
     const members = this.#members.filter((peer) => peer !== null);
     return this.#unlisted === null ? members : [...members, ...this.#unlisted.values()];
@@ -63,7 +63,7 @@ export class PeerTable {
     if (this.#unlisted.size < MAX_UNLISTED) this.#unlisted.set(nodeIdKey(ip), new RaftPeer(ip));
   }
 
-  /** Replaces the members. Those that remain keep their state. */
+  /** Replaces the member list. Nodes that remain members keep their state. */
   setMembers(membership: Membership): void {
     this.#members = membership.ips.map((ip) => (ip === this.#self.ip ? this.#self : this.#lastKnown(ip)));
     this.#unlisted = null;

@@ -29,7 +29,7 @@ export class RaftPeer implements PeerSnapshot {
     this.ip = ip;
   }
 
-  /** A new peer with the contents of `snapshot`. */
+  /** Creates a peer with the contents of `snapshot`. */
   static from(snapshot: PeerSnapshot): RaftPeer {
     return new RaftPeer(snapshot.ip).assign(snapshot);
   }
@@ -63,8 +63,8 @@ export class RaftPeer implements PeerSnapshot {
 }
 
 /**
- * Returns the peer fields of `reply`, attributed to the node that was asked even if the reply names another
- * id (D6).
+ * Returns the peer fields of `reply`. The result always has the id `ip` of the node that was asked, even if
+ * the reply names another id (D6).
  */
 export function reportedBy(ip: string, reply: PeerSnapshot): PeerSnapshot {
   const { voteFor, term, leaderDueMs, heartbeatDueMs, state } = reply;

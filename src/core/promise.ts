@@ -5,7 +5,8 @@ import type { Timing } from './timing.js';
 // Every change to a node's promise goes through this file (section 3, promise).
 
 /**
- * Starts the startup wait, because a promise made before the restart may still back a leader's lease (D15).
+ * Begins the startup wait, during which this node does not vote. The wait is needed because a promise made
+ * before the restart may still back a leader's lease (D15).
  */
 export function beginStartupWait(core: Core): void {
   const { now, promise, durable } = core.state;
@@ -13,8 +14,8 @@ export function beginStartupWait(core: Core): void {
 }
 
 /**
- * Promises the sender of a heartbeat not to elect another node, replacing any earlier promise. Returns the
- * duration.
+ * Promises the sender of a heartbeat that this node will not elect another node. The new promise replaces any
+ * earlier promise. Returns the duration of the new promise.
  */
 export function makePromise(core: Core, beat: Beat): number {
   const ms = promiseMs(core.timing, beat);
@@ -23,7 +24,7 @@ export function makePromise(core: Core, beat: Beat): number {
   return ms;
 }
 
-/** Ends the promise early, because its holder disconnected (D17). */
+/** Ends the promise early, because the leader that received the promise has disconnected (D17). */
 export function endPromise(core: Core): void {
   core.state.promise.until = core.state.now;
 }
@@ -32,7 +33,10 @@ export function isPromisedTo(core: Core, ip: string): boolean {
   return core.state.promise.holder === ip && core.state.now < core.state.promise.until;
 }
 
-/** The duration of the promise that a heartbeat asks for: the longer of the two nodes' election timeouts. */
+/**
+ * Returns the duration of the promise that a heartbeat asks for: the longer of the two nodes' election
+ * timeouts.
+ */
 export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'leaderTimeoutMs'>): number {
   return Math.max(timing.leaderTimeoutMs, leaderTimeoutMs);
 }

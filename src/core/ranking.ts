@@ -8,9 +8,10 @@ export interface Ranked {
 }
 
 /**
- * The zero-based position of `ip` in the campaign order. Nodes that agree on the term and the last leader
- * compute the same order, which avoids split votes (section 3, ranked timeouts). Higher priorities go first,
- * a hash of term and id breaks ties, and the last leader goes last. Nodes with priority 0 are not ranked.
+ * Returns the zero-based position of `ip` in the campaign order. Nodes that agree on the term and the last
+ * leader compute the same order, which avoids split votes (section 3, ranked timeouts). Higher priorities go
+ * first, a hash of term and id breaks ties, and the last leader goes last. Nodes with priority 0 are not
+ * ranked.
  *
  * @param group the name of the group. It changes the hash, so that the leaders of many groups are spread over
  *   all peers
@@ -42,7 +43,7 @@ export class ElectionTimeouts {
   #lastLeader: string | null = null;
   #voters: readonly Ranked[] = [];
   #rank = 0;
-  /** Pre-votes and elections started since a leader was last known. */
+  /** The number of pre-votes and elections that this node has started since it last knew of a leader. */
   #tries = 0;
 
   constructor(peers: RaftPeerSet, timing: Timing, random: () => number, group: string = '') {
@@ -54,7 +55,7 @@ export class ElectionTimeouts {
 
   /**
    * Returns the time at which this node campaigns, given that no node may campaign before the time `base`.
-   * The node `leader` ranks last. By default, `leader` is the last known leader.
+   * The node whose id is `leader` ranks last. That id defaults to the id of the last known leader.
    */
   after(base: number, leader?: string): number {
     if (this.#peers.isNacos) return base + this.random() * this.#timing.randomMs;
@@ -114,8 +115,8 @@ function comesBefore(a: Ranked, b: Ranked, lastLeader: string | null, election: 
 }
 
 /**
- * The FNV-1a hash with a final mixing step. Without that step, node ids that differ in one digit would be in
- * the same order in every term.
+ * Computes the FNV-1a hash, with a final mixing step. Without that step, node ids that differ in one digit
+ * would be in the same order in every term.
  */
 export function hash(text: string): number {
   let value = 0x811c9dc5;

@@ -9,7 +9,10 @@ export interface Revision {
 /** The revision of an empty log. */
 export const NO_REVISION: Revision = { term: 0, seq: 0 };
 
-/** Less than 0 if `a` is older than `b`, 0 if they are equal, more than 0 if `a` is newer. */
+/**
+ * Compares two revisions. The result is negative if `a` is older than `b`, 0 if they are equal, and positive
+ * if `a` is newer.
+ */
 export function compareRevisions(a: Revision, b: Revision): number {
   return a.term - b.term || a.seq - b.seq;
 }

@@ -18,8 +18,8 @@ export interface Rules {
   /** D10, D15: pre-votes, promises, the start-up wait and empty-store recovery. */
   readonly promises: boolean;
   /**
-   * D11 to D13: revisions track data freshness. Otherwise heartbeats list every key, and every write raises
-   * the term.
+   * D11 to D13: revisions track data freshness. If this flag is false, heartbeats list every key, and every
+   * write raises the term.
    */
   readonly revisions: boolean;
   /** D16: followers campaign in rank order instead of at random. */

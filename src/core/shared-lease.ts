@@ -3,8 +3,9 @@ import type { RaftPeerSet } from './peer-set.js';
 import type { Timing } from './timing.js';
 
 /**
- * The lease earned by a host's coalesced heartbeats (section 3, groups). The host records each
- * acknowledgement here once, and its idle groups catch up later through `RaftCore.extendLease`.
+ * The lease that a host gains from its coalesced heartbeats (section 3, groups). The host records each
+ * acknowledgement in this one lease, instead of in every group. Idle groups pick up the acknowledgements
+ * later through `RaftCore.extendLease`.
  *
  * The shared lease belongs to no term, so unlike a group's own lease it can expire and then resume. It
  * records when it last resumed, so that a core can detect the gap.
@@ -32,7 +33,7 @@ export class SharedLease {
     return this.#lease.state.aheadMs;
   }
 
-  /** The `sentAt` of a heartbeat sent at `now`. */
+  /** Converts `now` to lease time, for use as the `sentAt` of a heartbeat. */
   timeOf(now: number): number {
     return this.#lease.timeOf(now);
   }

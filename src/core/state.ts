@@ -53,8 +53,8 @@ export interface CoreState {
   /** The recovery ids of the processes that founded the cluster together with this process. */
   bootstrapPeerIds: readonly number[];
   /**
-   * The term in which the cluster was founded. It is 0, unless the founders had seen a term from nodes that
-   * have since lost their stores.
+   * The term in which the cluster was founded. It is normally 0. It is higher if the founders had seen a
+   * higher term from nodes that later lost their stores.
    */
   bootstrapTerm: number;
   /** The current member list, as encoded in the registry. */
@@ -82,7 +82,10 @@ export interface PreVoteRound {
   readonly grants: Set<string>;
 }
 
-/** @param durable the stored state; by default, an intact store at term 0 */
+/**
+ * Creates the initial state of a core.
+ * @param durable the stored state; by default, an intact store at term 0
+ */
 export function newCoreState(
   roundNumber: number,
   durable: StoredState = { term: 0, voteFor: null, promisedMs: 0 },
@@ -144,9 +147,9 @@ export interface NacosStore {
 }
 
 /**
- * The steps that differ between the default rules (`elections.ts`) and those of Nacos (`nacos/elections.ts`).
- * `NacosDatums` supplies the Nacos steps, so that programs that do not use `NacosDatums` do not bundle those
- * steps.
+ * The steps that differ between the default rules (`elections.ts`) and the Nacos rules
+ * (`nacos/elections.ts`). `NacosDatums` supplies the Nacos steps, so that only programs that use
+ * `NacosDatums` have to bundle them.
  */
 export interface Elections {
   /** Sets the timers on the first input. */

@@ -9,7 +9,8 @@ import type { Core } from './state.js';
 // requires a factor of 5.
 
 /**
- * Whether a heartbeat comes from the current leader and leaves nothing to reject, save, fetch or announce.
+ * Whether a heartbeat is routine: it comes from the current leader, and this node does not have to reject it
+ * or to save, fetch or announce anything.
  */
 export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boolean {
   const { state, term, voteFor } = core.self;

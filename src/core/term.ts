@@ -33,8 +33,8 @@ export function castUnusedVote(self: RaftPeer, ip: string): void {
 }
 
 /**
- * Clears the recorded vote of `peer`, which may be this node or another node, as Nacos does before an
- * election.
+ * Clears the recorded vote of `peer`, as Nacos does before an election. `peer` may be this node or another
+ * node.
  */
 export function clearVote(peer: RaftPeer): void {
   peer.voteFor = null;

@@ -42,7 +42,7 @@ export interface Timing {
   readonly clockDrift: number;
 }
 
-/** The same value as in the `lan` preset. */
+/** The default election timeout, which is the same as in the `lan` preset. */
 const DEFAULT_LEADER_TIMEOUT_MS = 500;
 
 /**
@@ -70,9 +70,9 @@ export function resolveTiming(given: Partial<Timing> = {}): Timing {
 }
 
 /**
- * The lease duration in milliseconds, measured from when an acknowledged heartbeat was sent. The duration is
- * the election timeout minus a margin for `clockDrift`. The lease therefore expires before a follower's
- * promise, even if the leader's clock is slow and the follower's clock is fast.
+ * Returns the lease duration in milliseconds, measured from when an acknowledged heartbeat was sent. The
+ * duration is the election timeout minus a margin for `clockDrift`. The lease therefore expires before a
+ * follower's promise, even if the leader's clock is slow and the follower's clock is fast.
  */
 export function leaseMs(timing: Timing): number {
   return (timing.leaderTimeoutMs * (1 - timing.clockDrift)) / (1 + timing.clockDrift);
@@ -80,8 +80,8 @@ export function leaseMs(timing: Timing): number {
 
 function checkTogether(timing: Timing): void {
   const { heartbeatMs, requestTimeoutMs, leaderTimeoutMs } = timing;
-  // Accept either comparison, because the two round differently. The default `requestTimeoutMs` must pass
-  // even if `leaderTimeoutMs` is fractional.
+  // Accept the value if either comparison passes, because the two comparisons have different rounding errors.
+  // The default `requestTimeoutMs` must pass even if `leaderTimeoutMs` is fractional.
   const isShort = requestTimeoutMs <= leaderTimeoutMs / 10 || requestTimeoutMs * 10 <= leaderTimeoutMs;
   const tenth = `at most a tenth of leaderTimeoutMs (${leaderTimeoutMs})`;
   checkOption('requestTimeoutMs', isShort, tenth, requestTimeoutMs);

@@ -12,7 +12,10 @@ import { mayVote, storeIdentity } from './voting-rights.js';
 
 // Handles vote requests. `input.ts` saves a vote before its reply is sent.
 
-/** RequestVote in the Raft paper (section 3, vote). The order of the checks matters. */
+/**
+ * Handles a vote request (section 3, vote), which the Raft paper calls RequestVote. The order of the checks
+ * matters.
+ */
 export function answerVote(core: Core, vote: Vote): VoteReply {
   const { peer, transfer = false, revision = NO_REVISION } = vote;
   if (!mayVote(core, vote)) return voteReply(core, false);

@@ -13,7 +13,7 @@ export function votes(core: Core): boolean {
   return phase !== 'learner' && phase !== 'superseded' && core.peers.isVoter(core.self.ip);
 }
 
-/** The fields that identify this node's store in a reply; undefined without a registry. */
+/** Returns the fields that identify this node's store in a reply; undefined without a registry. */
 export function storeIdentity(core: Core): StoreIdentity | undefined {
   return core.registry?.binding.identity(core.state.learner);
 }
@@ -30,8 +30,8 @@ export function isNewerMemberList(core: Core, membersRevision: Revision = NO_REV
 }
 
 /**
- * The entries for `ip` in the committed member list and in every uncommitted member list. Empty unless a
- * membership change is pending.
+ * Returns the entries for `ip` in the committed member list and in every uncommitted member list. Empty
+ * unless a membership change is pending.
  */
 export function pendingMemberEntries(core: Core, ip: string): readonly StoredMember[] {
   return core.registry?.datums.standings(ip) ?? [];
@@ -63,15 +63,15 @@ export function mayEverCampaign(core: Core): boolean {
   return priority > 0 && term < Number.MAX_SAFE_INTEGER;
 }
 
-/** Whether this node's removal from the voters is committed. */
+/** Whether a committed membership change has removed this node from the voters. */
 export function isRemoved(core: Core): boolean {
   const isOpen = core.registry?.datums.isChangingMembers === true;
   return !isOpen && !core.peers.isVoter(core.self.ip);
 }
 
 /**
- * How many other voters must acknowledge a heartbeat for the lease. A leader that is removing itself does not
- * count toward the quorum. The result is 0 under the Nacos rules, which have no lease.
+ * Returns how many other voters must acknowledge a heartbeat for the lease. A leader that is removing itself
+ * does not count toward the quorum. The result is 0 under the Nacos rules, which have no lease.
  */
 export function requiredAcks(core: Core): number {
   if (core.peers.isNacos) return 0;

@@ -4,14 +4,14 @@ import { runsOf } from './reports.js';
 import type { State } from './state.js';
 
 /**
- * Limits how many ticks of a new definition are compared with the old one, because the comparison blocks the
- * event loop.
+ * Limits how many ticks of a new schedule definition are compared with the old definition, because the
+ * comparison blocks the event loop.
  */
 const MAX_COMPARED_TICKS = 100;
 
 /**
  * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. Only the
- * follower knows that the runs were due. The follower waits to report them until a leader has adopted the
+ * follower knows that the runs were due. The follower does not report the runs until a leader has adopted the
  * follower's definition. A node with an outdated definition therefore reports nothing.
  */
 export class AdoptionWatch {
@@ -57,8 +57,9 @@ export class AdoptionWatch {
   }
 
   /**
-   * Returns the ticks of this node's definition that the leader passed over while it still used the previous
-   * definition. These ticks are lost, because a leader never starts a tick that is older than a recorded run.
+   * Returns the ticks that the leader missed because it was still using the previous definition instead of
+   * this node's definition. These ticks are lost, because a leader never starts a tick that is older than a
+   * recorded run.
    */
   #passedOver({ definitions, cursorMs }: State): readonly number[] {
     const { calendar, history } = this.#schedule;

@@ -36,8 +36,8 @@ export class Attempt {
   }
 
   /**
-   * The health fault of a hung attempt, or null. An attempt is hung once the job function has ignored its
-   * aborted signal for longer than a handover would wait.
+   * The health fault of a hung attempt, or null. An attempt counts as hung if the job function keeps running
+   * after its signal was aborted, for longer than a handover would wait.
    */
   get fault(): JobFault | null {
     return !this.isSettled && this.msUntilHung <= 0 ? (this.#hang?.fault ?? null) : null;
@@ -92,8 +92,8 @@ export class Attempt {
   }
 
   /**
-   * Aborts the job's signal. A handover is recorded immediately, because the process may exit before the job
-   * function ends.
+   * Aborts the job's signal. If the cause is a handover, this method records the handover immediately,
+   * because the process may exit before the job function ends.
    */
   interrupt(reason: unknown, isHandover: boolean): void {
     if (this.isSettled || this.#hang !== null) return;
@@ -102,8 +102,8 @@ export class Attempt {
   }
 
   /**
-   * Called after the stored state was deleted. Reports the run as lost if it needs a retry, because the retry
-   * cannot be stored.
+   * Handles the deletion of the stored state. If the run needs a retry, this method reports the run as lost,
+   * because the retry cannot be stored.
    */
   onStateDeleted(): void {
     const { history, reports } = this.#options.schedule;

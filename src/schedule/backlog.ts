@@ -4,7 +4,10 @@ import type { Calendar } from './calendar.js';
 /** How many ticks to compute per turn of the event loop, so that a long backlog does not delay heartbeats. */
 const TICKS_PER_TURN = 100;
 
-/** Finds the newest `limit` overdue ticks. The cost depends on `limit`, not on the length of an outage. */
+/**
+ * Finds the most recent overdue ticks, up to a maximum of `limit`. The cost depends on `limit`, not on the
+ * length of an outage.
+ */
 export class Backlog {
   readonly #calendar: Calendar;
   readonly #limit: number;
@@ -22,8 +25,8 @@ export class Backlog {
   }
 
   /**
-   * Returns the tick to run next. Only the newest `limit` ticks between `first` and `now` are eligible, and
-   * the oldest of them runs first.
+   * Returns the tick to run next. Of the ticks between `first` and `now`, at most `limit` are eligible,
+   * counting back from the newest. The oldest eligible tick runs first.
    */
   async oldest(first: number, now: number): Promise<number> {
     if (this.#calendar.next(first) > now) return first;

@@ -24,7 +24,10 @@ export class Calendar {
   readonly #mayHitMidnightGap: boolean;
   #cached = { after: 0, next: 0 };
 
-  /** @throws RaftError `BAD_OPTION`, or `UNSUPPORTED` if croner is too old */
+  /**
+   * Validates the expression and the time zone.
+   * @throws RaftError `BAD_OPTION` if either is invalid, or `UNSUPPORTED` if croner is too old
+   */
   constructor(cron: string, timeZone: string) {
     if (validZones.size === 0) checkCronerVersion();
     // croner reads any string with a colon as a single date.
@@ -56,7 +59,7 @@ export class Calendar {
     }
   }
 
-  /** Returns the first tick later than `after`, or infinity if there is none. */
+  /** Returns the first tick that is later than the time `after`, or Infinity if there is no such tick. */
   next(after: number): number {
     if (after < this.#cached.after || after >= this.#cached.next)
       this.#cached = { after, next: Math.min(this.#cronerTick(after), this.#gapTick(after)) };

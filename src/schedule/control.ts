@@ -32,8 +32,8 @@ export interface RunNowOptions {
  */
 export interface ScheduleControl {
   /**
-   * Asks the leader for an extra run, even during a pause. The run starts once any current run has finished.
-   * It does not affect the times of regular runs.
+   * Asks the leader for an extra run, even during a pause. If another run is in progress, the extra run
+   * starts after that run has finished. The extra run does not affect the times of regular runs.
    *
    * @returns the run's `scheduledAt`, without waiting for the run
    * @throws RaftError `BUSY` if an earlier request has not started yet
@@ -41,7 +41,7 @@ export interface ScheduleControl {
   runNow(options?: RunNowOptions): Promise<Date>;
   /** Stops new runs until `resume`. A run that has begun still finishes, with its retries. Idempotent. */
   pause(): Promise<void>;
-  /** Ends a pause. `catchUp` decides which of the missed runs are made up. Idempotent. */
+  /** Ends a pause. The `catchUp` option decides which of the missed runs still execute. Idempotent. */
   resume(): Promise<void>;
   /**
    * Deletes the stored state, which also ends a pause. A run that is waiting for a retry is reported as lost,
@@ -52,8 +52,8 @@ export interface ScheduleControl {
 }
 
 /**
- * Returns the controls of the schedule `name`, which must be registered on `raft`. The controls keep working
- * after the schedule is aborted.
+ * Returns the controls of the schedule with the given `name`. The schedule must be registered on `raft`. The
+ * controls keep working after the schedule is aborted.
  *
  * @throws RaftError `BAD_OPTION` if there is no such schedule
  */

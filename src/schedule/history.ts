@@ -11,20 +11,20 @@ export class History {
   /** The state that was seen last. */
   state: State = INITIAL;
   /**
-   * No tick up to this time may run. Set only while a deletion or a restore from backup has left recorded
-   * runs missing from the stored state.
+   * Ticks at or before this time must not run. The field is set only while recorded runs are missing from the
+   * stored state, which happens after a deletion or a restore from backup.
    */
   resetAtMs: number | null = null;
   /** The last state seen before the deletion or restore. */
   beforeReset: State = INITIAL;
   /**
-   * The `scheduledAt` of a run that was unfinished when the state was lost. It is cleared once the run has
-   * been reported.
+   * The `scheduledAt` of a run that was unfinished when the state was lost. The field is cleared after the
+   * run has been reported.
    */
   unfinishedMs: number | null = null;
   /**
-   * The `cursorMs` of the last state seen that was not missing any recorded runs. It is null until a leader
-   * has written the state.
+   * The `cursorMs` of the last complete state that this node saw. A state is complete if it includes every
+   * recorded run. The value is null until a leader has written the state.
    */
   #cursorMs: number | null = null;
   readonly #calendar: Calendar;
@@ -54,7 +54,10 @@ export class History {
     return Math.max(this.#cursorMs ?? 0, this.state.cursorMs);
   }
 
-  /** When the next regular run is due by this node's definition; Infinity during a pause. */
+  /**
+   * When the next regular run is due, according to this node's definition of the schedule; Infinity during a
+   * pause.
+   */
   get nextDueMs(): number {
     if (this.state.pausedAtMs !== undefined) return Infinity;
     const after =
@@ -63,6 +66,7 @@ export class History {
   }
 
   /**
+   * Records a state that this process has seen, and detects a deletion or a restore from backup.
    * @param hasSeenAll true if this node has been the leader since it last read the state, and therefore knows
    *   of every recorded run
    */

@@ -21,8 +21,9 @@ export type { ScheduleTarget } from './registration.js';
  * A run can repeat if its process dies before the result is recorded. For exactly-once effects, make the job
  * idempotent per `scheduledAt`.
  *
- * @throws RaftError `BAD_OPTION` immediately for an invalid option, a duplicate name, or nowhere to keep
- *   state; `STORE_FAILED` or `INTERNAL` if the node stops because of a failure
+ * @throws RaftError `BAD_OPTION` immediately if an option is invalid, the name is already in use, or there is
+ *   nowhere to keep the state. The code is `STORE_FAILED` or `INTERNAL` if the node stops because of a
+ *   failure
  */
 export async function schedule(
   raft: ScheduleTarget,

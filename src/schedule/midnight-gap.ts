@@ -6,8 +6,8 @@ const DAY_MS = 86_400_000;
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 /**
- * Whether `cron` has a fixed time in the last hour of a day. Only fixed times are made up when daylight
- * saving time skips them. Times that come from a wildcard or a step are dropped.
+ * Whether `cron` has a fixed time in the last hour of a day. If daylight saving time skips a fixed time, the
+ * run is moved. If the skipped time comes from a wildcard or a step, the run is dropped.
  */
 export function hasFixedLateTime(cron: string): boolean {
   const time = cron.split(' ').slice(0, -3);
@@ -15,8 +15,8 @@ export function hasFixedLateTime(cron: string): boolean {
 }
 
 /**
- * If the first match after `after` falls into a daylight saving gap that ends at midnight, returns the end of
- * that gap. Otherwise returns Infinity.
+ * Finds the first match that is later than the time `after`. If that match falls into a daylight saving gap
+ * that ends at midnight, returns the end of the gap. Otherwise returns Infinity.
  *
  * @param nextLocal returns the next match after a local time. Its argument and result are local times,
  *   encoded as if they were UTC

@@ -10,7 +10,10 @@ export interface ScheduleOptions {
    * Identifies the schedule across nodes and deploys; 1 to 256 characters. A new name starts with no history.
    */
   readonly name: string;
-  /** A cron expression with five fields, or six with leading seconds, or an alias such as `@daily`. */
+  /**
+   * A cron expression, or an alias such as `@daily`. The expression has five fields, or six fields if the
+   * first field is the seconds.
+   */
   readonly cron: string;
   /** The IANA time zone of `cron`. @default 'UTC' */
   readonly timeZone?: string | undefined;
@@ -24,13 +27,14 @@ export interface ScheduleOptions {
   /**
    * How many times a run may start, across all nodes. 1 means at most once.
    *
-   * @default 3. Until the next run is due, attempts that a graceful handover interrupted do not count
+   * @default 3. With the default, an attempt that is interrupted by a graceful handover counts only after the
+   *   next run has become due
    */
   readonly maxAttempts?: number | undefined;
   /**
-   * Which missed runs to make up. `'latest'` makes up the most recent run, and `'none'` skips them all. A
-   * number makes up at most that many of the most recent runs, oldest first. A run that is late only because
-   * of a failover does not count as missed.
+   * Which missed runs to execute late. `'latest'` executes only the most recent missed run, and `'none'`
+   * skips them all. A number n executes up to n of the most recent missed runs, oldest first. A run that is
+   * late only because of a failover does not count as missed.
    * @default 'latest'
    */
   readonly catchUp?: 'latest' | 'none' | number | undefined;
@@ -39,7 +43,7 @@ export interface ScheduleOptions {
    * @default no limit
    */
   readonly timeoutMs?: number | undefined;
-  /** Abort it to stop the schedule on this node. */
+  /** Abort this signal to stop the schedule on this node. */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -72,7 +76,10 @@ export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record
   readonly timeoutMs: number;
 }
 
-/** @throws RaftError `BAD_OPTION` */
+/**
+ * Validates the options of a schedule, and applies the defaults.
+ * @throws RaftError `BAD_OPTION`
+ */
 export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
   checkOption(
     'options',

@@ -10,8 +10,8 @@ interface Due {
 }
 
 /**
- * A due run that the leader of `term` has not started. This node first noticed the delay at `since`, on the
- * monotonic clock.
+ * A run that is due, but that the leader of `term` has not started. `since` is the time at which this node
+ * first noticed the delay, on the monotonic clock.
  */
 interface Suspicion {
   readonly scheduledAtMs: number;
@@ -34,13 +34,14 @@ export class OverdueWatch {
     this.#schedule = schedule;
   }
 
-  /** Called when this node is free to start the next run itself. */
+  /** Resets the watch. Call this method when this node is free to start the next run itself. */
   reset(): void {
     this.#suspicion = null;
   }
 
   /**
-   * @param isBlocked whether this node is the leader, and still running an attempt
+   * Reports the next run if it is overdue.
+   * @param isBlocked whether this node is the leader and is still running an attempt
    * @param refresh reads the state, because the copy in this process may be stale
    * @returns the wall-clock time at which to check again, unless the state changes
    */

@@ -22,7 +22,10 @@ export class Pacer {
     return new Promise((resolve) => this.enqueue(resolve));
   }
 
-  /** Like `turn`, but takes a callback. The callback is never called synchronously. */
+  /**
+   * Waits for a turn as `turn` does, but calls a callback instead of returning a promise. The callback is
+   * never called synchronously.
+   */
   enqueue(resume: () => void): void {
     this.#waiting.push(resume);
     if (!this.#isReleasing) void this.#release();

@@ -29,14 +29,14 @@ export interface Write {
   readonly claim?: Run;
 }
 
-/** Nothing is due before this wall-clock time, unless the state changes. */
+/** A decision to wait until a wall-clock time. Nothing is due before that time, unless the state changes. */
 export interface Wait {
   readonly untilMs: number;
 }
 
 /**
- * Chooses the next state transition of one schedule while this node is not running its job. Each leadership
- * gets a new planner.
+ * Chooses the next state transition of one schedule while this node is not running the schedule's job. A new
+ * planner is created each time this node becomes the leader.
  */
 export class Planner {
   readonly leader: LeaderContext;
@@ -47,8 +47,8 @@ export class Planner {
   readonly #id: string = crypto.randomUUID();
   #claims = 0;
   /**
-   * This leadership's first read of the state: the `cursorMs` that it found, and the wall-clock time of the
-   * read.
+   * Describes this node's first read of the state after it became the leader. Holds the `cursorMs` that was
+   * read, and the wall-clock time of the read.
    */
   #inherited: { readonly cursorMs: number; readonly atMs: number } | null = null;
   /**
@@ -76,9 +76,9 @@ export class Planner {
   }
 
   /**
-   * Reports a run by another service that shares the record. A former leader never starts a new run during
-   * this leader's lease. A new run that this leader did not start must therefore come from outside the
-   * cluster. Call this method with every state that is read.
+   * Detects and reports a run that was started by another service that shares the record. A former leader
+   * never starts a new run during this leader's lease. A new run that this leader did not start must
+   * therefore come from outside the cluster. Call this method with every state that is read.
    */
   onRead({ cursorMs, run }: State): void {
     this.#inherited ??= { cursorMs, atMs: this.#clock.wallNow() };
@@ -255,8 +255,9 @@ export class Planner {
   }
 
   /**
-   * Warns that the stored time is in the future, and waits. Only an operator can tell which clock was wrong.
-   * If this node's clock is the slow one, moving `cursorMs` back would repeat finished runs.
+   * Warns that the stored time is in the future, and returns a decision to wait. Only an operator can tell
+   * which clock was wrong. If this node's clock is the slow one, moving `cursorMs` back would repeat finished
+   * runs.
    */
   #waitOutSkew(storedMs: number, now: number): Wait {
     const { reports, failoverMs } = this.#schedule;

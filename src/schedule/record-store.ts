@@ -145,8 +145,8 @@ export class RecordStore {
   }
 
   /**
-   * Returns the writes whose expected value is still current. If the runner and a control write the same
-   * schedule in one batch, only the first write is valid.
+   * Returns the writes whose expected value is still current. If a batch has writes to the same schedule from
+   * both the runner and a `ScheduleControl`, only the first write is valid.
    */
   #validWrites(writes: readonly Write[]): readonly Write[] {
     const valid = new Map<string, Write>();

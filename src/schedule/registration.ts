@@ -36,7 +36,7 @@ export interface Shared {
   readonly runners: Map<string, { readonly hungFault: JobFault | null }>;
 }
 
-/** One `schedule` call, with everything that its runner and its controls work with. */
+/** Represents one `schedule` call, and holds everything that the schedule's runner and controls need. */
 export interface Registration extends ResolvedSchedule {
   readonly job: (context: ScheduleContext) => unknown;
   readonly clock: Clock;
@@ -55,7 +55,10 @@ export interface Registration extends ResolvedSchedule {
   readonly reports: Reports;
   /** See `JobRunner.generation`. */
   readonly generation: number;
-  /** Whether the call has been aborted or its node has stopped. Its job may still be running. */
+  /**
+   * Whether the `schedule` call has been aborted or its node has stopped. The job may still be running in
+   * either case.
+   */
   isOver: boolean;
 }
 
@@ -67,7 +70,10 @@ const MAX_REGISTRY_WRITES = 200;
 
 const sharedByHost = new WeakMap<ScheduleHost, Shared>();
 
-/** @throws RaftError `BAD_OPTION` for a duplicate name, or if there is nowhere to keep the state */
+/**
+ * Registers a schedule on `raft`.
+ * @throws RaftError `BAD_OPTION` if the name is already in use, or if there is nowhere to keep the state
+ */
 export function register(
   raft: ScheduleTarget,
   options: ResolvedSchedule,

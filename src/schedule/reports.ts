@@ -25,7 +25,7 @@ export class Reports {
     this.#sinks = sinks;
   }
 
-  /** The schedule's entry in `health.jobFaults`, given the last state seen. */
+  /** Returns the schedule's entry in `health.jobFaults`, given the last state seen. */
   fault(state: State): JobFault | null {
     if (this.#localLoss?.isCleared(state) === true) this.#localLoss = null;
     if (this.#delay !== null) return this.#fault('retrying', this.#delay);

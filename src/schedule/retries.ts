@@ -5,19 +5,19 @@ type Limit = Pick<ResolvedSchedule, 'maxAttempts' | 'excusesHandovers'>;
 
 /**
  * Returns how many attempts `run` gets. Unless the application has set `maxAttempts`, handovers do not count,
- * so a rolling deploy cannot exhaust the attempts. Once the next run is due, handovers count like failures,
- * so that a run that can never finish does not block the schedule.
+ * so a rolling deploy cannot exhaust the attempts. After the next run has become due, handovers count as
+ * failures. Otherwise a run that can never finish would block the schedule.
  */
 export function attemptLimit({ maxAttempts, excusesHandovers }: Limit, run: Run, isNextDue: boolean): number {
   return maxAttempts + (excusesHandovers && !isNextDue ? (run.handovers ?? 0) : 0);
 }
 
-/** The backoff after `run`, which doubles with each failure. */
+/** Returns the delay before `run` is retried. The delay doubles with each failure. */
 export function retryDelayMs({ attempt, handovers = 0 }: Run): number {
   return Math.min(1_000 * 2 ** Math.max(0, attempt - handovers - 1), 60_000);
 }
 
-/** Ends an attempt that did not succeed, and plans the next one if `limit` allows it. */
+/** Ends an attempt that did not succeed, and plans the next attempt if `limit` allows another. */
 export function failedRun(run: Run, result: Run['result'], limit: number, now: number): Run {
   return {
     ...run,

@@ -25,8 +25,8 @@ import { decodeState, INITIAL, isSameWrite, isState, type Run, type State, withO
 import { Sleeper } from './timers.js';
 
 /**
- * This many conflicts in a row are reported as an error. Fewer conflicts are normal around a failover, when
- * the former leader records its result.
+ * The number of consecutive write conflicts at which an error is reported. A smaller number of conflicts is
+ * normal around a failover, when the former leader records its result.
  */
 const MAX_QUIET_CONFLICTS = 3;
 
@@ -248,8 +248,8 @@ export class Runner implements Task {
   }
 
   /**
-   * Follows up on a write that took effect although its reply was lost. If there is no such write, stores the
-   * latest update to the attempt. Returns false if there was nothing to do.
+   * Completes the handling of a write that took effect although its reply was lost. If there is no such
+   * write, this method stores the latest update to the attempt. Returns false if there was nothing to do.
    */
   async #recordAttempt(state: State): Promise<boolean> {
     const attempt = this.#attempt;

@@ -19,7 +19,10 @@ export interface State {
   readonly writeId: string;
   /** Every tick up to this time has been claimed or skipped, under any definition. Never decreases. */
   readonly cursorMs: number;
-  /** The current definition first, then recently replaced ones. */
+  /**
+   * The schedule's definitions. The current definition comes first, followed by the recently replaced
+   * definitions.
+   */
   readonly definitions: readonly Definition[];
   readonly run: Run | null;
   readonly lastSuccessAtMs: number | null;
@@ -40,8 +43,8 @@ export interface Loss {
   readonly firstMs: number;
   readonly lastMs: number;
   /**
-   * The loss is cleared by the success of a run that was due at or after this time. The success of any manual
-   * run also clears the loss.
+   * The loss is cleared when a run that was due at or after this time succeeds. Any successful manual run
+   * also clears the loss.
    */
   readonly clearedFromMs: number;
 }
@@ -54,7 +57,7 @@ interface Definition {
 
 export interface Run extends ScheduleRunStatus {
   readonly attemptId: string;
-  /** The term of the leader that started the attempt; null once that leader has begun to hand over. */
+  /** The term of the leader that started the attempt; null after that leader has begun a handover. */
   readonly term?: number | null | undefined;
   /** How many of the attempts were cut short by a graceful handover. */
   readonly handovers?: number | undefined;
@@ -69,7 +72,10 @@ export const INITIAL: State = {
   lastSuccessAtMs: null,
 };
 
-/** @throws RaftError `STORE_TOO_NEW`, `STORE_CORRUPT` */
+/**
+ * Validates a stored state. Returns the initial state if nothing is stored.
+ * @throws RaftError `STORE_TOO_NEW`, `STORE_CORRUPT`
+ */
 export function decodeState(value: unknown): State {
   if (value === undefined) return INITIAL;
   if (isState(value)) return value;
@@ -77,7 +83,10 @@ export function decodeState(value: unknown): State {
   throw new RaftError('STORE_CORRUPT', 'the stored state is invalid; reset it with deleteState()');
 }
 
-/** @throws RaftError `STORE_TOO_NEW` */
+/**
+ * Checks the format version of a stored state.
+ * @throws RaftError `STORE_TOO_NEW` if the format is newer than this node supports
+ */
 export function checkVersion(value: unknown): void {
   const { version } = Object(value);
   if (version > FORMAT_VERSION)

@@ -25,7 +25,7 @@ export class Sleeper {
     this.#resume = null;
   };
 
-  /** Like `wake`, but bypasses the pacer. */
+  /** Wakes the loop as `wake` does, but bypasses the pacer. */
   wakeNow(): void {
     const resume = this.#resume;
     this.#resume = null;

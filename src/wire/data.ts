@@ -23,7 +23,10 @@ import { parseJson } from './parse-json.js';
 export const MAX_KEY_LENGTH = 1_024;
 /** The maximum length of a serialized value, in characters. */
 export const MAX_VALUE_LENGTH = 1_048_576;
-/** The limit on batches per message, operations per batch, keys per page and datums per reply. */
+/**
+ * The maximum length of a list in a message. It applies to batches per message, operations per batch, keys
+ * per page and datums per reply.
+ */
 export const MAX_ITEMS = 100_000;
 /** The limit on writes in a forwarded request, equal to the capacity of the sender's queue. */
 const MAX_WRITES = 10_000;
@@ -183,7 +186,7 @@ function readChange(fields: Fields): MemberChange {
   };
 }
 
-/** Validates a serialized value. Once committed, invalid JSON would make every read of the key fail. */
+/** Validates a serialized value. If invalid JSON were committed, every read of the key would fail. */
 function readJson(fields: Fields): string {
   const text = fields.text('value', MAX_VALUE_LENGTH);
   try {

@@ -117,13 +117,19 @@ function tooNew(format: number): RaftError {
   return new RaftError('UNSUPPORTED', message);
 }
 
-/** @throws RaftError `BAD_REQUEST` naming the invalid field */
+/**
+ * Validates an untrusted vote request.
+ * @throws RaftError `BAD_REQUEST` naming the invalid field
+ */
 export function decodeVote(raw: unknown): Vote {
   const { type: _, ...vote } = readVote(new Fields(raw, 'vote', 'BAD_REQUEST'));
   return vote;
 }
 
-/** @throws RaftError `BAD_REQUEST` naming the invalid field */
+/**
+ * Validates an untrusted heartbeat.
+ * @throws RaftError `BAD_REQUEST` naming the invalid field
+ */
 export function decodeBeat(raw: unknown): Beat {
   const { type: _, ...beat } = readBeat(new Fields(raw, 'beat', 'BAD_REQUEST'));
   return beat;

@@ -132,7 +132,7 @@ export class Fields {
     throw this.invalid(name, `an array of at most ${maxLength} items`, value);
   }
 
-  /** Like `list`, but invalid items become null. */
+  /** Reads an array as `list` does, but replaces each invalid item with null. */
   lenientList<T>(name: string, maxLength: number, read: (fields: Fields) => T): readonly (T | null)[] {
     return Array.from(this.items(name, maxLength), (item: unknown) => {
       try {

@@ -41,7 +41,7 @@ export function decodeBeatsReply(raw: unknown): BeatsReply {
   };
 }
 
-/** Decodes a batch of `count` replies. The caller must validate each one. */
+/** Decodes a batch of `count` replies. The caller must validate each reply. */
 export function decodeGroupReplies(raw: unknown, count: number): readonly unknown[] {
   const replies = replyFields(raw).items('replies', MAX_GROUP_REQUESTS);
   if (replies.length === count) return replies;

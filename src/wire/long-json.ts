@@ -1,8 +1,8 @@
 /** The nesting limit. It allows 100 levels for a datum's value, plus the enclosing message. */
 const MAX_DEPTH = 110;
 /**
- * The input must have at least this many characters for each object or array in it. Even dense input, such as
- * an array of number pairs, has more characters per array.
+ * Limits the density of objects and arrays: the input must have at least this many characters per object or
+ * array. Even dense input, such as an array of number pairs, meets this requirement.
  */
 const MIN_LENGTH = 5;
 /**
@@ -83,7 +83,10 @@ class ContainerStack {
     this.#inner.comma(at, this.#partLength);
   }
 
-  /** @returns whether this call parsed the container, which happens if it is longer than `partLength` */
+  /**
+   * Closes the innermost container. If the container is longer than `partLength`, parses it immediately and
+   * returns true.
+   */
   close(at: number): boolean {
     const closed = this.#inner;
     const parent = this.#outer.pop();
@@ -170,7 +173,7 @@ class Container {
   }
 }
 
-/** Like `JSON.parse`, treats `__proto__` as an ordinary property. */
+/** Sets an own property. As in `JSON.parse`, `__proto__` is treated as an ordinary property name. */
 function setOwn(target: object, name: string, value: unknown): void {
   if (name !== '__proto__') (target as Record<string, unknown>)[name] = value;
   else Object.defineProperty(target, name, { value, writable: true, enumerable: true, configurable: true });
@@ -195,7 +198,8 @@ class StringCounter {
   /** The start offset of the last string. */
   #from = 1;
   /**
-   * The end offset of the last string. Less than `#from` if there is no string that could be a property name.
+   * The end offset of the last string. The value is less than `#from` if there is no string that could be a
+   * property name.
    */
   #to = 0;
 

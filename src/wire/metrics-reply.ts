@@ -58,7 +58,7 @@ export interface Health {
   /** A summary for operators: who the leader is, what is wrong, and what to do. The wording may change. */
   readonly text: string;
   /**
-   * How many more voters can fail while the rest can still elect a leader. The value is 0 if there is no
+   * How many more voters can fail without making an election impossible. The value is 0 if there is no
    * leader. It is null on a follower or a stopped node, because those nodes cannot know. On a host, the value
    * is a lower bound for the groups that the host leads.
    */
@@ -68,7 +68,8 @@ export interface Health {
   /** The voters that respond but cannot vote, for example after losing their store. */
   readonly nonVoting: readonly string[];
   /**
-   * Set for a minute after event loop delay in this process has threatened a lease. It does not affect `ok`.
+   * Describes an event loop delay in this process that put a lease at risk. The field stays set for one
+   * minute after the delay, and does not affect `ok`.
    */
   readonly eventLoopDelay: EventLoopDelay | null;
   /**
@@ -105,14 +106,14 @@ export interface PeerMetrics extends LinkMetrics {
   readonly isLearner: boolean;
 }
 
-/** Successful store writes. Failures are counted in `errors`. */
+/** Metrics for successful store writes. Failures are counted in `errors`. */
 export interface SaveMetrics {
   readonly count: number;
   readonly totalMs: number;
   readonly longestMs: number;
 }
 
-/** A leader was announced or lost. */
+/** A record of a leader being announced or lost. */
 export interface LeaderChange {
   /** When this node observed the change, in ms since the epoch. */
   readonly atMs: number;
@@ -122,7 +123,8 @@ export interface LeaderChange {
 }
 
 /**
- * The metrics shared by nodes and hosts. Counters start at construction; a host sums them over its groups.
+ * The metrics shared by nodes and hosts. Counting starts when the node or host is constructed. A host sums
+ * the counters over its groups.
  */
 export interface CommonMetrics {
   readonly ip: string;
@@ -215,7 +217,7 @@ export interface HostMetrics extends CommonMetrics {
  * epoch.
  */
 export interface ScheduleStatus {
-  /** For a group, `group/name`. */
+  /** The schedule's name. If the schedule belongs to a group, the format is `group/name`. */
   readonly name: string;
   readonly cron: string;
   readonly timeZone: string;

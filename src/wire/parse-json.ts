@@ -29,7 +29,7 @@ export function tryParseJson(text: string): unknown {
  * Parses large JSON without blocking the event loop.
  *
  * @param turn awaited after each part, to yield; a rejection cancels parsing
- * @throws SyntaxError like {@link parseJson}
+ * @throws SyntaxError in the same cases as {@link parseJson}
  */
 export async function parseJsonIncrementally(text: string, turn: () => Promise<unknown>): Promise<unknown> {
   const reading = readLongJson(text, SHORT);

@@ -53,7 +53,7 @@ export interface GroupReplies {
   readonly replies: readonly (VoteReply | PeerSnapshot | PeerReply | ErrorReply)[];
 }
 
-/** A host's reply to `state`. */
+/** A host's reply to a `state` request. */
 export interface HostStateReply {
   readonly ip: string;
   /** The number of open groups. */
@@ -73,12 +73,12 @@ export interface HostStateReply {
   readonly health?: Health;
 }
 
-/** The reply to `leader`: the leader known to this node. */
+/** The reply to a `leader` request, which names the leader that this node knows. */
 export interface LeaderReply {
   readonly leader: PeerSnapshot | null;
 }
 
-/** The reply to `state`, for operators and health checks. */
+/** The reply to a `state` request, which operators and health checks send. */
 export interface StateReply {
   readonly ip: string;
   readonly state: PeerSnapshot['state'];
@@ -108,13 +108,13 @@ export interface StateReply {
   readonly health?: Health;
 }
 
-/** The reply to `resign`. */
+/** The reply to a `resign` request. */
 export interface ResignReply {
   /** The id of the node that accepted the leadership transfer. */
   readonly successor: string;
 }
 
-/** The reply to `members`, sent once the change is committed. */
+/** The reply to a `members` request. It is sent after the change has committed. */
 export interface MembersReply {
   readonly changed: true;
 }

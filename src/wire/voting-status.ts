@@ -18,7 +18,7 @@ export type ReportedHealth = Pick<Health, 'ok' | 'text'> & Partial<Health>;
 export interface VotingStatus {
   readonly ip: string;
   readonly isHost: boolean;
-  /** The number of groups without a leader, on a host. */
+  /** The number of groups without a leader. Only a host reports this number. */
   readonly leaderless: number;
   readonly leader: string | null;
   readonly rejoining: boolean;
@@ -31,7 +31,10 @@ export interface VotingStatus {
   readonly health: ReportedHealth | null;
 }
 
-/** @throws RaftError with the code of an error reply, or `BAD_REPLY` */
+/**
+ * Extracts the voting status from a `state` reply.
+ * @throws RaftError with the code of an error reply, or `BAD_REPLY` if the reply is invalid
+ */
 export function decodeVotingStatus(raw: unknown): VotingStatus {
   const fields = replyFields(raw);
   const members = fields.has('members') ? fields.list('members', MAX_MEMBERS, readMember) : null;

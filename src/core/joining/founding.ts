@@ -18,11 +18,15 @@ export interface FoundingRules {
 }
 
 export interface FoundingState {
-  /** The time of the last reply from each voter that is not yet known to have saved a store. */
+  /**
+   * Maps each awaited voter to the time of its last reply. A voter is awaited until it is known to have saved
+   * a store.
+   */
   readonly awaited: Map<string, number>;
   askDue: number;
   /**
-   * The time at which this node stops waiting for voters that a quorum does not need, even if they respond.
+   * The deadline for voters that are not needed for a quorum. After this time, this node stops waiting for
+   * such voters, even if they respond.
    */
   endsAt: number;
 }
@@ -85,9 +89,9 @@ export class Founding {
   }
 
   /**
-   * How long a candidate in the first election should wait before it asks again. The result is 0 unless a
-   * running voter has yet to save its store. This node enforces the wait because a candidate with `bootstrap`
-   * may be unaware of that voter.
+   * Returns how long a candidate in the first election should wait before it asks again. The result is
+   * positive only while a running voter has yet to save its store. This node enforces the wait because a
+   * candidate with `bootstrap` may be unaware of that voter.
    */
   delayMs(now: number): number {
     return this.awaitedVoters(now).some(({ isRunning }) => isRunning) ? this.#intervalMs : 0;
@@ -104,9 +108,9 @@ export class Founding {
   }
 
   /**
-   * Stops waiting for voters that a quorum does not need. The time limit starts only once a quorum of voters
-   * have saved their stores. No election could succeed before that point, so a voter that starts earlier can
-   * still be a founder.
+   * Stops waiting for voters that a quorum does not need. The time limit does not start until a quorum of
+   * voters have saved their stores. No election could succeed before that point, so a voter that starts
+   * earlier can still be a founder.
    */
   #giveUpOnSpareVoters(now: number): void {
     const { state } = this;

@@ -14,7 +14,10 @@ import { drawProcessId, isFoundingRecord, Rejoin, type RejoinRules } from './rej
 // This file holds the transitions of the joining state machine, which README.md draws. Only this folder
 // assigns the joining state.
 
-/** The states in README.md. A `member` votes if the member list says so. */
+/**
+ * The joining phases, which README.md describes. A node in the `member` phase votes only if the member list
+ * names it as a voter.
+ */
 export type JoinPhase = 'empty' | 'founding' | 'learner' | 'member' | 'superseded';
 
 export function joinPhase(core: Core): JoinPhase {
@@ -33,7 +36,7 @@ function currentFounding({ state, self, peers }: Core): Founding | null {
 }
 
 /**
- * The stored state to start from, or null to start as `empty`.
+ * Returns the stored state to start from, or null if this node must start in the `empty` phase.
  *
  * Version 0.3.0 turned a founder into a learner if another founder restarted before the first election. At
  * term 0, such a node has never followed a leader, so it starts over.
@@ -58,12 +61,12 @@ export function startJoining(core: Core): void {
     beginFounding(core, drawProcessId(core.timeouts.random), []);
 }
 
-/** When `tickJoining` must next run, or null if the election timers apply. */
+/** Returns the time at which `tickJoining` must next run, or null if the election timers apply. */
 export function joiningDue(core: Core): number | null {
   return core.state.rejoin?.due ?? currentFounding(core)?.state.askDue ?? null;
 }
 
-/** Queries the peers that this node is waiting for. Enters the next phase instead if the wait is over. */
+/** Queries the peers that this node is waiting for, or enters the next phase if the wait is over. */
 export function tickJoining(core: Core): void {
   const { rejoin, now } = core.state;
   const founding = currentFounding(core);
@@ -85,14 +88,16 @@ export function onPeerReply(core: Core, from: string, reply: PeerReply): void {
   else if (founding?.isComplete) finishFounding(core);
 }
 
-/** The voters that the first election is waiting for. The list is empty unless the cluster may be new. */
+/**
+ * Returns the voters that the first election is waiting for. The list is empty unless the cluster may be new.
+ */
 export function awaitedVoters(core: Core): readonly AwaitedVoter[] {
   return core.state.rejoin?.awaitedVoters ?? currentFounding(core)?.awaitedVoters(core.state.now) ?? [];
 }
 
 /**
- * How long this node denies a pre-vote for `term` because it is waiting for other founders to save their
- * stores. Only the first election is delayed in this way.
+ * Returns how long this node denies a pre-vote for `term`. The node denies the pre-vote while it waits for
+ * other founders to save their stores. Only the first election is delayed in this way.
  */
 export function foundingDelayMs(core: Core, term: number): number {
   return term === core.self.term + 1 ? (currentFounding(core)?.delayMs(core.state.now) ?? 0) : 0;
@@ -106,7 +111,7 @@ export function checkRejoined(core: Core, sender: PeerSnapshot | null): void {
 }
 
 /**
- * During recovery from an empty store, also queries the sender of a heartbeat. Querying the configured
+ * Queries the sender of a heartbeat while this node recovers from an empty store. Querying the configured
  * members is not enough, because membership changes may have replaced all of them.
  */
 export function queryLeaderForRejoin(core: Core, leader: string): void {

@@ -4,7 +4,7 @@ import type { Core } from '../state.js';
 import { storeIdentity } from '../voting-rights.js';
 
 /**
- * What this node tells a peer that asks for its state.
+ * Builds the reply to a peer that asks for this node's state.
  *
  * @param id the requester's recovery id, if its store is empty
  * @param sender the requester's node id
@@ -32,7 +32,7 @@ export function peerReply(core: Core, now: number, id?: number, sender?: string)
   };
 }
 
-/** The role of `ip` in this node's member list. */
+/** Returns the role of `ip` in this node's member list. */
 function roleOf(core: Core, ip: string): NonNullable<PeerReply['senderRole']> {
   const member = core.peers.member(core.peers.spelled(ip));
   if (member === null) return 'unlisted';

@@ -1,6 +1,6 @@
 import type { StoredMember } from '../registry/members.js';
 
-/** A voter that replies as a learner. */
+/** A node that is listed as a voter, but whose replies say that it is a learner. */
 interface Applicant {
   readonly store: number;
   /** When the leader first heard from this store, in lease time. */
@@ -28,7 +28,7 @@ export class Readmission {
   }
 
   /**
-   * Returns the id of the store to readmit. A store qualifies once it has been the only store to reply as
+   * Returns the id of the store to readmit. A store qualifies after it has been the only store to reply as
    * `ip` for a whole election timeout.
    *
    * Without this wait, starting a node briefly without its volume would replace the node's intact store with

@@ -22,11 +22,10 @@ export interface RejoinState {
   /** The latest valid reply from each voter whose member list includes this node. */
   readonly answers: Map<string, PeerReply>;
   /**
-   * The voters whose latest reply says that their member list does not include this node in its configured
-   * role.
+   * The voters that do not list this node in its configured role, according to their latest reply.
    */
   unlistedBy: readonly string[];
-  /** The highest term seen from a member, in an answer or in a rejected request. */
+  /** The highest term seen from a member, either in a reply or in a request that this node rejected. */
   seenTerm: number;
   /**
    * A reply that proves that the cluster is not new. Such a reply makes this node a learner. Set only with a
@@ -78,7 +77,9 @@ export class Rejoin {
     return this.#suffices() ? this.#recoverDue() : this.state.askDue;
   }
 
-  /** The voters to query at `now`. A voter is queried repeatedly until it reports a non-empty store. */
+  /**
+   * Returns the voters to query at `now`. A voter is queried repeatedly until it reports a non-empty store.
+   */
   peersToQuery(now: number): readonly string[] {
     if (now < this.due) return [];
     this.state.askDue = now + this.#rules.timing.requestTimeoutMs;
@@ -86,8 +87,8 @@ export class Rejoin {
   }
 
   /**
-   * Records a reply, unless it is meant for another process. Once a voter has reported a non-empty store,
-   * only a reply with a non-empty store and a higher term replaces that report.
+   * Records a reply, unless it is meant for another process. After a voter has reported a non-empty store,
+   * that report is kept. Only a reply with a non-empty store and a higher term can replace it.
    */
   answered(from: string, reply: PeerReply): void {
     if (reply.id !== this.id) return;
@@ -143,8 +144,8 @@ export class Rejoin {
   }
 
   /**
-   * The voters that have not replied. The list is empty once a peer shows that the cluster is not new, or
-   * that the peer has a different member list.
+   * The voters that have not replied. The list is empty if any peer has shown that the cluster is not new, or
+   * has reported a different member list.
    */
   get awaitedVoters(): readonly AwaitedVoter[] {
     return this.#mayBeNew() ? this.silentVoters.map((ip) => ({ ip, isRunning: false })) : [];
@@ -169,9 +170,9 @@ export class Rejoin {
   }
 
   /**
-   * The earliest time at which recovery can finish. A leader with a longer election timeout may rely on a
-   * promise that this node has forgotten. At least one responder made the same promise, so waiting for the
-   * longest reported promise is safe.
+   * Returns the earliest time at which recovery can finish. A leader with a longer election timeout may rely
+   * on a promise that this node has forgotten. At least one responder made the same promise, so waiting for
+   * the longest reported promise is safe.
    */
   #recoverDue(): number {
     const { peers, timing } = this.#rules;
@@ -227,8 +228,9 @@ export function isFoundingRecord({ term, voteFor }: Pick<PeerSnapshot, 'term' | 
 }
 
 /**
- * Whether the responder has no record of any election. The state that a founder saves at term 0 is not such a
- * record. Otherwise restarting a founder would make a new cluster look like an established cluster.
+ * Whether the responder has no record of any election. The state that a founder saves at term 0 does not
+ * count as the record of an election. Otherwise restarting a founder would make a new cluster look like an
+ * established cluster.
  */
 function isUnused(reply: PeerReply): boolean {
   return reply.empty !== false || isFoundingRecord(reply);

@@ -10,8 +10,8 @@ import type { Founder } from '../registry/messages.js';
 const RECOVERED_TERM: number = 2 ** 40;
 
 /**
- * Draws the founder id for a cluster that a sole voter begins in `term`. A recovered store gets no id, so
- * that it never yields to another cluster.
+ * Picks a random founder id for a cluster that a sole voter founds in `term`. A recovered store gets no id,
+ * so that it never yields to another cluster.
  */
 export function drawFounderId(term: number, random: () => number): number {
   return term < RECOVERED_TERM ? 1 + Math.floor(random() * 2 ** 48) : UNKNOWN_FOUNDING;
@@ -49,8 +49,8 @@ export class SoleFounder {
   }
 
   /**
-   * The value of the `founder` field for a request that is forwarded to `leader`. Undefined if any cluster
-   * may serve the request.
+   * Returns the value of the `founder` field for a request that is forwarded to `leader`. Undefined if any
+   * cluster may serve the request.
    */
   expectedOf(leader: string): Founder | undefined {
     if (this.#datums.members === null || leader === this.secondFounder) return undefined;

@@ -3,7 +3,10 @@ import type { Datums } from '../registry/datums.js';
 import type { StoredMember } from '../registry/members.js';
 import type { StoreIdentity } from '../registry/messages.js';
 
-/** The store id of a node whose member entry has never been bound to a store, such as a founding node. */
+/**
+ * The default store id. It applies to a node whose member entry has never been bound to a store, such as a
+ * founding node.
+ */
 export const ORIGINAL_STORE = 0;
 
 /**
@@ -13,7 +16,7 @@ export const ORIGINAL_STORE = 0;
 export class StoreBinding {
   readonly #datums: Datums;
   readonly #self: string;
-  /** The store that the member list names for this node; undefined if the node is not listed. */
+  /** The store id in this node's member entry; undefined if the node is not listed. */
   #store: number | undefined;
   /**
    * The member entries that restrict which store may vote under their node id. They are cached because they
@@ -27,7 +30,7 @@ export class StoreBinding {
     this.#readMembers();
   }
 
-  /** The fields that identify this node's store in a reply. */
+  /** Returns the fields that identify this node's store in a reply. */
   identity(learner: number | undefined): StoreIdentity {
     if (learner !== undefined) return { learner };
     return this.#store === undefined ? {} : { store: this.#store };

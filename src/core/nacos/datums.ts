@@ -36,7 +36,10 @@ const PUBLISH_TIMEOUT_MS = 5_000;
 const WARN_AFTER_HEARTBEATS = 3;
 /** The maximum number of failed fetches to split and retry per heartbeat. */
 const MAX_SPLITS = 100;
-/** Errors that mean the peer did not respond at all, so a different request would fail too. */
+/**
+ * The error codes that mean that the peer did not respond at all. After such an error, a different request
+ * would fail too.
+ */
 export const NO_RESPONSE: ReadonlySet<RaftErrorCode> = new Set<RaftErrorCode>([
   'ABORTED',
   'NOT_RUNNING',
@@ -102,7 +105,7 @@ export class NacosDatums {
    * the failed write.
    */
   #failedTimestamp = 0;
-  /** The number of consecutive heartbeats at which data was still missing. */
+  /** The number of consecutive heartbeats that arrived while this node was still missing data. */
   #heartbeatsBehind = 0;
   #splits = 0;
   /** Why the last fetch failed. */
@@ -131,8 +134,8 @@ export class NacosDatums {
 
   /**
    * On the leader, applies the value, raises the term by 100 and sends the value to all peers. A
-   * `nacosWritten` output reports success once a quorum has acknowledged it, or failure after 5 s. A failed
-   * value stays until `rollBack` is called.
+   * `nacosWritten` output reports success when a quorum has acknowledged the value, or reports failure after
+   * 5 s. A failed value stays until `rollBack` is called.
    *
    * Wait for the `nacosWritten` output before the next publish. Otherwise a partitioned leader can reach a
    * higher term than its successor.
@@ -161,8 +164,8 @@ export class NacosDatums {
   }
 
   /**
-   * Undoes the publish of `failed`, unless another value has replaced it. Unlike a publish, this does not
-   * raise the term.
+   * Undoes the publish of the datum `failed`, unless another value has since replaced that datum. Unlike a
+   * publish, a rollback does not raise the term.
    *
    * @param previous the datum before the publish, or null if the key was new
    */
@@ -189,7 +192,8 @@ export class NacosDatums {
   /**
    * On the leader, removes `key` and notifies all peers without waiting for them.
    *
-   * @returns null on the leader; elsewhere, the id of the leader to forward to
+   * @returns null on the leader. Any other node returns the leader's id, so that the caller can forward the
+   *   removal
    * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `UNKNOWN_PEER` (this node is not a member)
    */
   remove(key: string, now: number): string | null {
@@ -235,7 +239,10 @@ export class NacosDatums {
     });
   }
 
-  /** Applies datums fetched from the leader of `leaderTerm`, if they are newer than the local ones. */
+  /**
+   * Applies datums that were fetched from the leader of `leaderTerm`, if they are newer than the local
+   * copies.
+   */
   receivedDatums(leaderTerm: number, { datums }: NacosDatumsReply, now: number): void {
     this.#host.input(now, (at) => {
       const wasBehind = this.#missing.size > 0;
@@ -499,7 +506,10 @@ export class NacosDatums {
 
 type NacosSend = ({ type: 'nacosCommit' } & NacosCommit) | ({ type: 'nacosDelete' } & NacosDelete);
 
-/** @param cause the latest error from a voter, if any */
+/**
+ * Creates the error for a publish that did not reach a quorum.
+ * @param cause the latest error from a voter, if any
+ */
 function noQuorum(key: string, cause?: RaftError): RaftError {
   const message = `data publish failed, caused failed to notify majority, key=${key}`;
   return new RaftError('TIMEOUT', cause === undefined ? message : `${message}: ${cause.message}`, { cause });

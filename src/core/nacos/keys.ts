@@ -2,7 +2,7 @@ const BATCH_KEYS = 50;
 /** The budget for keys in one URL. By default, Tomcat accepts 8 KB including all headers. */
 const MAX_URL_LENGTH = 7_000;
 
-/** The two key prefixes of Nacos, in full and as abbreviated in heartbeats. */
+/** The two key prefixes of Nacos. Each has a full form, and an abbreviated form that heartbeats use. */
 const KINDS = [
   { full: 'com.alibaba.nacos.naming.domains.meta.', brief: 'meta.' },
   { full: 'com.alibaba.nacos.naming.iplist.', brief: 'iplist.' },
@@ -24,7 +24,7 @@ export function isInstanceListKey(key: string): boolean {
   return kindOf(key) === INSTANCE_LIST;
 }
 
-/** Whether a commit of `key` is written to disk. Ephemeral instance lists are not. */
+/** Whether a commit of `key` is written to disk. Ephemeral instance lists are kept only in memory. */
 export function isPersistentKey(key: string): boolean {
   return !key.startsWith(`${INSTANCE_LIST.full}ephemeral.`);
 }
@@ -87,7 +87,7 @@ export function fitsUrl(key: string): boolean {
   return 2 * lengthInUrl(key) <= MAX_URL_LENGTH;
 }
 
-/** An upper bound for the URL-encoded length of `text`. */
+/** Returns an upper bound for the URL-encoded length of `text`. */
 function lengthInUrl(text: string): number {
   return text.replaceAll(/[^\w.-]/g, (char) => (char < '\u0080' ? '%23' : '%E4%B8%AD')).length;
 }

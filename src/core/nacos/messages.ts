@@ -56,7 +56,10 @@ export type NacosRequest =
   | ({ readonly type: 'nacosPublish' } & NacosPublish)
   | ({ readonly type: 'nacosRemove' } & NacosRemove);
 
-/** The reply to `nacosGet`, in key order, with null for a missing or malformed datum. */
+/**
+ * The reply to a `nacosGet` request. The datums are in the order of the requested keys, with null for a
+ * missing or malformed datum.
+ */
 export interface NacosDatumsReply {
   readonly datums: readonly (NacosDatum | null)[];
 }

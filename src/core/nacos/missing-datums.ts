@@ -41,7 +41,7 @@ export class MissingDatums {
   }
 
   /**
-   * Records that the voter `from` does not have `key` either. If a quorum lacks a datum, the write was never
+   * Records that the voter `from` also lacks `key`. If a quorum lacks a datum, the write was never
    * acknowledged, so this node stops waiting for the datum. Otherwise a leader that crashed during a publish
    * could leave no node eligible for election.
    */

@@ -7,7 +7,7 @@ import { RaftError } from '../errors.js';
 import { fitsUrl, isInstanceListKey, isKnownKey } from './keys.js';
 import type { NacosValue } from './messages.js';
 
-/** Throws `BAD_REQUEST`, naming `path`, if `value` is invalid. */
+/** Validates `value`. If the value is invalid, throws a `BAD_REQUEST` error whose message includes `path`. */
 type Check = (value: unknown, path: string) => void;
 type Fields = Readonly<Record<string, Check>>;
 
@@ -16,7 +16,11 @@ const RESERVED_IN_KEYS = /[,%+]/;
 /** fastjson, the parser in Nacos 1.2, treats these field names as instructions. */
 const RESERVED_FIELD = /[{,]("@type"|"\$ref"):/;
 
-/** @throws RaftError `BAD_REQUEST` naming the key or field that a Nacos server would reject or corrupt */
+/**
+ * Validates a key and value for publishing.
+ * @throws RaftError `BAD_REQUEST` if a Nacos server would reject or corrupt the key or a field. The message
+ *   says which
+ */
 export function checkPublish(key: string, value: NacosValue): void {
   const shownKey = key.slice(0, 100);
   if (!isKnownKey(key)) throw badRequest(`unknown type publish key: ${shownKey}`);
@@ -108,7 +112,10 @@ function instance(value: unknown, path: string): void {
 
 // ---- Containers
 
-/** Checks an object and its optional fields. Nacos ignores unknown fields, and writes null for unset ones. */
+/**
+ * Checks an object and its optional fields. Nacos ignores unknown fields, and writes null for fields that are
+ * not set.
+ */
 function object(value: unknown, path: string, fields: Fields = {}): NacosValue {
   expect(!isScalar(value) && !Array.isArray(value), 'an object', value, path);
   for (const [name, check] of Object.entries(fields)) {

@@ -4,8 +4,8 @@ import type { Datums } from './datums.js';
 import type { BeatData } from './messages.js';
 
 /**
- * Appends the leader's batches to a follower's log, truncating it at the first conflict (section 4,
- * acceptance).
+ * Appends the leader's batches to a follower's log. If a batch conflicts with the log, the log is first
+ * truncated at that batch (section 4, acceptance).
  *
  * @returns the last revision known to match the leader's log, or null if the follower lacks `prev`
  */

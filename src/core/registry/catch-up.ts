@@ -24,7 +24,8 @@ export class CatchUp {
   readonly #datums: Datums;
   #batch = FIRST_BATCH;
   /**
-   * Values from abandoned attempts. They are reusable because a key and revision identify a value uniquely.
+   * The values that abandoned catch-ups had already fetched. They can be reused because a key and a revision
+   * together identify a value uniquely.
    */
   readonly fetched: ReadonlyMap<string, StoredDatum>;
   at: Revision | null = null;
@@ -43,7 +44,10 @@ export class CatchUp {
     this.fetched = fetched;
   }
 
-  /** The next requests to send. Report each result through `receivedKeys`, `receivedDatums` or `failed`. */
+  /**
+   * Returns the next requests to send. Report each result through `receivedKeys`, `receivedDatums` or
+   * `failed`.
+   */
   questions(): readonly RaftRequest[] {
     if (this.listed < this.total) return this.isListing ? [] : [this.#askForKeys()];
     const requests: RaftRequest[] = [];
@@ -86,18 +90,18 @@ export class CatchUp {
     if (request.type === 'datums' && this.#close(request.keys)) this.missing.push(...request.keys);
   }
 
-  /** The downloaded snapshot, or null while it is incomplete. */
+  /** Returns the downloaded snapshot, or null while it is incomplete. */
   whole(): Base | null {
     if (this.at === null || this.staged.size < this.total) return null;
     return { revision: this.at, stampFloor: this.stampFloor, datums: this.staged };
   }
 
-  /** Values that a later catch-up need not fetch again. */
+  /** Returns the values that a later catch-up need not fetch again. */
   reusable(): ReadonlyMap<string, StoredDatum> {
     return new Map([...this.fetched, ...this.staged]);
   }
 
-  /** The number of keys for the next request. */
+  /** Returns the number of keys for the next request. */
   #nextRequestSize(): number {
     let count = 0;
     for (let size = 0; count < this.#batch && size < MAX_KEYS_SIZE; count++)

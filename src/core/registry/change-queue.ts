@@ -20,11 +20,11 @@ export interface QueuedChange extends ChangeWait {
 
 /** The registry's handlers for each outcome of a change. */
 export interface ChangeHandlers {
-  /** Appends the member list, and answers once it is committed. */
+  /** Appends the member list. The caller gets its answer after the list is committed. */
   append(write: MembersWrite, members: readonly StoredMember[], term: number): void;
   /** Reports success for a dry run whose change could have been committed. */
   confirm(write: MembersWrite): void;
-  /** Answers with `error`, or throws it if `mayThrow`. */
+  /** Answers the request with `error`. If `mayThrow` is true, the handler may throw the error instead. */
   reject(write: MembersWrite, error: RaftError, mayThrow: boolean): void;
 }
 

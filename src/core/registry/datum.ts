@@ -42,12 +42,15 @@ export interface Base {
   readonly datums: ReadonlyMap<string, StoredDatum>;
 }
 
-/** The datum that results from applying `op` at `revision`, or null for a removal. */
+/** Returns the datum that results from applying `op` at `revision`, or null for a removal. */
 export function datumAfter({ key, value, timestamp }: Op, revision: Revision): StoredDatum | null {
   return value === null ? null : { key, value, timestamp, revision };
 }
 
-/** The `stampFloor` after an op is committed: a removal raises it to the timestamp that was removed. */
+/**
+ * Returns the new `stampFloor` after an op is committed. A removal raises the floor to the timestamp of the
+ * removed value.
+ */
 export function floorAfter(stampFloor: number, { value, timestamp }: Op): number {
   return value === null ? Math.max(stampFloor, timestamp) : stampFloor;
 }

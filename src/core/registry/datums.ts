@@ -23,12 +23,12 @@ export interface DatumChange {
   readonly revision: Revision;
 }
 
-/** The approximate wire size of a batch, in characters. */
+/** Returns the approximate wire size of a batch, in characters. */
 export function sizeOf({ ops }: Batch): number {
   return ops.reduce((size, op) => size + sizeOfOp(op), OP_OVERHEAD);
 }
 
-/** The approximate wire size of an op, in characters. */
+/** Returns the approximate wire size of an op, in characters. */
 export function sizeOfOp({ key, value }: Pick<Op, 'key' | 'value'>): number {
   return key.length + (value?.length ?? 0) + OP_OVERHEAD;
 }
@@ -60,10 +60,10 @@ export interface DatumsState {
   tailSize: number;
   /** The latest uncommitted op for each key. */
   readonly tailOps: Map<string, { readonly op: Op; readonly revision: Revision }>;
-  /** `stampFloor`, including uncommitted removals. */
+  /** The value that `stampFloor` will have when all uncommitted removals have committed. */
   tailFloor: number;
   pinned: Snapshot | null;
-  /** Changes not yet queued for saving. */
+  /** The changes that have not been queued for saving yet. */
   changes: { base?: Base; cutFrom?: number; append?: Batch[] } | null;
 }
 
@@ -137,17 +137,17 @@ export class Datums {
     return this.#size;
   }
 
-  /** The committed datum of `key`, or null. */
+  /** Returns the committed datum of `key`, or null. */
   get(key: string): StoredDatum | null {
     return this.state.datums.get(key) ?? null;
   }
 
-  /** All committed datums. */
+  /** Returns all committed datums. */
   all(): ReadonlyMap<string, StoredDatum> {
     return this.state.datums;
   }
 
-  /** A live view of the committed data. The next commit mutates its map. */
+  /** Returns a live view of the committed data. The next commit mutates its map. */
   view(): Base {
     return { revision: this.state.base, stampFloor: this.state.stampFloor, datums: this.state.datums };
   }
@@ -163,7 +163,9 @@ export class Datums {
     this.state.pinned = null;
   }
 
-  /** The latest value of `key`, including uncommitted writes, or null. */
+  /**
+   * Returns the latest value of `key`, whether or not it is committed. Returns null if the key has no value.
+   */
   newest(key: string): Pick<StoredDatum, 'value' | 'timestamp'> | null {
     const waiting = this.state.tailOps.get(key);
     if (waiting === undefined) return this.get(key);
@@ -171,7 +173,10 @@ export class Datums {
     return value === null ? null : { value, timestamp };
   }
 
-  /** The latest encoded member list and its revision, even if uncommitted, or null. */
+  /**
+   * The latest encoded member list and its revision, whether or not the list is committed. Null if there is
+   * no list.
+   */
   get members(): { readonly value: string; readonly revision: Revision } | null {
     const waiting = this.state.tailOps.get(MEMBERS_KEY);
     if (waiting !== undefined) return { value: waiting.op.value ?? '[]', revision: waiting.revision };
@@ -193,7 +198,7 @@ export class Datums {
     return this.state.tailOps.has(MEMBERS_KEY);
   }
 
-  /** The committed member list, followed by any uncommitted ones. */
+  /** The committed member list, followed by any uncommitted member lists. */
   get memberLists(): readonly string[] {
     const tail = this.state.batches.slice(this.state.base.seq - this.state.since.seq);
     const waiting = tail.flatMap(({ ops }) => ops).filter(({ key }) => key === MEMBERS_KEY);
@@ -210,7 +215,7 @@ export class Datums {
     return this.memberLists.flatMap((list) => findMember(decodeMembers(list), ip) ?? []);
   }
 
-  /** The revision at `seq`, if the log covers it. */
+  /** Returns the revision at `seq`, or undefined if the log does not cover that sequence number. */
   at(seq: number): Revision | undefined {
     if (seq === this.state.since.seq) return this.state.since;
     return this.state.batches[seq - this.state.since.seq - 1]?.revision;
@@ -222,7 +227,10 @@ export class Datums {
     return held !== undefined && sameRevision(held, revision);
   }
 
-  /** The batches after `seq`: as many as fit into `maxSize` characters, but at least one. */
+  /**
+   * Returns the batches that follow the sequence number `seq`. The result has as many batches as fit into
+   * `maxSize` characters, but at least one.
+   */
   after(seq: number, maxSize: number): readonly Batch[] {
     const from = seq - this.state.since.seq;
     let to = from;
@@ -278,8 +286,8 @@ export class Datums {
   }
 
   /**
-   * Discards the oldest history once it exceeds its limit. Batches after `keepSince` are retained up to a
-   * higher limit.
+   * Discards the oldest batches when the history exceeds its size limit. A higher limit applies to the
+   * batches after the sequence number `keepSince`, because a follower that is catching up needs them.
    */
   trim(keepSince: number): void {
     if (this.state.historySize <= this.#maxHistorySize) return;
@@ -353,7 +361,7 @@ export class Datums {
   }
 }
 
-/** The changes that lead from `former` to `base`. */
+/** Returns the changes that turn the data in `former` into the data in `base`. */
 export function differences(
   former: ReadonlyMap<string, StoredDatum>,
   { datums, revision }: Base,

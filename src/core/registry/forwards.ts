@@ -23,8 +23,8 @@ export class Forwards {
   readonly #known = new Map<string, Forward>();
   readonly #byId = new Map<number, Forward>();
   /**
-   * The highest write number evicted from the cache, by process. A write up to that number cannot be told
-   * apart from a duplicate.
+   * The highest write number that has been evicted from the cache, for each sending process. A write with
+   * that number or a lower number cannot be told apart from a duplicate.
    */
   readonly #forgotten = new Map<number, number>();
   /** The last term in which this process was the leader, or null. */
@@ -41,7 +41,10 @@ export class Forwards {
     this.#forgotten.clear();
   }
 
-  /** Whether the write may be a duplicate. If so, `id` receives the original outcome or `OUTCOME_UNKNOWN`. */
+  /**
+   * Whether the write may be a duplicate. If so, this method answers the request `id` with the original
+   * outcome or with `OUTCOME_UNKNOWN`.
+   */
   isRepeated(id: number, forward: Forwarded): boolean {
     const known = this.#known.get(nameOf(forward));
     if (known !== undefined) this.#repeat(id, known);
@@ -59,7 +62,7 @@ export class Forwards {
     this.#byId.set(id, noted);
   }
 
-  /** Emits a result. For a forwarded write, every waiting duplicate receives it too. */
+  /** Emits a result. For a forwarded write, every waiting duplicate of the write receives the same result. */
   answered(answer: AnswerOutput): void {
     const forward = this.#byId.get(answer.id);
     if (forward === undefined) {

@@ -37,7 +37,8 @@ export const REGISTRY_LIMITS: Required<RegistryLimits> = {
 };
 
 /**
- * The error to reject a write with, or null. `tailSize` is the size of the uncommitted writes ahead of it.
+ * Validates a write. Returns the error to reject it with, or null if it is acceptable. `tailSize` is the size
+ * of the uncommitted writes that precede this write.
  */
 export function validateWrite(
   { key, value }: Write,
@@ -57,7 +58,7 @@ export function validateWrite(
   const room = maxDataSize - datums.size - tailSize;
   const present = datums.newest(key);
   const growth = sizeOfOp({ key, value }) - (present === null ? 0 : sizeOfOp({ key, value: present.value }));
-  // A write that does not grow the data is allowed even above the limit.
+  // A write that does not add to the data size is allowed even if the data already exceeds the limit.
   if (growth <= Math.max(0, room)) return null;
   const what = `the registry is full: this write would exceed registry.maxDataSize (${maxDataSize} characters)`;
   return new RaftError('TOO_LARGE', `${what}; remove some keys, or raise the limit on all nodes`);

@@ -52,7 +52,10 @@ export class MemberChangePlanner {
     return this.automaticSeq > this.#registry.datums.base.seq;
   }
 
-  /** The member list after a manual change. @throws RaftError `BUSY`, `BAD_TARGET` */
+  /**
+   * Returns the member list after a manual change.
+   * @throws RaftError `BUSY`, `BAD_TARGET`
+   */
   listAfter(change: MemberChange): readonly StoredMember[] {
     const { action, ip } = change;
     const isPromotion = action === 'promote';
@@ -79,7 +82,7 @@ export class MemberChangePlanner {
    *
    * @param isLastChance whether the wait is over. After the wait, an observer may be promoted even if it is
    *   still down, provided that the other voters form a quorum
-   * @throws RaftError like `listAfter`
+   * @throws RaftError in the same cases as `listAfter`
    */
   obstacleTo(change: MemberChange, since: number, isLastChance: boolean): RaftError | null {
     const { followers } = this.#registry;
@@ -134,9 +137,9 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Returns an error until an available successor has caught up. The leader's removal could not commit
-   * without a successor anyway. Waiting before the removal is appended is better, because the leader can
-   * still accept writes.
+   * Returns null if an available successor has caught up, and an error otherwise. The error delays the
+   * leader's removal, which could not commit without a successor anyway. It is better to wait before
+   * appending the removal, because the leader can still accept writes at that stage.
    */
   #laggingSuccessor(present: readonly StoredMember[]): RaftError | null {
     const minSeq = this.#registry.datums.base.seq;

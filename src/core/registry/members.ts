@@ -11,8 +11,8 @@ export const MEMBERS_KEY: string = `${RESERVED_PREFIX}members`;
 /** An entry in the replicated member list. */
 export interface StoredMember extends Required<Member> {
   /**
-   * The id of the only store that may vote under this node id. Absent until the node joins or is readmitted
-   * with a new store.
+   * The id of the only store that may vote under this node id. The field is absent until the node joins with
+   * a new store or is readmitted with a new store.
    */
   readonly learner?: number;
   /**
@@ -98,8 +98,9 @@ export function canLead({ observer, priority }: Required<Member>): boolean {
 }
 
 /**
- * The founder id of a sole voter that has no random id. Such a voter became the only voter through `recover`
- * or through removals, or founded its cluster under an older version.
+ * The placeholder founder id for a sole voter that never drew a random id. That is the case if the node
+ * became the only voter through `recover` or through removals. It is also the case if an older version
+ * founded the cluster.
  */
 export const UNKNOWN_FOUNDING = 0;
 

@@ -42,7 +42,7 @@ export interface BeatData {
 export interface BeatDataReply {
   /** Whether the follower has `prev`. If not, the leader retries from an earlier revision. */
   readonly ok: boolean;
-  /** If `ok`, the last revision known to match the leader's log. */
+  /** The last revision that is known to match the leader's log. It is meaningful only if `ok` is true. */
   readonly match: Revision;
   /** The follower's latest committed revision. */
   readonly base: Revision;
@@ -116,7 +116,10 @@ export interface KeysReply {
   readonly total: number;
 }
 
-/** Values from snapshot `at`. Values that do not fit in the reply are omitted and must be requested again. */
+/**
+ * A reply with values from the snapshot whose revision is `at`. Values that do not fit in the reply are
+ * omitted and must be requested again.
+ */
 export interface DatumsReply {
   readonly at: Revision;
   readonly datums: readonly StoredDatum[];

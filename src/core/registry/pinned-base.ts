@@ -58,7 +58,7 @@ export class PinnedBase {
   }
 
   /**
-   * A page of keys from snapshot `at`, by default the current snapshot.
+   * Returns a page of keys from the snapshot whose revision is `at`. The default is the current snapshot.
    *
    * @throws RaftError `GONE` if `at` has been released
    */
@@ -75,7 +75,8 @@ export class PinnedBase {
   }
 
   /**
-   * Returns as many values from snapshot `at` as fit in a reply, but always at least one value.
+   * Returns values from the snapshot whose revision is `at`. The result has as many values as fit in a reply,
+   * but always at least one.
    *
    * @throws RaftError `GONE` if `at` has been released
    */

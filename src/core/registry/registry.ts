@@ -60,7 +60,7 @@ export interface RegistryOptions {
  */
 export class Registry {
   readonly datums: Datums;
-  /** @internal The progress of followers, waiting writes and catch-ups. */
+  /** @internal The volatile state, which tracks follower progress, pending writes and catch-ups. */
   readonly state: RegistryProgress;
   /** @internal */
   readonly binding: StoreBinding;
@@ -163,7 +163,7 @@ export class Registry {
   // ---- The leader
 
   /**
-   * Appends this leader's first batch of `term`. Batches from older terms can only be committed along with a
+   * Appends this leader's first batch in `term`. Batches from older terms can only be committed along with a
    * batch from the current term (Raft paper, 5.4.2). The first batch is normally empty. In a new cluster, it
    * contains the configured members.
    *
@@ -185,8 +185,8 @@ export class Registry {
   }
 
   /**
-   * Queues a membership change as the leader of `term`. It is appended as soon as it can commit, and its
-   * result is emitted on commit.
+   * Queues a membership change as the leader of `term`. The change is appended as soon as it can commit. Its
+   * result is emitted when it has committed.
    *
    * @throws RaftError `BUSY` if another change is pending, this leader has yet to commit a batch, or the node
    *   to promote is lagging. `BAD_TARGET` if the change is invalid; with `releaseOnDisconnect`, that error
@@ -257,7 +257,7 @@ export class Registry {
       this.#forwards.answered({ type: 'answer', id, result: noLeader() });
   }
 
-  /** The messages to send at `now`; see `Replication.messages`. */
+  /** Returns the messages to send at `now`; see `Replication.messages`. */
   messages(followers: readonly string[], isBeat: boolean, now: number): readonly Addressed[] {
     if (isBeat) {
       this.#pinned.release(now);
@@ -267,8 +267,8 @@ export class Registry {
   }
 
   /**
-   * Whether there are unsent writes or commits, or a follower needs data before it can follow this leader or
-   * become a voter.
+   * Whether the leader has data to send. This is true if there are unsent writes or commits. It is also true
+   * if a follower needs data before it can follow this leader or become a voter.
    */
   get hasNews(): boolean {
     return this.datums.last.seq > this.state.announcedCommitSeq || this.memberChanges.needsData;
@@ -287,7 +287,7 @@ export class Registry {
     } else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
   }
 
-  /** The highest sequence number known to be replicated on `ip`. */
+  /** Returns the highest sequence number known to be replicated on `ip`. */
   match(ip: string): number {
     return this.#replication.match(ip);
   }
@@ -336,14 +336,14 @@ export class Registry {
   }
 
   /**
-   * Whether a forwarded write may be a duplicate. If so, it receives the original outcome or
-   * `OUTCOME_UNKNOWN`.
+   * Whether a forwarded write may be a duplicate. If so, this method answers the write with the original
+   * outcome or with `OUTCOME_UNKNOWN`.
    */
   isRepeated({ id, forward }: Pick<Write, 'id' | 'forward'>): boolean {
     return forward !== undefined && this.#forwards.isRepeated(id, forward);
   }
 
-  /** Rejects writes on a follower with `NO_LEADER`. */
+  /** Rejects writes with `NO_LEADER`, because this node is not the leader. */
   refuse(writes: readonly Write[]): void {
     for (const write of writes) {
       if (this.isRepeated(write)) continue;
@@ -353,7 +353,7 @@ export class Registry {
   }
 
   /**
-   * Queues a linearizable read, which `answerReads` completes once leadership is confirmed.
+   * Queues a linearizable read, which `answerReads` completes after leadership is confirmed.
    *
    * @param after a quorum must acknowledge a heartbeat sent after this time
    */
@@ -387,12 +387,18 @@ export class Registry {
       this.#forwards.answered({ type: 'answer', id, result: result() });
   }
 
-  /** A page of keys for a lagging follower. @throws RaftError `GONE` */
+  /**
+   * Returns a page of keys for a lagging follower.
+   * @throws RaftError `GONE`
+   */
   keys(at: Revision | undefined, from: number, now: number): KeysReply {
     return this.#pinned.keys(at, from, now);
   }
 
-  /** Snapshot values for a lagging follower. @throws RaftError `GONE` */
+  /**
+   * Returns snapshot values for a lagging follower.
+   * @throws RaftError `GONE`
+   */
   values(at: Revision, keys: readonly ListedKey[], now: number): DatumsReply {
     return this.#pinned.datums(at, keys, now);
   }
@@ -484,7 +490,8 @@ export class Registry {
       this.#fold(seq);
       return;
     }
-    // Emit even an empty change list: listeners may have seen newer data before this node restarted.
+    // Emit the change list even if it is empty, because listeners may have seen newer data before this node
+    // restarted.
     this.#afterSave.push({ type: 'changes', changes: this.datums.replace(base) });
   }
 }

@@ -14,11 +14,11 @@ export interface Progress {
   busyUntil: number;
   /** A learner does not count toward a quorum. */
   isLearner: boolean;
-  /** The id of the store that `match` describes, if the follower named one. */
+  /** The id of the store that `match` describes, if the follower reported a store id. */
   store?: number | undefined;
 }
 
-/** A message, and its receivers. */
+/** A message, and the nodes to send it to. */
 export interface Addressed {
   readonly to: readonly string[];
   readonly data: BeatData;
@@ -52,8 +52,8 @@ export class Replication {
   }
 
   /**
-   * The messages to send at `now`. With `isBeat`, every follower gets a message. Otherwise only lagging
-   * followers get a message.
+   * Returns the messages to send at `now`. If `isBeat` is true, every follower gets a message. Otherwise only
+   * lagging followers get a message.
    */
   messages(followers: readonly string[], isBeat: boolean, now: number): readonly Addressed[] {
     const groups = new Map<string, { readonly to: string[]; readonly data: BeatData }>();
@@ -102,12 +102,12 @@ export class Replication {
     this.#of(ip).busyUntil = IDLE;
   }
 
-  /** The highest sequence number known to be replicated on `ip`. */
+  /** Returns the highest sequence number known to be replicated on `ip`. */
   match(ip: string): number {
     return this.#progress.get(ip)?.match ?? 0;
   }
 
-  /** The id of the store from which `ip` last replied. */
+  /** Returns the id of the store from which `ip` last replied. */
   store(ip: string): number | undefined {
     return this.#progress.get(ip)?.store;
   }
@@ -117,8 +117,8 @@ export class Replication {
   }
 
   /**
-   * The highest sequence number that a quorum holds. If the leader `self` is a voter, its own log counts only
-   * up to the sequence number `saved`.
+   * Returns the highest sequence number that a quorum holds. `self` is the leader's id. If the leader is a
+   * voter, its own log counts only up to the sequence number `saved`.
    */
   majorityMatch(voters: readonly string[], self: string, saved: number): number {
     const matches = voters.map((ip) => (ip === self ? saved : this.#counted(ip))).sort((a, b) => b - a);

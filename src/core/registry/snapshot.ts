@@ -32,13 +32,13 @@ export class Snapshot {
     if (!this.former.has(key)) this.former.set(key, this.#datums.get(key) ?? null);
   }
 
-  /** The datum of `key`, or null. */
+  /** Returns the datum of `key`, or null. */
   get(key: string): StoredDatum | null {
     const former = this.former.get(key);
     return former === undefined ? (this.#datums.get(key) ?? null) : former;
   }
 
-  /** A page of datums, in an arbitrary but stable order. */
+  /** Returns a page of datums, in an arbitrary but stable order. */
   list(from: number, count: number): readonly StoredDatum[] {
     while (this.listed.length < from + count && this.listed.length < this.total) this.#listNext();
     return this.listed.slice(from, from + count);

@@ -14,9 +14,9 @@ export interface RegistryProgress {
   /** The commit point announced in the latest heartbeat. */
   announcedCommitSeq: number;
   readonly progress: Map<string, Progress>;
-  /** Callers awaiting a commit, by ascending sequence number. */
+  /** The callers that are waiting for a commit, in ascending order of sequence number. */
   readonly waiting: Map<number, Waiting[]>;
-  /** Reads awaiting confirmation of leadership. */
+  /** The reads that are waiting until leadership is confirmed. */
   reads: Read[];
   /** The snapshot pinned for lagging followers. */
   pinned: Snapshot | null;
@@ -26,7 +26,7 @@ export interface RegistryProgress {
   // ---- Volatile, follower only
 
   catchUp: CatchUp | null;
-  /** Values from earlier catch-ups. */
+  /** The values that earlier catch-ups fetched, which the next catch-up can reuse. */
   reusable: ReadonlyMap<string, StoredDatum>;
 }
 
