@@ -55,7 +55,10 @@ export const PEER_CLUSTERS = [
   ['RaftGroup', groupCluster],
 ] as const;
 
-/** Delays the reply to each leadership transfer, so that leadership can return before it arrives. */
+/**
+ * Delays the reply to each leadership transfer, so that the former leader can be re-elected before the reply
+ * arrives.
+ */
 export function delayTransferReplies(network: Network, delayMs: () => number): void {
   network.treat((_from, _to, request) => {
     const requests = request.type === 'groups' ? request.requests.map((entry) => entry.request) : [request];

@@ -31,7 +31,7 @@ export class FakeOwner implements JobOwner, Election {
     this.runner = new JobRunner(this, this.options);
   }
 
-  /** Makes `ip` the leader of a new term. */
+  /** Makes the node `ip` the leader of a new term. */
   elect(ip = A): void {
     this.hasLease = ip === A;
     this.runner.onLeadershipLost();

@@ -54,7 +54,7 @@ const HANDOVERS = [
   ['stop()', ({ service }: JobMember) => service.stop()],
 ] as const;
 
-/** The behavior that every implementation of `whileLeader` shares. */
+/** Defines the tests that every implementation of `whileLeader` must pass. */
 export function jobSuite(name: string, create: CreateCluster): void {
   describe.each(HANDOVERS)(`${name}: %s`, (_, handOver) => {
     test('waits for all running jobs', async () => {
@@ -67,7 +67,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
     });
 
-    test('waits for a job even if it is called from an event listener that this job triggered', async () => {
+    test('waits for a job even if the caller is an event listener that the job triggered', async () => {
       const { leader, slowJob, untilFailover } = await startCluster(create(3));
       leader.raft.on('error', () => void handOver(leader));
       const job = slowJob(L, () => leader.raft.emit('error', new RaftError('JOB_FAILED', 'a step failed')));
@@ -75,7 +75,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(job.hasEnded).toBe(true);
     });
 
-    test('does not wait for a job that calls it, but waits for other jobs, even if stop() was also called from outside any job', async () => {
+    test('waits for every job except the calling jobs, even while an earlier stop() is pending', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
@@ -87,7 +87,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([other.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test('warns if it is called from the async context of a job that then keeps running', async () => {
+    test('warns if the calling job keeps running after the call has returned', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => handOver(leader)));
       await untilFailover();
@@ -118,7 +118,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await untilFailover(0.6 * L);
     });
 
-    test('waits for a slow job with a single deadline and a single warning, even if stop() is called meanwhile', async () => {
+    test('keeps its original deadline for a slow job, and warns only once, if stop() is called during the wait', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       slowJob(100 * L);
       await settle();
@@ -131,7 +131,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([await outcome(stopped), warnings]).toEqual(['resolved', ['SLOW_JOB']]);
     });
 
-    test('prevents a registered job from starting once the handover has begun', async () => {
+    test('does not let a newly registered job start after the handover has begun', async () => {
       const { leader, untilFailover } = await startCluster(create(3));
       let hasStarted = false;
       void leader.raft.whileLeader(() => (hasStarted = true));
@@ -142,7 +142,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: async context`, () => {
-    test('a job keeps the context of its whileLeader call, and listeners inherit none', async () => {
+    test('a job runs in the async context of its whileLeader call, whereas listeners inherit no async context', async () => {
       const { leader, others, untilFailover } = await startCluster(create(2));
       const storage = new AsyncLocalStorage<string>();
       const seen: Record<string, string | undefined> = {};
@@ -161,7 +161,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a leader`, () => {
-    test('reports a job whose run from an earlier term still hangs, and restarts the job once that run has ended', async () => {
+    test('reports a job that still hangs from an earlier term, and restarts the job after the hung run ends', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const hang = gate();
       let runs = 0;
@@ -186,7 +186,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([runs, faultsOf(leader)]).toEqual([2, []]);
     });
 
-    test('reports a failed job when leadership returns, and hands over again', async () => {
+    test('that is re-elected after its job failed reports the failure and hands over leadership again', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const ended = leader.raft.whileLeader(fail).catch((error) => error);
       await untilFailover();
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('clears the fault of a failed job that is a bound method only when the same method is registered again', async () => {
+    test('clears the fault of a failed bound method when that method is registered again, but not when a different method is', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -239,7 +239,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
 
   describe(`${name}: a failing job`, () => {
     test.each([0, 1])(
-      'fails over until it reaches the only node on which it succeeds (follower %i)',
+      'moves from node to node until it reaches the only node where it works (index of that follower: %i)',
       async (index) => {
         const { members, others, until } = await startCluster(create(3));
         let works = false;
@@ -251,7 +251,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       },
     );
 
-    test('is reported in the health status, and its signal is aborted before the retry', async () => {
+    test('is reported in the health status, and has its signal aborted before it is retried', async () => {
       const { leader, until } = await startCluster(create(1));
       const signals: AbortSignal[] = [];
       void leader.raft.whileLeader(({ signal }) => signals.push(signal) === 1 && fail(), { retry: true });
@@ -261,7 +261,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
     });
 
-    test('that is nested in an outer job causes a handover only after the outer job has handled the error and finished', async () => {
+    test('inside another job does not cause a handover until the outer job has finished', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
       await untilFailover();
@@ -290,8 +290,8 @@ export function jobSuite(name: string, create: CreateCluster): void {
 
   describe(`${name}: a job that fails everywhere`, () => {
     /**
-     * Runs a failing job until it has failed on every node. The job fails after `failsAfterMs`, except on the
-     * members in `healthy`.
+     * Runs a job until it has failed on every node. Each run fails after `failsAfterMs`. The test can then
+     * add a member to the returned set `healthy`, so that the job works on that member.
      */
     async function failEverywhere(failsAfterMs = 0) {
       const cluster = await startCluster(create(3));
@@ -318,7 +318,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     }
 
     test.each([0, 25])(
-      'causes no more failovers once it has failed on every node (each run fails after %i election timeouts)',
+      'causes no more failovers after it has failed on every node (each run fails after %i election timeouts)',
       async (timeouts) => {
         const { world, leader, seen } = await failEverywhere(timeouts * L);
         await world.advance(220 * L);
@@ -326,27 +326,33 @@ export function jobSuite(name: string, create: CreateCluster): void {
       },
     );
 
-    test.each([0, 1])('moves to a node that has restarted (follower %i)', async (index) => {
-      const { world, others, healthy, seen, register, until } = await failEverywhere();
-      const repaired = others[index] as JobMember;
-      healthy.add(repaired);
-      void repaired.service.stop();
-      void repaired.service.start();
-      register(repaired);
-      await until(() => seen.worker === repaired, 70 * L);
-      await world.advance(5 * L);
-      expect(repaired.raft.isLeader()).toBe(true);
-    });
+    test.each([0, 1])(
+      'moves to a node that was fixed and restarted (index of that follower: %i)',
+      async (index) => {
+        const { world, others, healthy, seen, register, until } = await failEverywhere();
+        const repaired = others[index] as JobMember;
+        healthy.add(repaired);
+        void repaired.service.stop();
+        void repaired.service.start();
+        register(repaired);
+        await until(() => seen.worker === repaired, 70 * L);
+        await world.advance(5 * L);
+        expect(repaired.raft.isLeader()).toBe(true);
+      },
+    );
 
-    test.each([0, 1])('is tried on every node again after a successful run (follower %i)', async (index) => {
-      const { world, leader, others, healthy, seen, until } = await failEverywhere();
-      healthy.add(leader);
-      await until(() => seen.worker === leader, 21 * L);
-      await world.advance(21 * L);
-      healthy.delete(leader);
-      healthy.add(others[index] as JobMember);
-      seen.breakDown();
-      await until(() => seen.worker === others[index], 70 * L);
-    });
+    test.each([0, 1])(
+      'is tried on every node again if it fails after a successful run (follower index: %i)',
+      async (index) => {
+        const { world, leader, others, healthy, seen, until } = await failEverywhere();
+        healthy.add(leader);
+        await until(() => seen.worker === leader, 21 * L);
+        await world.advance(21 * L);
+        healthy.delete(leader);
+        healthy.add(others[index] as JobMember);
+        seen.breakDown();
+        await until(() => seen.worker === others[index], 70 * L);
+      },
+    );
   });
 }

@@ -69,7 +69,7 @@ export function namesOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, at) => `g${at}`);
 }
 
-/** The messages in the current test that contained state which their sender had not yet saved. */
+/** Collects the messages in the current test that revealed unsaved state. */
 const tooEarly: string[] = [];
 
 /**
@@ -115,7 +115,7 @@ export class HostCluster {
     return site;
   }
 
-  /** The group `name` of the host `ip`. */
+  /** Returns the group called `name` on the host whose id is `ip`. */
   group(ip: string, name: string = 'g0'): RaftGroup {
     return this.site(ip).raft.group(name);
   }
@@ -128,7 +128,7 @@ export class HostCluster {
     return this.world.advance(ms);
   }
 
-  /** Advances time until `holds` is true, and returns the elapsed time. */
+  /** Advances time until the predicate `holds` returns true, and returns the elapsed time. */
   async until(holds: () => boolean, ms: number = 5 * L): Promise<number> {
     const start = this.now;
     if (!(await this.world.until(holds, ms))) throw new Error(`not within ${ms} ms: ${holds}`);
@@ -141,7 +141,7 @@ export class HostCluster {
     await this.until(() => this.isLed());
   }
 
-  /** Whether all of `sites` know the leader of each group. */
+  /** Whether every host in `sites` knows the leader of every group. */
   isLed(sites: readonly Site[] = this.sites): boolean {
     return sites.every(({ raft }) => raft.groups.every(({ leader }) => leader !== null));
   }
@@ -153,19 +153,22 @@ export class HostCluster {
     await this.advance(2 * L);
   }
 
-  /** Whether `sites` together lead every group, and their group counts differ by at most one. */
+  /**
+   * Whether leadership is balanced: every group is led by a host in `sites`, and the numbers of groups that
+   * these hosts lead differ by at most one.
+   */
   isEven(sites: readonly Site[] = this.sites): boolean {
     const counts = sites.map(({ raft }) => leads(raft).length);
     const total = counts.reduce((sum, count) => sum + count, 0);
     return total === this.names.length && Math.max(...counts) - Math.min(...counts) <= 1;
   }
 
-  /** The ids of the hosts that claim to lead `name`. */
+  /** Returns the ids of the hosts that claim to lead the given group. */
   leadersOf(name: string): readonly string[] {
     return this.sites.filter(({ raft }) => raft.group(name).isLeader()).map(({ ip }) => ip);
   }
 
-  /** Returns the host that leads the group `name`, and the remaining hosts. */
+  /** Returns the host that leads the given group, along with the other hosts. */
   rolesOf(name: string): { readonly leader: Site; readonly others: readonly [Site, Site, ...Site[]] } {
     const [ip] = this.leadersOf(name);
     if (ip === undefined) throw new Error(`group ${name} has no leader`);
@@ -178,13 +181,13 @@ export class HostCluster {
     await this.world.settle(raft.stop(), 5 * L);
   }
 
-  /** Sends `request` to the group `name` on the host `ip`, and returns the reply. */
+  /** Sends `request` to the given group on the given host, and returns the reply. */
   async ask(ip: string, name: string, request: GroupRequest): Promise<unknown> {
     const reply = await this.network.receive(ip, { type: 'groups', requests: [{ group: name, request }] });
     return (reply as GroupReplies).replies[0];
   }
 
-  /** Returns the requests of one type that `from` has sent. */
+  /** Returns the requests of the given type that were sent by `from`. */
   sent(from: string, type: RaftRequest['type']): readonly Sent[] {
     return this.network.sent.filter((sent) => sent.from === from && sent.request.type === type);
   }
@@ -194,8 +197,8 @@ export class HostCluster {
     const store = new TestGroupStore();
     const transport = new TestTransport(this.network, process);
     let draws = ip.charCodeAt(0);
-    // A process draws its process id from this sequence. The sequence depends on the host's `ip`, so the
-    // process ids differ. The values are small, so they barely affect timing.
+    // This stand-in for `Math.random` is seeded from the host's `ip`, so each host draws a different process
+    // id. The values are small, so they barely affect timing.
     const random = (): number => ((draws++ * 7_919) % 97) / 1_000;
     const clock: Clock = process;
     const raft = new RaftHost({ ...TIMING, ip, store, transport, clock, random, ...options });
@@ -275,7 +278,7 @@ function listen({ raft, events, errors }: Site): void {
   raft.on('error', (error) => void errors.push(error));
 }
 
-/** The names of the groups that `raft` leads. */
+/** Returns the names of the groups that the given host leads. */
 export function leads(raft: RaftHost): readonly string[] {
   return raft.groups.filter((group) => group.isLeader()).map(({ name }) => name);
 }

@@ -54,7 +54,7 @@ export class Network {
   readonly sent: Sent[] = [];
   /** Every reply, in the order in which it was produced. */
   readonly answered: Answered[] = [];
-  /** Called when a request or a reply leaves `ip`. */
+  /** Called whenever the node `ip` sends a request or a reply. */
   onLeaving: (ip: string, request: RaftRequest, reply: unknown) => void = () => {};
   readonly #serving = new Map<string, { readonly host: VirtualProcess; readonly receive: Receive }>();
   readonly #treats: Treat[] = [];
@@ -180,7 +180,7 @@ export class TestTransport implements Transport {
    * node.
    */
   receive: Receive | null = null;
-  /** If set, `start()` does not resolve until this promise does. */
+  /** If set, `start()` waits for this promise. */
   startGate: Promise<void> | null = null;
   readonly #network: Network;
   readonly #host: VirtualProcess;

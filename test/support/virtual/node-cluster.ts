@@ -79,7 +79,7 @@ export class NodeCluster {
     return this.world.advance(ms);
   }
 
-  /** Advances time until `holds` is true, and returns the elapsed time. */
+  /** Advances time until the predicate `holds` returns true, and returns the elapsed time. */
   async until(holds: () => boolean, ms = 5 * L): Promise<number> {
     const start = this.now;
     if (!(await this.world.until(holds, ms))) throw new Error(`not within ${ms} ms: ${holds}`);
@@ -110,12 +110,12 @@ export class NodeCluster {
     return this.peers.filter(({ node }) => node.isLeader()).map(({ ip }) => ip);
   }
 
-  /** Returns the requests of one type that `from` has sent. Pre-votes are a type of their own. */
+  /** Returns the requests of the given type that were sent by `from`. Pre-votes count as a separate type. */
   sent(from: string, type: RaftRequest['type'] | 'preVote'): readonly Sent[] {
     return this.network.sent.filter((sent) => sent.from === from && typeOf(sent.request) === type);
   }
 
-  /** Returns the replies that `from` has sent to requests of one type. */
+  /** Returns the replies that the node `from` gave to requests of the given type. */
   answered(from: string, type: RaftRequest['type'] | 'preVote'): readonly Answered[] {
     return this.network.answered.filter((reply) => reply.from === from && typeOf(reply.request) === type);
   }
@@ -165,7 +165,7 @@ export class NodeCluster {
 /** A cluster, and the roles of its nodes after the first election. */
 export type ElectedCluster = Awaited<ReturnType<NodeCluster['elect']>> & { readonly cluster: NodeCluster };
 
-/** Returns three nodes that elected a leader one heartbeat interval ago. */
+/** Creates a three-node cluster, elects a leader, and then advances time by one heartbeat interval. */
 export async function electedCluster(options: NodeClusterOptions = {}): Promise<ElectedCluster> {
   const cluster = new NodeCluster([A, B, C], { random: smallNumbers(), ...options });
   const roles = await cluster.elect();

@@ -98,7 +98,7 @@ export class ReplicaCluster {
   readonly record = new MemoryRecord();
   readonly processes: SimProcess[] = [];
   readonly random: SimRandom;
-  /** The fencing token of each leadership so far. */
+  /** The fencing tokens of all leaders so far. */
   readonly tokens: number[] = [];
   #lastLeader: SimProcess | undefined;
 

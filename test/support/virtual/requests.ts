@@ -3,19 +3,19 @@ import type { Beats, GroupRequest } from '../../../src/core/messages.js';
 import { B, H, L } from '../constants.js';
 
 /**
- * Returns the snapshot that a node sends about itself in a message. By default it describes a follower at
+ * Returns the description of itself that a node includes in its messages. The default describes a follower at
  * term 0.
  */
 export function peer(ip: string, fields: Partial<PeerSnapshot> = {}): PeerSnapshot {
   return { ip, state: 'FOLLOWER', term: 0, voteFor: null, leaderDueMs: L, heartbeatDueMs: H, ...fields };
 }
 
-/** A vote request from `ip` as a candidate in `term`. */
+/** Returns a vote request from the candidate `ip` for `term`. */
 export function vote(ip: string, term: number): GroupRequest {
   return { type: 'vote', peer: peer(ip, { state: 'CANDIDATE', term, voteFor: ip }) };
 }
 
-/** A heartbeat from `ip` as the leader of `term`. */
+/** Returns a heartbeat that the node `ip` sends as the leader of `term`. */
 export function beat(ip: string, term: number): RaftRequest {
   return {
     type: 'beat',
@@ -27,8 +27,8 @@ export function beat(ip: string, term: number): RaftRequest {
 }
 
 /**
- * A coalesced heartbeat. By default, it is the first heartbeat from host B, and says that host B leads the
- * group `g0` in term 1.
+ * Returns a coalesced heartbeat. The default is host B's first heartbeat, which announces that host B leads
+ * the group `g0` in term 1.
  */
 export function beats(fields: Partial<Beats> = {}): RaftRequest {
   return {

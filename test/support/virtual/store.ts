@@ -7,11 +7,14 @@ import { type Fault, failing } from './fault.js';
 
 /** A base class for stores whose saves can hang until the test releases or fails them. */
 export class HangingSaves {
-  /** While true, saves hang until `release` or `fail`. */
+  /** While this is true, saves hang until the test calls `release()` or `fail()`. */
   hangs = false;
   #hanging: { readonly done: () => void; readonly failed: (cause: unknown) => void }[] = [];
 
-  /** Calls `commit`, and then resolves. If `hangs` is set, first waits until `release()` is called. */
+  /**
+   * Calls `commit` and resolves. If `hangs` is set, the call to `commit` is delayed until `release()` is
+   * called.
+   */
   protected whenReleased(commit: () => void): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = (): void => {

@@ -79,7 +79,7 @@ export class VirtualProcess implements Clock {
     this.#wallAheadMs += ms;
   }
 
-  /** Schedules `run` as I/O that arrives at `at`. */
+  /** Schedules `run` as an I/O callback for the virtual time `at`. */
   post(at: number, run: () => void): void {
     this.#mail.push({ at, run });
   }
@@ -140,7 +140,10 @@ export class World {
     return promise;
   }
 
-  /** Advances time until `holds` returns true, but by at most `ms`. Returns whether the condition was met. */
+  /**
+   * Advances time by at most `ms`, stopping as soon as the predicate `holds` returns true. Returns whether
+   * the condition was met.
+   */
   async until(holds: () => boolean, ms: number): Promise<boolean> {
     const end = this.now + ms;
     let turns = 0;

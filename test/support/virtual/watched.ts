@@ -24,7 +24,7 @@ const COMMON = {
   errors: { LISTENER_FAILED: 4 },
 };
 
-/** The leader of a three-node cluster with one follower down. */
+/** Sample metrics from the leader of a three-node cluster in which one follower is down. */
 export const LEADER: RaftMetrics = {
   ...COMMON,
   isLeader: true,
@@ -81,7 +81,7 @@ export const FOLLOWER: RaftMetrics = {
   health: { ...HEALTHY, failuresTolerated: null },
 };
 
-/** The leader of a single-node cluster. */
+/** Sample metrics from the leader of a single-node cluster. */
 export const ALONE: RaftMetrics = { ...LEADER, leaseLeftMs: null, peers: [] };
 
 export const HOST: HostMetrics = {

@@ -19,7 +19,7 @@ interface HostLoad {
   readonly isStable?: boolean;
 }
 
-/** Returns the transfers that the host at index `at` plans, given how many groups each host leads. */
+/** Returns the leadership transfers planned by `hosts[at]`, given how many groups each host leads. */
 function transfersOf(hosts: readonly HostLoad[], at: number): readonly PlannedTransfer[] {
   const able = hosts.map(({ priority = 1 }, host) => ({ ip: IPS[host]!, priority, observer: false }));
   const steady = able.filter((_, host) => host !== at && hosts[host]!.isStable !== false);
@@ -32,7 +32,7 @@ function transfersOf(hosts: readonly HostLoad[], at: number): readonly PlannedTr
   });
 }
 
-/** The number of groups per host after all hosts have executed their plans concurrently. */
+/** Computes how many groups each host leads after all hosts have executed their plans concurrently. */
 function afterTransfers(hosts: readonly HostLoad[]): readonly HostLoad[] {
   const counts = hosts.map(({ count }) => count);
   for (const at of hosts.keys()) {
@@ -61,7 +61,7 @@ describe('planned leadership transfers', () => {
     );
   });
 
-  test('are minimal, and stop once leadership is balanced', () => {
+  test('move as few groups as possible, and stop when leadership is balanced', () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
     fc.assert(
       fc.property(hosts, (each) => {
@@ -95,7 +95,7 @@ describe('planned leadership transfers', () => {
     expect(counts(afterTransfers(hosts))).toEqual([0, 4, 4, 0]);
   });
 
-  test('skip a lower-priority host that leads no groups', () => {
+  test('do not target a lower-priority host, even if that host leads no groups', () => {
     expect(
       counts(
         afterTransfers([
@@ -119,7 +119,7 @@ describe('planned leadership transfers', () => {
     expect(transfersOf([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
-  test('skip a group that is saving its state, or whose leader the target host has not yet confirmed', () => {
+  test('skip groups that are saving their state, and groups whose current leader the target host has not yet acknowledged', () => {
     const steady = [new RemoteFollower(B)];
     const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupDriver);
     steady[0]!.unconfirmed.add(led[1]!);
@@ -147,7 +147,7 @@ describe('leadership balancing', () => {
     expect(hosts.site(A).events.some((event) => event.includes(`makeLeader ${C}`))).toBe(false);
   });
 
-  test('gives no groups to an observer, which still knows every leader', async () => {
+  test('gives no groups to an observer, although the observer learns the leader of every group', async () => {
     const hosts = new HostCluster([A, B, { ip: C, observer: true }], options);
     await hosts.spread().catch(() => {});
     expect(hosts.isLed()).toBe(true);

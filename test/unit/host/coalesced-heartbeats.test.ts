@@ -34,7 +34,7 @@ describe('a coalesced heartbeat', () => {
       { group: 'g0', term: 1 },
     ];
 
-    /** Sends a heartbeat, and returns an object that will hold the reply. */
+    /** Sends a heartbeat, and returns an object in which the reply is stored when it arrives. */
     async function sent(hosts: HostCluster) {
       const answer: { reply: BeatsReply | null } = { reply: null };
       await hosts.start();
@@ -55,7 +55,7 @@ describe('a coalesced heartbeat', () => {
       expect(hosts.group(A, 'g0').leader).toMatchObject({ ip: B, term: 1 });
     });
 
-    test('is not applied to a group that a later heartbeat has meanwhile removed from the group list', async () => {
+    test('skips a group if a newer heartbeat removes that group in the meantime', async () => {
       const hosts = new HostCluster();
       const answer = await sent(hosts);
       void hosts.network.receive(A, beats({ since: 1, version: 2, led: [], unled: ['g0'] }));

@@ -48,7 +48,7 @@ const other = fc.oneof(
   fc.record({ ...common, does: fc.constant('failed' as const), terms }),
   fc.record({ ...common, does: fc.constant('gain' as const), ms: fc.nat(L) }),
 );
-/** Generates up to 60 steps. About five in six of them are drawn from the generator `news`. */
+/** Generates up to 60 steps. About five steps in six come from the generator that is passed in. */
 function stepsOf(news: fc.Arbitrary<Step>): fc.Arbitrary<readonly Step[]> {
   return fc.array(fc.oneof({ weight: 5, arbitrary: news }, { weight: 1, arbitrary: other }), {
     maxLength: 60,
@@ -70,7 +70,7 @@ class Pair {
   readonly #theirs: number;
   /** The lazy core's deferred inputs, by sender. */
   readonly #deferred = new Map<From, Input>();
-  /** The send time of the latest acknowledged heartbeat, by member and term. */
+  /** For each member and term, the time at which the latest acknowledged heartbeat was sent. */
   readonly #lastAcknowledged = new Map<string, number>();
   #aheadMs = 0;
 
@@ -92,7 +92,7 @@ class Pair {
     this.both((host) => host.core.tick(0));
   }
 
-  /** Runs one step, after processing the deadlines that pass before it. */
+  /** Processes any deadlines that fall before `step`, and then runs the step. */
   step(step: Step): void {
     const until = this.now + step.afterMs;
     for (let due = this.#due(); due <= until; due = this.#due()) {
@@ -100,7 +100,8 @@ class Pair {
       this.both((host) => host.core.tick(this.now));
     }
     this.now = until;
-    // Like CoalescedHeartbeats, check the lazy core's lease for expiry before a reply can extend it.
+    // Check whether the lazy core's lease has expired before a reply can extend the lease.
+    // CoalescedHeartbeats does the same.
     if (this.state === 'LEADER' && this.#lazy.core.nextDeadline() <= until) this.#catchUp();
     if (step.does === 'beat') this.#beat(step.from, this.#term + step.terms);
     else if (step.does === 'answer') this.#answer(step.from, step.agoMs);
@@ -152,7 +153,7 @@ class Pair {
     const term = this.#term;
     const sentAt = now + this.#aheadMs - agoMs;
     const acknowledgedAt = this.#lastAcknowledged.get(`${from} ${term}`);
-    // Drop an out-of-order reply for both cores, as RemoteFollower.onReply does.
+    // Deliver an out-of-order reply to neither core, as RemoteFollower.onReply does.
     if (acknowledgedAt !== undefined && sentAt < acknowledgedAt) return;
     this.#lastAcknowledged.set(`${from} ${term}`, sentAt);
     const reply = { ...peer(from, { term }), requestTerm: term, sentAt };
@@ -259,7 +260,7 @@ const draws = fc.record({
   theirs: fc.constantFrom(L / 2, L, 3 * L),
 });
 
-describe('a core that receives only the latest message, just before its next input,', () => {
+describe('when messages are deferred and only the latest is delivered, a Raft core', () => {
   test('behaves as if it had received every heartbeat', () => {
     let skipped = 0;
     fc.assert(

@@ -25,7 +25,7 @@ function fresh(): HeapItem {
 }
 
 describe('DeadlineHeap', () => {
-  test('matches a sorted list under any sequence of set, delete and take', () => {
+  test('behaves like a sorted list for any sequence of `set`, `delete` and `take` operations', () => {
     fc.assert(
       fc.property(steps, (all) => {
         const deadlines = new DeadlineHeap<HeapItem>();

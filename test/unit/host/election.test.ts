@@ -26,7 +26,7 @@ describe('newly started hosts', () => {
     expect(await hosts.until(() => hosts.isLed())).toBeLessThan(2 * L);
   });
 
-  test('balance leadership until their group counts differ by at most one', async () => {
+  test('balance leadership until the numbers of groups that they lead differ by at most one', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     expect(hosts.sites.map(({ raft }) => leads(raft).length).toSorted()).toEqual([13, 13, 14]);

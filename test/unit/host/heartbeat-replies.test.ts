@@ -22,7 +22,7 @@ describe('a reply to a coalesced heartbeat', () => {
     return host;
   }
 
-  test('counts as an acknowledgement only if it has the expected group list version and is not older than the last acknowledgement', () => {
+  test('counts as an acknowledgement only if it arrives in order and has the expected version of the group list', () => {
     expect(acknowledged().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
@@ -37,7 +37,7 @@ describe('a reply to a coalesced heartbeat', () => {
     expect(host.version).toBe(3);
   });
 
-  test('from a restarted follower updates the recorded group list version, but does not count as an acknowledgement if it answers an older heartbeat', () => {
+  test('that arrives out of order from a restarted follower updates the recorded version of the group list, but is not an acknowledgement', () => {
     const host = acknowledged();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);
@@ -55,7 +55,7 @@ describe('a reply to a coalesced heartbeat', () => {
     expect(host.upSince).toBe(41);
   });
 
-  test('marks the host stable after two election timeouts without a failure, while heartbeats continue', () => {
+  test('marks the replying host as stable after two election timeouts of uninterrupted replies', () => {
     const host = acknowledged();
     expect(host.isStable(20 + 2 * L, L)).toBe(false);
     host.record(30, 21 + L, 2);

@@ -16,15 +16,15 @@ async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] =
   await hosts.advance(10 * L);
   for (const { events } of hosts.sites) events.length = 0;
   /**
-   * Returns the groups in which the host `ip` has emitted `leaderLost` for host A. It reads only events,
-   * because querying an idle group would wake it.
+   * Returns the groups for which the host `ip` has reported, through `leaderLost`, that host A is no longer
+   * the leader. Only events are read, because a query would wake an idle group.
    */
   const lostAt = (ip: string) =>
     led.filter((name) => hosts.site(ip).events.some((event) => event.startsWith(`${name} leaderLost ${A}`)));
   return { hosts, led, lostAt };
 }
 
-test('idle groups keep their leases without being processed while all hosts respond', async () => {
+test('as long as all hosts respond, idle groups keep their leases without any per-group processing', async () => {
   const { hosts, led } = await idleHosts();
   const nextDeadline = vi.spyOn(RaftCore.prototype, 'nextDeadline');
   await hosts.advance(10 * L);
@@ -35,7 +35,7 @@ test('idle groups keep their leases without being processed while all hosts resp
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
-test('when the leader of idle groups is partitioned, both sides emit leaderLost within one election timeout', async () => {
+test('when the host that leads idle groups is partitioned, hosts on both sides of the partition emit leaderLost within one election timeout', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);
@@ -54,7 +54,7 @@ test.each([
   expect(lostAt(A)).toEqual(led);
 });
 
-test('the leader of an idle group loses its lease when the other hosts leave that group, even though they still acknowledge other groups', async () => {
+test('the leader of an idle group loses its lease when the other hosts leave that group but stay in other groups', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   await Promise.all([B, C].map((ip) => hosts.group(ip, led[0]).leave()));
   const acknowledged = hosts.sent(A, 'beats').at(-1)!;

@@ -5,7 +5,9 @@ import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
-/** Returns a cluster with balanced leadership, its host B, and the groups that host B leads. */
+/**
+ * Creates a cluster with balanced leadership. Returns the cluster, host B, and the groups that host B leads.
+ */
 async function balancedHosts(
   groups = 6,
 ): Promise<{ readonly hosts: HostCluster; readonly site: Site; readonly led: readonly string[] }> {
@@ -15,7 +17,7 @@ async function balancedHosts(
   return { hosts, site, led: leads(site.raft) };
 }
 
-/** Runs a job in each group that `site` leads, and returns their signals. */
+/** Runs a job in each group that the given host leads, and returns the jobs' abort signals. */
 async function signalsOf(
   hosts: HostCluster,
   { raft }: Site,
@@ -130,7 +132,7 @@ describe('replies that arrive after lease expiry', () => {
   });
 });
 
-test('a new leader whose first heartbeat replies arrive too late gains its lease from the next reply', async () => {
+test('if the replies to its first heartbeat arrive too late, a new leader gets its lease from the next reply', async () => {
   const clockDrift = 0.4;
   const leaseMs = (L * (1 - clockDrift)) / (1 + clockDrift);
   const hosts = new HostCluster([A, B, C], { groups: 1, clockDrift });
@@ -208,8 +210,8 @@ test('leadership survives any stall shorter than the remaining lease', async () 
   const events = hosts.sites.map((one) => one.events.length);
   for (let time = 0; time < 15; time++) {
     await hosts.advance(L + 37);
-    // Stall just after a heartbeat is sent. Its replies stay unread, so the lease dates from the previous
-    // heartbeat.
+    // Stall just after a heartbeat is sent. The replies stay unread, so the lease is still based on the
+    // previous heartbeat.
     await hosts.until(() => hosts.sent(B, 'beats').at(-1)?.at === hosts.now);
     site.process.stall();
     await hosts.advance(L / 2 - 20);

@@ -38,7 +38,7 @@ describe('the list of groups that a host leads', () => {
   const answer = (version: number) => ({ process: 1, sentAt: version, version, refused: [] });
   const termOf = (group: string): number | null => (group === 'a' ? null : 7);
 
-  test('is sent in full once, then as deltas with one entry per group', () => {
+  test('is sent in full the first time, and afterwards as deltas with one entry per group', () => {
     const host = new RemoteFollower(A);
     for (const [at, group] of ['a', 'b', 'c', 'a'].entries()) host.changed(group, at + 1);
     const led = ['b', 'c'].map((group) => ({ group, term: 7 }));
@@ -49,7 +49,7 @@ describe('the list of groups that a host leads', () => {
     expect(host.changes(4, termOf)).toEqual({ since: 4, version: 4, led: [], unled: [] });
   });
 
-  test('is split into messages under 1 MiB, for any number of groups and any characters', () => {
+  test('is split into messages under 1 MiB, regardless of the number of groups and the characters in their names', () => {
     const host = new RemoteFollower(A);
     const names = Array.from({ length: 5_000 }, (_, at) => `${at}${'\u7d44'.repeat(250)}`);
     for (const [at, name] of names.entries()) host.changed(name, at + 1);
@@ -66,7 +66,10 @@ describe('the list of groups that a host leads', () => {
 });
 
 describe("a follower's copy of the list of groups that another host leads", () => {
-  /** Returns a follower's copy of the list at version 3, in which the groups `a` and `b` are confirmed. */
+  /**
+   * Returns a follower's copy of the leader's group list. The copy is at version 3, and the groups `a` and
+   * `b` are confirmed.
+   */
   function confirmedCopy(): RemoteLeader {
     const host = new RemoteLeader(A);
     expect(host.applyChanges(beats({ version: 3, led: led('a', 'b') }), (group) => group)).toBe(true);
@@ -147,7 +150,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('ignores an older version, whether full or a delta', () => {
+  test('ignores an older version, whether it arrives as a full list or as a delta', () => {
     for (const since of [0, 1])
       expect(apply(confirmedCopy(), { since, version: 2, led: led('c'), unled: ['a'] })).toMatchObject({
         counts: false,
@@ -167,7 +170,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test("is discarded when a heartbeat comes from a new process, whatever the heartbeat's version", () => {
+  test('is discarded when that host restarts, regardless of the version in its next heartbeat', () => {
     for (const version of [2, 3, 4])
       expect(apply(confirmedCopy(), { process: 2, since: 0, version, led: led('b') })).toEqual({
         counts: true,

@@ -77,7 +77,7 @@ describe('RaftHost.stop()', () => {
     expect(hosts.network.sent.slice(from).filter((sent) => sent.from === A)).toEqual([]);
   });
 
-  test('is not delayed by unanswered elections', async () => {
+  test('is not delayed by groups whose elections cannot succeed', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     const site = hosts.site(A);
     for (let at = 0; at < 300; at++) site.raft.group(`only here ${at}`);
@@ -118,7 +118,7 @@ describe('RaftHost.stop()', () => {
 });
 
 describe('a restarted host', () => {
-  test('leads an equal share of the groups again after being responsive for two election timeouts', async () => {
+  test('gets back an equal number of groups after it has been responsive for two election timeouts', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const site = hosts.site(A);
@@ -132,7 +132,7 @@ describe('a restarted host', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test('leads an equal share of the groups again even if its peers have groups without a quorum', async () => {
+  test('gets back an equal number of groups even if each host also has groups that lack a quorum', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     for (const { ip, raft, store } of hosts.sites) {
       for (let at = 0; at < 300; at++) {
@@ -151,7 +151,7 @@ describe('a restarted host', () => {
     expect(hosts.now - from).toBeLessThan(8 * L);
   });
 
-  test('causes no more transfers once leadership is balanced', async () => {
+  test('causes no more transfers after leadership is balanced', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const events = hosts.sites.map((site) => site.events.length);
@@ -172,7 +172,7 @@ test('all groups of a crashed host fail over within two election timeouts', asyn
 });
 
 describe('a failed save', () => {
-  test('stops the host, ends all its leaderships and is reported once', async () => {
+  test('stops the host, ends its leadership of every group, and is reported only once', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.spread();
     const { leader: site } = hosts.rolesOf('g0');
@@ -198,7 +198,7 @@ describe('a failed save', () => {
     await hosts.until(() => hosts.isLed(others(hosts, site)));
   });
 
-  test('does not prevent the host from restarting once the store works again', async () => {
+  test('does not prevent the host from restarting after the store works again', async () => {
     const hosts = new HostCluster();
     await hosts.site(A).raft.start();
     hosts.site(A).store.saveFault = new Error('the disk is full');
@@ -282,7 +282,7 @@ describe('RaftGroup.resign()', () => {
     expect(hosts.names.slice(1).map((name) => hosts.leadersOf(name))).toEqual(before);
   });
 
-  test('rejects on a follower, for an ineligible target, and on a stopped host', async () => {
+  test('rejects if the caller is a follower, the target is ineligible, or the host is stopped', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
@@ -320,9 +320,9 @@ test('events are emitted on both the group and its host', async () => {
   }
 });
 
-describe('a group that is left and reopened while start() is pending', () => {
+describe('when a host leaves and reopens a group while start() is pending, the group', () => {
   test.each([false, true])(
-    'runs only the job that was registered afterwards (restart: %s)',
+    'runs only the job that was registered after the reopening (restart: %s)',
     async (isRestart) => {
       const hosts = new HostCluster([A], { groups: 0 });
       const { raft } = hosts.sites[0]!;

@@ -13,7 +13,7 @@ const CALLBACKS: Record<string, (group: RaftGroup, callback: () => void) => unkn
 };
 
 describe.each(Object.entries(CALLBACKS))(
-  'calling host.group() from the %s of a group that is being left',
+  'while a host is leaving a group, calling host.group() from the %s of that group',
   (_, register) => {
     async function groupsAfterLeave(use: (group: RaftGroup) => unknown): Promise<number> {
       const hosts = new HostCluster([A, B], { groups: 1 });

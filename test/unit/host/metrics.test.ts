@@ -29,7 +29,7 @@ test('host metrics aggregate all groups', async () => {
   expect(JSON.parse(JSON.stringify(all))).toEqual(all);
 });
 
-test('host metrics count lost leaderships and show unresponsive hosts', async () => {
+test('host metrics count how often leadership was lost, and show unresponsive hosts', async () => {
   const hosts = new HostCluster();
   await hosts.elect();
   const before = hosts.site(A).raft.metrics();
@@ -42,7 +42,7 @@ test('host metrics count lost leaderships and show unresponsive hosts', async ()
   expect(after.sent.beats?.timedOut).toBeGreaterThan(0);
 });
 
-test('host metrics count errors and persist after stop()', async () => {
+test('host metrics count errors, and remain available after stop()', async () => {
   const hosts = new HostCluster();
   const { raft, store } = hosts.site(A);
   raft.on('makeLeader', () => {

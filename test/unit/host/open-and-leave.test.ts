@@ -20,8 +20,8 @@ async function leftDuringSave() {
   return { raft, store, granted, left };
 }
 
-describe('a group that is left and then reopened', () => {
-  test('keeps its term and its vote', async () => {
+describe('leaving and reopening a group', () => {
+  test("preserves the group's term and vote", async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { others } = hosts.rolesOf('g0');
@@ -34,7 +34,7 @@ describe('a group that is left and then reopened', () => {
     expect(again.term).toBe(before);
   });
 
-  test('keeps the state that was being saved during leave()', async () => {
+  test('preserves the state that was being saved during leave()', async () => {
     const { raft, store, granted, left } = await leftDuringSave();
     store.release();
     await left;
@@ -42,7 +42,7 @@ describe('a group that is left and then reopened', () => {
     expect(raft.group('g0').term).toBe(7);
   });
 
-  test('finishes leave() immediately if the host stops during a save', async () => {
+  test('does not keep leave() waiting for a pending save if the host stops', async () => {
     const { raft, store, granted, left } = await leftDuringSave();
     const stopped = raft.stop();
     await left;
@@ -51,7 +51,7 @@ describe('a group that is left and then reopened', () => {
     expect(await granted).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('stays inactive if it had not yet recovered from an empty store', async () => {
+  test('does not let the group vote before it has recovered from an empty store', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1, empty: true });
     await hosts.site(A).raft.start();
     await hosts.advance(H);
@@ -61,7 +61,7 @@ describe('a group that is left and then reopened', () => {
     expect(await hosts.ask(A, 'g0', vote(B, 1))).toMatchObject({ code: 'REJOINING' });
   });
 
-  test('is not affected by leave() on the old group object', async () => {
+  test('is not undone by calling leave() on the old RaftGroup object', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { others } = hosts.rolesOf('g0');
@@ -74,7 +74,7 @@ describe('a group that is left and then reopened', () => {
     await hosts.until(() => again.leader !== null);
   });
 
-  test('is a new RaftGroup object once leave() has completed, even if leave() was called twice', async () => {
+  test('creates a new RaftGroup object after leave() has completed, even if leave() was called twice', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { leader } = hosts.rolesOf('g0');
@@ -85,7 +85,7 @@ describe('a group that is left and then reopened', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('during start() becomes active, whereas a group that is only left stays inactive', async () => {
+  test('during start() activates the group, whereas leaving without reopening does not', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
     const { shut, open } = gate();

@@ -68,7 +68,7 @@ describe('host options', () => {
     });
   });
 
-  test('keep explicit values', () => {
+  test('are used unchanged when they are set explicitly', () => {
     const store = new TestGroupStore();
     const resolved = resolveHostOptions({ ...GIVEN, store, balance: false, staggerMs: 7, rejoin: 'strict' });
     expect(resolved).toMatchObject({ ip: A, store, balance: false, rejoin: 'strict' });

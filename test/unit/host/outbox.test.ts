@@ -54,8 +54,8 @@ async function busyOutbox(isAnyDown = false) {
   return { outbox, messages, ask, receivedAt, answer, fail, later };
 }
 
-describe('with two messages in flight to a host, further requests', () => {
-  test('wait for a reply, then share one message', async () => {
+describe('when two messages to a host are already in flight, further requests', () => {
+  test('are queued until a reply arrives, and are then sent together in one message', async () => {
     const { ask, answer, later } = await busyOutbox();
     await ask('x');
     await ask('y');
@@ -73,7 +73,7 @@ describe('with two messages in flight to a host, further requests', () => {
     expect(later()).toEqual(['x in 420 ms', 'y in 500 ms']);
   });
 
-  test('are not sent once their election is over', async () => {
+  test('are dropped if their election ends while they are queued', async () => {
     const { ask, receivedAt, later } = await busyOutbox();
     const groupDriver = await ask('x');
     await ask('y');
@@ -107,7 +107,7 @@ test.each([
   },
 );
 
-test('a dead host gets only periodic heartbeats, however many groups are elected', async () => {
+test('a dead host gets only periodic heartbeats, no matter how many groups hold elections', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -117,7 +117,7 @@ test('a dead host gets only periodic heartbeats, however many groups are elected
   expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
 });
 
-test('groups delay their elections until a slow host can take more requests, instead of requesting votes only from a dead host', async () => {
+test('if one peer is dead and the other is overloaded, groups postpone their elections until the overloaded peer can accept more requests', async () => {
   const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
   await hosts.start();
@@ -132,7 +132,7 @@ test('groups delay their elections until a slow host can take more requests, ins
   expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
 });
 
-test('a host that ignores heartbeats gets no vote or peer requests', async () => {
+test('a host that does not answer heartbeats is sent no `vote` or `peer` requests', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -161,7 +161,7 @@ test('a host that has missed two heartbeats still gets vote requests', async () 
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
 
-test('groups that are elected while a large heartbeat is in flight are announced together after its reply', async () => {
+test('elections that a host wins while a large heartbeat is in flight are announced together after the reply to that heartbeat', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);

@@ -69,7 +69,7 @@ test('a node rejects request types that only hosts support', async () => {
     expect(await nodes.network.receive(A, request)).toMatchObject({ code: 'UNSUPPORTED' });
 });
 
-test('a host reports how many groups it has open and how many it leads', async () => {
+test('a host reports the number of its open groups and the number of groups that it leads', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 30 });
   await hosts.spread();
   expect(await hosts.network.receive(A, { type: 'state' })).toEqual({

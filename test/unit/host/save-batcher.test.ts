@@ -65,18 +65,21 @@ describe('a failed write', () => {
   test.each([
     ['rejects', false],
     ['throws synchronously', true],
-  ])('rejects all its saves with STORE_FAILED and the cause if the store %s', async (_, throws) => {
-    const store = new TestGroupStore();
-    const saveBatcher = new SaveBatcher(store);
-    const cause = new Error('the disk is full');
-    Object.assign(store, { saveFault: cause, throws });
-    const saves = await Promise.allSettled([
-      saveBatcher.save('a', state(1)),
-      saveBatcher.save('b', state(2)),
-    ]);
-    for (const save of saves)
-      expect(save).toMatchObject({ status: 'rejected', reason: { code: 'STORE_FAILED', cause } });
-  });
+  ])(
+    'rejects every save in the batch with STORE_FAILED and the original cause if the store %s',
+    async (_, throws) => {
+      const store = new TestGroupStore();
+      const saveBatcher = new SaveBatcher(store);
+      const cause = new Error('the disk is full');
+      Object.assign(store, { saveFault: cause, throws });
+      const saves = await Promise.allSettled([
+        saveBatcher.save('a', state(1)),
+        saveBatcher.save('b', state(2)),
+      ]);
+      for (const save of saves)
+        expect(save).toMatchObject({ status: 'rejected', reason: { code: 'STORE_FAILED', cause } });
+    },
+  );
 
   test('passes a RaftError through unchanged', async () => {
     const store = new TestGroupStore();

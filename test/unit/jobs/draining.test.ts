@@ -14,7 +14,7 @@ const handoverOf = (running: RunningJobs) =>
     { ip: 'a', clock: frozen, handoverMs: 60_000, timing: resolveTiming() },
   );
 
-test('a handover does not wait for the job that requested it, but only as long as the request is pending', async () => {
+test('a job that requests a handover is not waited for until its request has settled', async () => {
   const running = new RunningJobs(frozen);
   await running.run(async () => {
     const call = running.exemptCaller(Promise.resolve());

@@ -23,8 +23,8 @@ async function stopDuringJob(raft: Elector & { stop(): Promise<void> }): Promise
 }
 
 /**
- * Watches for `exit` listeners that are added from now on. The returned function calls these listeners, and
- * returns the names in their warnings.
+ * Tracks the `exit` listeners that are added from now on. The returned function calls those listeners, and
+ * returns the node or replica names that appear in the printed warnings.
  */
 function watchExit(): () => readonly string[] {
   const earlier = process.listeners('exit');
@@ -39,7 +39,7 @@ function watchExit(): () => readonly string[] {
   };
 }
 
-test('a process that exits prints a warning while a handover is waiting for a job, but not after the handover', async () => {
+test('a process that exits prints a warning if a handover is still waiting for a job, but not if the handover has finished', async () => {
   const exit = watchExit();
   const listeners = process.listenerCount('exit');
   const finish = await stopDuringJob(new RaftNode({ ip: 'a', ...TIMING }));

@@ -17,7 +17,7 @@ test.each([
   { failedAfter: 30, needs: 60 },
   { failedAfter: 1_000, needs: 600 },
 ])(
-  'after a run that failed after $failedAfter s, the next run must last more than $needs s to count as successful',
+  'if a job failed $failedAfter s into a run, its next run must last more than $needs s to count as successful',
   ({ failedAfter, needs }) => {
     const results = [needs * L, needs * L + 1].map((ms) => isGoodRun(ms, failedAfter * L, timing));
     expect(results).toEqual([false, true]);
@@ -56,7 +56,7 @@ describe('a failover round, in which each node tries a failing job once,', () =>
 });
 
 describe('the successor of a leader whose job has failed', () => {
-  test('is the peer that was the leader least recently', () => {
+  test('is the peer that has gone longest without being the leader', () => {
     const { owner, failover } = newFailover();
     owner.successors = [B, C, D];
     for (const ip of [B, C, D, B, A]) failover.onLeader(ip);
@@ -64,7 +64,7 @@ describe('the successor of a leader whose job has failed', () => {
     expect(owner.transfers).toEqual([C, D, B, C]);
   });
 
-  test('is a peer without a job fault, even if it led more recently', () => {
+  test('is a peer without a job fault, even if that peer was the leader more recently than the others', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, A, C]) failover.onLeader(ip);
     owner.peersWithFault.add(B);
@@ -82,7 +82,7 @@ describe('the successor of a leader whose job has failed', () => {
 });
 
 describe('a failover for a job with the `retry` option', () => {
-  test('does not happen once every peer has tried the job and failed', () => {
+  test('is skipped if every peer has already tried the job and failed', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, C]) {
       expect(failover.tryBegin(owner)).toBe(true);
@@ -95,7 +95,7 @@ describe('a failover for a job with the `retry` option', () => {
   test.each([
     [100, 4 * L],
     [5 * L, 60 * L],
-  ])('that took %i ms is not repeated for %i ms', async (tookMs, cooldownMs) => {
+  ])('that took %i ms is followed by a cooldown of %i ms', async (tookMs, cooldownMs) => {
     const { owner, world, failover } = newFailover();
     failover.tryBegin(owner);
     await world.advance(tookMs);

@@ -130,7 +130,7 @@ describe('a job that throws on the leader', () => {
     expect(errors.map(({ code }) => code)).toEqual(['JOB_FAILED', 'JOB_FAILED', 'JOB_FAILED']);
   });
 
-  test('with `retry` finishes its backoff before it runs again, even if its node is re-elected sooner', async () => {
+  test('waits out its full `retry` backoff, even if its node is re-elected during the backoff', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const startedAt: number[] = [];
@@ -149,7 +149,7 @@ describe('a job that throws on the leader', () => {
   });
 });
 
-test('an error thrown right after a pause past the lease does not count as a job failure', async () => {
+test('an error does not count as a job failure if the job throws it right after a process pause that outlasted the lease', async () => {
   const cluster = new NodeCluster();
   const { leader } = await cluster.elect();
   let wake = (): void => {};
@@ -168,7 +168,7 @@ test('an error thrown right after a pause past the lease does not count as a job
 });
 
 describe('a node stopped by a failure', () => {
-  test('rejects whileLeader after handoverMs even if its job never ends', async () => {
+  test('rejects a pending whileLeader call after handoverMs, even if the job never ends', async () => {
     const cluster = new NodeCluster([A], { registry: true, handoverMs: L });
     const { node, store } = (await cluster.elect()).leader;
     const ended = node.whileLeader(() => new Promise(() => {}));
@@ -196,7 +196,7 @@ describe('a node stopped by a failure', () => {
     expect(await result).toBeUndefined();
   });
 
-  test('rejects whileLeader even if its job has already returned', async () => {
+  test('rejects a pending whileLeader call even if the job has already returned', async () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store } = cluster.peer(A);
     await node.start();
@@ -209,7 +209,7 @@ describe('a node stopped by a failure', () => {
     await rejected;
   });
 
-  test('rejects pending and later waits until it is restarted', async () => {
+  test('rejects pending and new calls that wait for leadership, until the node is restarted', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store, errors } = cluster.peer(A);
     store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -226,7 +226,7 @@ describe('a node stopped by a failure', () => {
   });
 });
 
-test('an error without a listener is printed once per cause, with its code and advice', async () => {
+test('without an `error` listener, errors are printed with their code and advice, and repeats are suppressed', async () => {
   const printed: string[] = [];
   const { error } = console;
   console.error = (text: string) => void printed.push(text);
@@ -275,7 +275,7 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
     ['is late', L / 2],
     ['times out', 2 * L],
   ])(
-    'stays the leader if it resigns and is re-elected while the reply to its transfer request %s',
+    'keeps leadership if it is re-elected right after resigning, even though the reply to its transfer request %s',
     async (_, delayMs) => {
       const cluster = create(2);
       const { world, leader, others } = await startCluster(cluster);

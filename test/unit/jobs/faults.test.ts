@@ -34,7 +34,7 @@ describe('the fault of a job that failed without the `retry` option', () => {
     expect(owner.faults).toEqual([]);
   });
 
-  test('is cleared when the job is registered again, while another failed job with the same source code keeps its fault', async () => {
+  test('is cleared when the job is registered again, without clearing the fault of another job that has the same source code', async () => {
     const owner = loneLeader();
     const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
     await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
@@ -56,7 +56,7 @@ describe('the fault of a job that failed without the `retry` option', () => {
 });
 
 describe('the fault of a `retry` job', () => {
-  test('lasts for ten times the retry backoff on a follower, and the follower avoids leadership during that time', async () => {
+  test('makes a follower avoid leadership until the fault expires, after ten times the retry backoff', async () => {
     const owner = loneLeader();
     void owner.runner.whileLeader(fail, { retry: true });
     await settle();
@@ -168,7 +168,7 @@ describe('a task other than a job, such as a schedule', () => {
   });
 
   test.each(['fault', 'runFault'])(
-    'reports faults through %s(), and the health status lists at most 100 of them',
+    'has the faults from its %s() method listed in the health status, up to a total of 100',
     (method) => {
       const owner = new FakeOwner();
       for (let count = 0; count < 101; count++) addTask(owner, { [method]: () => LATE });

@@ -7,7 +7,9 @@ import { checkHosts, HostCluster } from '../../support/virtual/host-cluster.js';
 
 checkHosts();
 
-/** Starts hosts whose jobs work in steps, and records any group whose steps overlap across hosts. */
+/**
+ * Starts hosts whose jobs work in steps. Records each group in which two hosts run a step at the same time.
+ */
 async function atWork(stepMs: number) {
   const hosts = new HostCluster([A, B, C], { groups: 6 });
   const steps = new Map<string, string>();
@@ -71,7 +73,7 @@ test('resign() resolves if the successor takes over but its reply times out', as
   expect(await outcome(resigned)).toBe('resolved');
 });
 
-test('resign(to) rejects if that host is stopped', async () => {
+test('resign(to) rejects if the target host is stopped', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 1 });
   await hosts.elect();
   const { leader, others } = hosts.rolesOf('g0');

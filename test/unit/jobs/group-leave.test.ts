@@ -5,7 +5,7 @@ import { checkHosts, HostCluster, leads } from '../../support/virtual/host-clust
 
 checkHosts();
 
-test('stop() right after leave() lets the transfer finish', async () => {
+test('calling stop() right after leave() does not abort the leadership transfer', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 1 });
   await hosts.elect();
   await hosts.advance(H);
@@ -35,7 +35,7 @@ describe('a group that is opened again during leave()', () => {
     return { raft: hosts.site(A).raft, tokens, second, finish };
   }
 
-  test('rejoins and runs the new job once the old one has ended', async () => {
+  test('is rejoined, and runs its new job after the old job has ended', async () => {
     const { raft, tokens, finish } = await reopened();
     await finish();
     expect([tokens, leads(raft)]).toEqual([[2], ['g0']]);

@@ -38,7 +38,7 @@ describe.each([
   ['resign()', ({ node }: Peer) => node.resign()],
   ['stop()', ({ node }: Peer) => node.stop()],
 ])('%s', (_, handOver) => {
-  test('aborts the signal at once, and lets the job finish its current step before another node leads', async () => {
+  test('aborts the running job immediately, but lets it finish its current step before another node leads', async () => {
     const { cluster, seen, leader } = await atWork(3 * L);
     const { signal } = seen.last as LeaderContext;
     const done = handOver(leader);
@@ -113,7 +113,7 @@ test('a resigning leader steps down even if its chosen successor is removed whil
   expect(cluster.leaders).not.toContain(leader.ip);
 });
 
-test('a leader waits for its job to end before it appends its own removal', async () => {
+test('a leader that removes itself from the cluster waits for its job to end before appending the membership change', async () => {
   const { cluster, seen, leader } = await atWork(4 * L, { registry: true });
   const others = cluster.peers.filter((peer) => peer !== leader);
   const removed = others[0]?.node.removePeer(leader.ip);
@@ -125,7 +125,7 @@ test('a leader waits for its job to end before it appends its own removal', asyn
   expect([seen.together, others[0]?.node.members.length]).toEqual([false, 2]);
 });
 
-test('a rejected removal does not abort the job', async () => {
+test('a rejected removePeer() call does not abort the running job', async () => {
   const cluster = new NodeCluster([A], { registry: true });
   const seen = work(cluster, L);
   await cluster.start();
@@ -155,15 +155,18 @@ describe('a leader that removes itself', () => {
     expect(await cluster.until(() => cluster.leaders.length === 1)).toBeGreaterThanOrEqual(L);
   });
 
-  test.each(['after', 'during'])('completes its transfer if it is stopped %s the removal', async (when) => {
-    const { cluster, ip, node } = await elected();
-    const removed = node.removePeer(ip);
-    const stopped = when === 'after' ? removed.then(() => node.stop()) : node.stop();
-    await cluster.advance(H);
-    await Promise.all([removed, stopped]);
-    expect(cluster.sent(ip, 'transfer').map(({ signal }) => signal.aborted)).toEqual([false]);
-    expect(cluster.leaders).toHaveLength(1);
-  });
+  test.each(['after', 'during'])(
+    'completes the leadership transfer even if stop() is called %s the removal',
+    async (when) => {
+      const { cluster, ip, node } = await elected();
+      const removed = node.removePeer(ip);
+      const stopped = when === 'after' ? removed.then(() => node.stop()) : node.stop();
+      await cluster.advance(H);
+      await Promise.all([removed, stopped]);
+      expect(cluster.sent(ip, 'transfer').map(({ signal }) => signal.aborted)).toEqual([false]);
+      expect(cluster.leaders).toHaveLength(1);
+    },
+  );
 
   test('waits for its job even if the removal was queued behind another membership change', async () => {
     const { cluster, ip, node, store } = await elected();

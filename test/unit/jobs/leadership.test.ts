@@ -9,7 +9,7 @@ import { beat } from '../../support/virtual/requests.js';
 forbidUnhandledRejections();
 
 describe('leadership', () => {
-  test('there is no leader before start()', () => {
+  test('does not exist before start()', () => {
     const { node } = new NodeCluster().peer(A);
     expect([node.ip, node.state, node.term, node.leader, node.fencingToken, node.isLeader()]).toEqual([
       A,
@@ -22,7 +22,7 @@ describe('leadership', () => {
     expect(node.peers.map(({ ip }) => ip)).toEqual([A, B, C]);
   });
 
-  test('all nodes agree on one leader, whose fencing token is its term', async () => {
+  test('belongs to one node that all nodes agree on, and the fencing token is the term', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     expect(cluster.leaders).toEqual([leader.ip]);
@@ -67,7 +67,7 @@ describe('leadership', () => {
     expect((await waiting).ip).toBe(winner.ip);
   });
 
-  test('ends one lease duration after the send time of the last heartbeat that a quorum acknowledged', async () => {
+  test('ends when the lease expires, counted from when the last quorum-acknowledged heartbeat was sent', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(5 * H);
@@ -92,7 +92,7 @@ describe('leadership', () => {
     expect(leader.node.leaseLeftMs).toBe(0);
   });
 
-  test('leaseLeftMs is 0 on a follower, before start() and after stop()', async () => {
+  test('has no time left (leaseLeftMs is 0) on a follower, before start() and after stop()', async () => {
     const cluster = new NodeCluster();
     expect(cluster.node(A).leaseLeftMs).toBe(0);
     const { leader, followers } = await cluster.elect();
@@ -104,7 +104,7 @@ describe('leadership', () => {
     expect(leader.node.leaseLeftMs).toBe(0);
   });
 
-  test('never overlaps when the leader is partitioned and reconnects', async () => {
+  test('is never held by two nodes at once, even when the leader is partitioned and then reconnects', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const heal = cluster.network.isolate(leader.ip);
@@ -129,7 +129,7 @@ describe('leadership', () => {
     expect(cluster.node(A).leaseLeftMs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('depends only on the Raft state under the Nacos rules', async () => {
+  test('needs no lease under the Nacos rules, so a partitioned leader keeps it', async () => {
     let draws = 0;
     const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.37) % 1 });
     const { leader } = await cluster.elect();
@@ -142,7 +142,7 @@ describe('leadership', () => {
   });
 });
 
-test('under the Nacos rules, an unanswered candidate waits at least one election timeout to retry', async () => {
+test('under the Nacos rules, a candidate that gets no replies waits at least one election timeout before it retries', async () => {
   const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => 0.5 });
   cluster.network.treat(() => LOSE);
   const { node } = cluster.peer(A);
@@ -173,7 +173,7 @@ describe('waitForLeader', () => {
     expect((await Promise.all(waiting)).map(({ ip }) => ip)).toEqual([leader.ip, leader.ip]);
   });
 
-  test('rejects if the signal was aborted before, or is aborted meanwhile', async () => {
+  test('rejects if its signal is aborted before or during the wait', async () => {
     const cluster = new NodeCluster();
     const { node } = cluster.peer(A);
     await node.start();
@@ -193,7 +193,7 @@ describe('waitForLeader', () => {
     expect(await outcome(other)).toBe('resolved');
   });
 
-  test('rejects when the node is stopped meanwhile', async () => {
+  test('rejects if the node is stopped during the wait', async () => {
     const cluster = new NodeCluster();
     const { node } = cluster.peer(A);
     await node.start();
@@ -203,7 +203,7 @@ describe('waitForLeader', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('rejects with the error when the node fails meanwhile', async () => {
+  test('rejects with the fatal error if the node fails during the wait', async () => {
     const cluster = new NodeCluster();
     const { node, store } = cluster.peer(A);
     await node.start();
@@ -263,7 +263,7 @@ describe('resign', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test.each([0, 1])('transfers leadership to the requested follower (follower %i)', async (at) => {
+  test.each([0, 1])('transfers leadership to the requested follower (follower index: %i)', async (at) => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const target = followers[at as 0 | 1].ip;
@@ -336,7 +336,7 @@ describe('resign', () => {
 
   test.each([
     ['lost', LOSE, { code: 'TIMEOUT' }],
-    ['not carried', { does: 'reject', cause: broken }, { code: 'UNREACHABLE', cause: broken }],
+    ['rejected by the transport', { does: 'reject', cause: broken }, { code: 'UNREACHABLE', cause: broken }],
     [
       'refused',
       { does: 'answer', reply: { code: 'REFUSED_TRANSFER', message: 'no' } },
@@ -362,7 +362,7 @@ describe('resign', () => {
     expect(cluster.leaders).not.toContain(leader.ip);
   });
 
-  test('steps down once for two concurrent calls', async () => {
+  test('steps down only once if it is called twice concurrently', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const [first, second] = [leader.node.resign(), leader.node.resign()];
@@ -372,7 +372,7 @@ describe('resign', () => {
     expect(cluster.sent(leader.ip, 'transfer')).toHaveLength(1);
   });
 
-  test('makes a following stop() wait until the transfer has been answered or has timed out', async () => {
+  test('makes a subsequent stop() wait until the transfer has been answered or has timed out', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
@@ -388,7 +388,7 @@ describe('resign', () => {
   });
 });
 
-test('peers are returned as copies, so that a caller can change them without harm', async () => {
+test('a node returns copies of its peer objects, so modifying them does not affect the node', async () => {
   const cluster = new NodeCluster();
   const { leader } = await cluster.elect();
   for (const known of [...leader.node.peers, leader.node.leader] as {

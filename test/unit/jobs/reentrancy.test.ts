@@ -8,7 +8,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-test('resign() called from a registry listener waits for the job whose publish() triggered the listener', async () => {
+test('resign() waits for a job even when it is called by a registry listener that the job triggered with publish()', async () => {
   const { leader, slowJob, untilFailover } = await startCluster(nodeCluster(3));
   leader.registry?.listen('progress', () => leader.raft.resign());
   const job = slowJob(L, () => leader.registry?.publish('progress', 1));
@@ -37,7 +37,7 @@ test('timers and messages do not inherit the async context of start() or publish
   expect([...contexts]).toEqual([undefined]);
 });
 
-test('calling stop() from an abort listener during a stop closes the store only once', async () => {
+test('the store is closed only once if an abort listener calls stop() while the node is already stopping', async () => {
   const cluster = new NodeCluster([A]);
   const { node, store } = (await cluster.elect()).leader;
   (await node.elect()).signal.addEventListener('abort', () => void node.stop());

@@ -53,7 +53,7 @@ describe('a handover', () => {
     expect([tokens, runner.isHandingOver]).toEqual([[], true]);
   });
 
-  test('continues if the node is belatedly announced as the leader of the term that it is handing over', async () => {
+  test('is not cancelled by a late announcement that the node won the current term', async () => {
     const { owner, runner, step, tokens } = await leaderWithJob();
     step.open();
     void runner.handOver(owner, () => gate().shut);
@@ -64,17 +64,20 @@ describe('a handover', () => {
     expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
   });
 
-  test.each(['before', 'after'])('that begins %s a stop does not undo the stop', async (when) => {
-    const { owner, runner, step, tokens } = await leaderWithJob();
-    if (when === 'after') void runner.beginStop();
-    const handedOver = runner.handOver(owner, () => owner.transfer());
-    if (when === 'before') void runner.beginStop();
-    step.open();
-    await handedOver;
-    owner.elect();
-    await settle();
-    expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
-  });
+  test.each(['before', 'after'])(
+    'that begins %s stop() does not let jobs run again when it completes',
+    async (when) => {
+      const { owner, runner, step, tokens } = await leaderWithJob();
+      if (when === 'after') void runner.beginStop();
+      const handedOver = runner.handOver(owner, () => owner.transfer());
+      if (when === 'before') void runner.beginStop();
+      step.open();
+      await handedOver;
+      owner.elect();
+      await settle();
+      expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
+    },
+  );
 
   test.each([
     [0, H],
@@ -95,7 +98,7 @@ describe('a handover', () => {
     expect(owner.transfers).toHaveLength(1);
   });
 
-  test('that timed out waiting for a job emits no warning besides SLOW_JOB when that job later calls stop()', async () => {
+  test('that timed out emits only SLOW_JOB, even if the slow job later calls stop()', async () => {
     const owner = new FakeOwner();
     const step = gate();
     void owner.runner.whileLeader(async () => {
@@ -113,7 +116,7 @@ describe('a handover', () => {
   });
 });
 
-describe('a stop', () => {
+describe('stopping a node', () => {
   test('does not wait for a job on a follower', async () => {
     const { owner, runner } = await leaderWithJob();
     owner.elect(B);
@@ -127,14 +130,14 @@ describe('a stop', () => {
     expect(runner.drainsOnStop).toBe(true);
   });
 
-  test('that is waiting for a pending start stays in effect when that start completes', async () => {
+  test('during a pending start keeps jobs blocked after the start completes', async () => {
     const { runner } = await leaderWithJob();
     void runner.beginStop();
     runner.onStarted();
     expect(runner.isHandingOver).toBe(true);
   });
 
-  test('sets the `generation` of the job runner to a value that it never had before, and so does leave()', () => {
+  test('or leaving a group gives the job runner a new, unique `generation`', () => {
     const { runner } = new FakeOwner();
     const generations = [runner.generation];
     for (const end of [() => runner.cancelPending(), () => runner.beginStop()]) {
@@ -189,7 +192,7 @@ test('throwIfAborted() does not throw while the lease is valid', async () => {
   expect(() => signal.throwIfAborted()).not.toThrow();
 });
 
-describe('a job whose caller aborts its signal', () => {
+describe('a job that is cancelled through the signal passed to whileLeader', () => {
   test('is not reported as hung later, even if it keeps running', async () => {
     const owner = new FakeOwner();
     const controller = new AbortController();
@@ -201,7 +204,7 @@ describe('a job whose caller aborts its signal', () => {
     expect([owner.faultReports, owner.faults]).toEqual([0, []]);
   });
 
-  test('is no longer reported as hung', async () => {
+  test('has its existing `hung` fault cleared', async () => {
     const owner = new FakeOwner();
     const controller = new AbortController();
     void owner.runner.whileLeader(() => gate().shut, { signal: controller.signal });
@@ -214,7 +217,7 @@ describe('a job whose caller aborts its signal', () => {
     expect(owner.faults).toEqual([]);
   });
 
-  test('resolves its whileLeader call even if the abort happens during its own lease check', async () => {
+  test('has its whileLeader call resolved, even if the cancellation happens while that call is checking the lease', async () => {
     const { owner, runner } = await leaderWithJob();
     const controller = new AbortController();
     (await runner.elect()).signal.addEventListener('abort', () => controller.abort());
@@ -224,7 +227,7 @@ describe('a job whose caller aborts its signal', () => {
   });
 });
 
-test('a job that awaits both resign() and stop() gets no JOB_NOT_AWAITED warning when the first call returns', async () => {
+test('a job that awaits both resign() and stop() gets no JOB_NOT_AWAITED warning while only resign() has returned', async () => {
   const owner = new FakeOwner();
   const { runner } = owner;
   void runner.whileLeader(() =>

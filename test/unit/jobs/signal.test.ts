@@ -40,7 +40,7 @@ describe('the signal of a job', () => {
   // tested on a new cluster.
   describe.each(Object.entries(SOURCES))('from %s', (_, contextOf) => {
     test.each(Object.entries(READS))(
-      'shows an expired lease through %s right after a pause',
+      'reports the abort through `%s` immediately after a process pause that outlasts the lease',
       async (_, read) => {
         const cluster = new NodeCluster();
         const { leader } = await cluster.elect();
@@ -72,8 +72,8 @@ describe('the signal of a job', () => {
   });
 });
 
-describe('a leadership', () => {
-  test('aborts its signal once when it ends, with the term in the reason', () => {
+describe('a Leadership object', () => {
+  test('aborts its signal on the first end() call only, with a reason that includes the term', () => {
     const leadership = new Leadership(7);
     expect([leadership.fencingToken, leadership.signal.aborted]).toEqual([7, false]);
     leadership.end();

@@ -110,7 +110,7 @@ describe('a job', () => {
     expect(job.last.signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 });
   });
 
-  test('is aborted once isLeader() has returned false', async () => {
+  test('is already aborted by the time isLeader() returns false', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const job = new Job();
@@ -139,22 +139,25 @@ describe('a job', () => {
     await cluster.advance(H);
   });
 
-  test.each([1, 3])('is aborted by stop(), and whileLeader resolves, in a cluster of %i', async (size) => {
-    const cluster = new NodeCluster([A, B, C].slice(0, size));
-    const { leader } = await cluster.elect();
-    const job = new Job();
-    const ended = leader.node.whileLeader(job.run);
-    await settle();
-    const stopped = leader.node.stop();
-    await settle();
-    expect(job.last.signal.aborted).toBe(true);
-    await cluster.advance(H);
-    await stopped;
-    expect(await outcome(ended)).toBe('resolved');
-    expect(job.runs).toHaveLength(1);
-  });
+  test.each([1, 3])(
+    'is aborted by stop(), and its whileLeader call resolves (cluster size: %i)',
+    async (size) => {
+      const cluster = new NodeCluster([A, B, C].slice(0, size));
+      const { leader } = await cluster.elect();
+      const job = new Job();
+      const ended = leader.node.whileLeader(job.run);
+      await settle();
+      const stopped = leader.node.stop();
+      await settle();
+      expect(job.last.signal.aborted).toBe(true);
+      await cluster.advance(H);
+      await stopped;
+      expect(await outcome(ended)).toBe('resolved');
+      expect(job.runs).toHaveLength(1);
+    },
+  );
 
-  test('is aborted immediately on a higher term, even while a save hangs', async () => {
+  test('is aborted as soon as the node sees a higher term, even while a save hangs', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const job = new Job();
@@ -195,7 +198,7 @@ describe('a job', () => {
     await failed;
   });
 
-  test('runs again, with a higher token, when leadership returns', async () => {
+  test('runs again with a higher fencing token when its node is re-elected', async () => {
     const cluster = new NodeCluster([{ ip: A, priority: 9 }, B, C]);
     const { leader } = await cluster.elect();
     const job = new Job();
@@ -272,7 +275,7 @@ describe('a job', () => {
 });
 
 describe('whileLeader', () => {
-  test('may be called before the start, and again after a restart', async () => {
+  test('may be called before start(), and again after a restart', async () => {
     const cluster = new NodeCluster([A]);
     const { node } = cluster.peer(A);
     const first = new Job();
@@ -299,7 +302,7 @@ describe('whileLeader', () => {
     expect(job.runs).toEqual([]);
   });
 
-  test('resolves after a stop as soon as a job that ignored its signal ends', async () => {
+  test('resolves after stop() only when the job has ended, if the job ignores its signal', async () => {
     const cluster = new NodeCluster([A, B, C], { handoverMs: 0 });
     const { leader } = await cluster.elect();
     const finish = gate();
@@ -313,7 +316,7 @@ describe('whileLeader', () => {
     expect(await outcome(ended)).toBe('resolved');
   });
 
-  test('that was called before a stop does not run after a restart', async () => {
+  test('does not run its job again after the node is stopped and restarted', async () => {
     const cluster = new NodeCluster([A]);
     const { leader } = await cluster.elect();
     const job = new Job();
@@ -326,7 +329,7 @@ describe('whileLeader', () => {
     expect(job.tokens).toEqual([1]);
   });
 
-  test('can be aborted before the call, while waiting and while the job runs', async () => {
+  test('resolves if its signal is aborted before the call, while it waits for leadership, or while the job runs', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const before = new Job();
@@ -352,7 +355,7 @@ describe('whileLeader', () => {
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('reports an error thrown after leadership ended, and continues', async () => {
+  test('reports an error that the job throws after leadership has ended, and keeps the job registered', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const failure = new Error('broken pipe');
@@ -374,7 +377,7 @@ describe('whileLeader', () => {
   test.each([
     ['the reason of its signal', (signal: AbortSignal) => signal.reason],
     ['an AbortError', () => new DOMException('aborted', 'AbortError')],
-  ])('does not report %s', async (_, cause) => {
+  ])('reports no error if an aborted job throws %s', async (_, cause) => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     void leader.node.whileLeader(async ({ signal }) => {
@@ -388,7 +391,7 @@ describe('whileLeader', () => {
     expect(leader.errors).toEqual([]);
   });
 
-  test('survives a thrown value that cannot be converted to a string', async () => {
+  test('keeps working if the job throws a value that cannot be converted to a string', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const ended = leader.node.whileLeader(async ({ signal }) => {

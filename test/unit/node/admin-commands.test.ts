@@ -11,7 +11,7 @@ test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 
 );
 
 test.each([{ type: 'beat' }, { type: ['resign'] }, {}, null])(
-  'withoutAdminCommands passes on %j, which is not an admin command',
+  'withoutAdminCommands lets a request through if it is not an admin command (request: %j)',
   async (raw) => {
     const receive = vi.fn();
     const gone = new AbortController().signal;

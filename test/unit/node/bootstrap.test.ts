@@ -19,7 +19,7 @@ test('bootstrap: true does not start a new cluster while a reachable member stil
     await stopped;
     Object.assign(cluster.peer(ip).store, { state: null, kept: null });
   }
-  // The surviving node replies more slowly than the empty ones.
+  // The node that still has data replies more slowly than the nodes with empty stores.
   cluster.network.treat((_, to) => (to === C ? { does: 'carry', replyMs: 5 } : null));
   await Promise.all([A, B].map((ip) => cluster.node(ip).start()));
   await cluster.advance(20 * L);

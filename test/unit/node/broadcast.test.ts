@@ -116,7 +116,7 @@ describe('with a transport that supports broadcast,', () => {
     ],
     ['is answered by unknown peers', (_to, _request, { answered }) => answered('x:1', {})],
     ['gets malformed replies', (to, _request, { answered }) => to.map((ip) => answered(ip, undefined))],
-  ])('a broadcast that %s ends leadership as a network partition would', async (_, broadcast) => {
+  ])('the leader steps down, as in a network partition, if every broadcast %s', async (_, broadcast) => {
     let breaks = false;
     const { cluster } = broadcastCluster();
     const { leader } = await cluster.elect();

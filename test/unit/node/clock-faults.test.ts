@@ -26,8 +26,8 @@ test('a clock that runs backwards does not revive an expired lease', async () =>
   expect(terms).not.toContain(1);
 });
 
-describe('the wall clock', () => {
-  test('ends the lease by jumping past its expiry, and does not revive it by jumping back', async () => {
+describe('wall clock changes:', () => {
+  test('a jump past the lease expiry ends the lease, and a jump back does not revive it', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.host.stepWall(2 * L);
@@ -41,7 +41,7 @@ describe('the wall clock', () => {
     expect(leader.node.state).toBe('FOLLOWER');
   });
 
-  test('does not extend the lease by jumping back', async () => {
+  test('a backward jump does not extend the lease', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(H + 4 * LATENCY);
@@ -55,7 +55,7 @@ describe('the wall clock', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('still reveals a suspend after it has jumped back', async () => {
+  test('a machine suspend is still detected after a backward jump', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.host.stepWall(-100 * L);
@@ -66,7 +66,7 @@ describe('the wall clock', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('does not end leadership with 1 ms of jitter or rounding', async () => {
+  test('1 ms of jitter or rounding does not end leadership', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     for (let round = 0; round < 2_000; round++) {
@@ -78,7 +78,7 @@ describe('the wall clock', () => {
     expect(leader.node.term).toBe(1);
   });
 
-  test("does not shorten a follower's promise to withhold its vote by jumping ahead", async () => {
+  test('a forward jump does not shorten the time for which a follower withholds its vote after a heartbeat', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     await cluster.advance(H + 4 * LATENCY);
@@ -100,7 +100,7 @@ describe('the wall clock', () => {
     await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
-  test('does not shorten the startup wait by jumping ahead', async () => {
+  test('a forward jump does not shorten the startup wait', async () => {
     const cluster = new NodeCluster();
     await cluster.start();
     await cluster.advance(L / 2);

@@ -125,7 +125,7 @@ describe('RaftController.getLeader()', () => {
   });
 });
 
-describe('a members admin command', () => {
+describe('the `members` admin command', () => {
   test('is executed by the leader, and rejected if membership is static', async () => {
     const command = { type: 'members', action: 'removePeer', ip: C } as const;
     const cluster = new NodeCluster([A, B, C], { registry: true });
@@ -288,7 +288,7 @@ describe('RaftController.receive()', () => {
     expect(decodeVoteReply(refused)).toMatchObject({ granted: false, promiseMs: 2 ** 31 - 1 });
   });
 
-  test('makes an eligible node a candidate when it receives a leadership transfer', async () => {
+  test('starts an election on an eligible node that receives a leadership transfer request', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [{ ip }] = followers;
@@ -357,7 +357,7 @@ describe('untrusted input', () => {
       })),
   );
 
-  test('gets an error or a valid reply, and changes no state if it is rejected with BAD_REQUEST', async () => {
+  test('always gets a well-formed reply, and changes no state if the reply is BAD_REQUEST', async () => {
     const seen = new Set<string>();
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { maxLength: 8 }), async (requests) => {

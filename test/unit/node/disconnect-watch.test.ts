@@ -57,7 +57,7 @@ describe("a follower's DisconnectWatch", () => {
     ]);
   });
 
-  test('reports a dropped connection once', async () => {
+  test('reports a dropped connection only once', async () => {
     const { watch, lost, answer, fail } = setUp();
     watch.follow(B);
     await answer(HELD);
@@ -150,7 +150,7 @@ describe("a follower's DisconnectWatch", () => {
     expect(asked.map(({ to }) => to)).toEqual([B, C, C]);
   });
 
-  test('sends nothing to itself, or without a leader', async () => {
+  test('sends no requests if there is no leader, or if its own node is the leader', async () => {
     const { watch, asked } = setUp();
     watch.follow(A);
     watch.follow(null);
@@ -161,7 +161,7 @@ describe("a follower's DisconnectWatch", () => {
 describe("a leader's DisconnectWatch", () => {
   const wait = { ip: B, wait: true } as const;
 
-  test('answers a probe immediately, and holds a long poll until the follower disconnects', async () => {
+  test('answers a probe immediately, and keeps a long poll open until the follower disconnects', async () => {
     const { watch, lost } = setUp();
     const { signal } = new AbortController();
     const gone = new AbortController();
@@ -172,13 +172,13 @@ describe("a leader's DisconnectWatch", () => {
     expect([await outcome(held), lost]).toEqual(['resolved', [B]]);
   });
 
-  test('detects a follower that disconnected before its request was held', async () => {
+  test('detects a follower that disconnected before its long poll was handled', async () => {
     const { watch, lost } = setUp();
     await watch.received(wait, AbortSignal.abort());
     expect(lost).toEqual([B]);
   });
 
-  test('holds only the latest request from each follower', async () => {
+  test('keeps only the latest long poll from each follower open', async () => {
     const { watch, lost } = setUp();
     const [first, second] = [new AbortController(), new AbortController()];
     const former = watch.received(wait, first.signal);
@@ -190,12 +190,12 @@ describe("a leader's DisconnectWatch", () => {
     expect([await held, lost]).toEqual([HELD, [B]]);
   });
 
-  test('rejects the request if the transport cannot detect disconnects', async () => {
+  test('rejects a long poll if the transport cannot detect disconnects', async () => {
     const { watch } = setUp();
     await expect(watch.received(wait, undefined)).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });
 
-  test('rejects held requests when it stops, without reporting a disconnect', async () => {
+  test('rejects open long polls when it stops, without reporting a disconnect', async () => {
     const { watch, lost } = setUp();
     const gone = new AbortController();
     const held = watch.received(wait, gone.signal);

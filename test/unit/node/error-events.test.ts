@@ -7,7 +7,7 @@ import { beat } from '../../support/virtual/requests.js';
 forbidUnhandledRejections();
 
 describe('the error event', () => {
-  test('reports a second leader in the same term on the follower that detects it', async () => {
+  test('is emitted on a follower that detects two leaders in the same term', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const reply = await cluster.network.receive(followers[0].ip, beat(followers[1].ip, 1));
@@ -16,7 +16,7 @@ describe('the error event', () => {
     expect(followers[0].node.leader?.ip).toBe(leader.ip);
   });
 
-  test('reports a second leader in the same term on the leader whose heartbeat is rejected', async () => {
+  test('is emitted on a leader whose heartbeat is rejected because the term already has another leader', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((from, to, { type }) =>
@@ -29,7 +29,7 @@ describe('the error event', () => {
   });
 
   test.each(['beat', 'vote', 'transfer'] as const)(
-    'reports a duplicate node id in a %s request',
+    'reports a duplicate node id in a `%s` request',
     async (type) => {
       const cluster = new NodeCluster();
       await cluster.elect();

@@ -9,7 +9,7 @@ forbidUnhandledRejections();
 
 const THREE = [A, B, C];
 const FIVE = [...THREE, 'd:1', 'e:1'];
-/** Timing options that have the same ratios to the election timeout as the presets have. */
+/** Timing options that are scaled to the election timeout in the same proportions as in the presets. */
 const DEFAULT_TIMING = { heartbeatMs: L / 5, randomMs: L / 5, staggerMs: L / 10, requestTimeoutMs: L / 10 };
 
 describe.each([
@@ -85,7 +85,7 @@ describe.each([
     expect([A, B]).toContain(await cluster.leader());
   });
 
-  test('keeps waiting, even across a restart, for a node that stopped before its first save', async () => {
+  test('keeps waiting for a node that stopped before its first save, even if a waiting node restarts', async () => {
     const cluster = deployment();
     await cluster.start([A, B]);
     await cluster.world.advance(2 * L);
@@ -153,7 +153,7 @@ describe.each([
       expect([A, B]).toContain(await firstLeader(cluster));
     });
 
-    test('waits for a late node that is already running, and so survives the loss of its first leader', async () => {
+    test('survives the loss of its first leader, because the first election waits for a node that started late', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(0.9 * L);
@@ -163,7 +163,7 @@ describe.each([
     });
 
     test.each([0.5, 1.2, 4])(
-      'set on only one node survives the loss of its first leader if the last node starts %f election timeouts late',
+      'survives the loss of its first leader if only one node has the option and the last node starts %f election timeouts late',
       async (delay) => {
         for (const first of THREE) {
           const cluster = deployment();
@@ -178,7 +178,7 @@ describe.each([
       },
     );
 
-    test('set on only one node reports which node is missing, and does not suggest recovery', async () => {
+    test('names the missing node, without suggesting recovery, if only one node has the option', async () => {
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
@@ -200,7 +200,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test('set on at most two of five nodes survives the loss of its first leader and one more node', async () => {
+    test('survives the loss of its first leader and one more node if at most two of five nodes have the option', async () => {
       for (let seed = 1; seed <= 40; seed++) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);
@@ -233,7 +233,7 @@ describe.each([
     });
 
     test.each([A, B])(
-      'elects a leader with only a quorum even if %s restarts before the election',
+      'elects a leader with only a quorum running, even if node %s restarts before the election',
       async (restarted) => {
         const cluster = deployment({ bootstrap: true });
         await cluster.start([A]);
@@ -270,7 +270,7 @@ describe('the first election with a registry', () => {
     expect(await cluster.store(B).open()).toEqual(state);
   });
 
-  test('lets empty nodes vote if the only non-empty node has a term but no data', async () => {
+  test('lets nodes with empty stores vote if the only node with stored state has a term but no data', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 9, voteFor: A, promisedMs: L });
     await cluster.start(THREE);

@@ -50,7 +50,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b'], ['c', 'd']]);
   });
 
-  test('from several sequential writers keep sharing a request, because one reply resumes all the writers', async () => {
+  test('stay batched in one request per round when several callers each write in a loop', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const writer = async (key: string): Promise<void> => {
@@ -64,7 +64,8 @@ describe('forwarded writes', () => {
     const { cluster, followers } = await registryCluster({ registry: { maxValueLength: 100_000 } });
     const [follower] = followers;
     const MAX = 65_536;
-    // The key and two quotes add to the size of each write. The last write alone exceeds the request limit.
+    // The size of each write includes its key and the two quotes around its value. The last write alone
+    // exceeds the request limit.
     const lengths = [MAX / 2, MAX / 2, 4, MAX, 10, MAX + 10];
     const writes = lengths.map((length, at) => follower.node.publish(`${at}`, 'x'.repeat(length - 3)));
     for (const write of writes) expect(await cluster.resultOf(write)).toMatchObject({ timestamp: 1 });
@@ -94,7 +95,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b']]);
   });
 
-  test('are written locally if the node is elected while they are queued', async () => {
+  test('are handled locally if the node becomes the leader while they are queued', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     cluster.network.treatType('writes', () => LOSE);

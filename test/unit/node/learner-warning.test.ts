@@ -6,7 +6,7 @@ import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js
 
 forbidUnhandledRejections();
 
-/** Bootstraps a registry on A and B, then starts C late and advances time by `ms`. */
+/** Bootstraps a registry on nodes A and B, then starts node C late and advances time by `ms`. */
 async function withLateMember(ms = 3 * L): Promise<NodeCluster> {
   const random = smallNumbers();
   const cluster = new NodeCluster([A, B, C], {
@@ -26,7 +26,7 @@ async function withLateMember(ms = 3 * L): Promise<NodeCluster> {
 const warnings = (cluster: NodeCluster, ip: string): readonly string[] =>
   cluster.peer(ip).events.filter((event) => event.startsWith('warning'));
 
-test('a member that starts after its cluster already has data emits LEARNING once per start', async () => {
+test('a member that first starts when its cluster already has data emits one LEARNING warning on each start', async () => {
   const cluster = await withLateMember();
   expect(
     [A, B, C].map((ip) => warnings(cluster, ip).filter((it) => it === 'warning LEARNING').length),

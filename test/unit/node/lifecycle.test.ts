@@ -21,7 +21,7 @@ function expectClosed(cluster: NodeCluster, ip: string): void {
 }
 
 describe('RaftNode.start()', () => {
-  test('opens the store and starts the transport once for repeated calls', async () => {
+  test('opens the store and starts the transport only once, even if it is called repeatedly', async () => {
     const cluster = new NodeCluster();
     const { node, store, transport } = cluster.peer(A);
     await Promise.all([node.start(), node.start()]);
@@ -152,7 +152,7 @@ describe('RaftNode.start()', () => {
 });
 
 describe('RaftNode.stop()', () => {
-  test('closes the store and transport once for concurrent calls, and can be repeated', async () => {
+  test('closes the store and the transport only once, even if it is called concurrently or repeatedly', async () => {
     const cluster = new NodeCluster();
     const { node, store, transport } = cluster.peer(A);
     await node.start();
@@ -209,7 +209,7 @@ describe('RaftNode.stop()', () => {
   });
 
   test.each(['reject', 'throw'] as const)(
-    'closes both the store and the transport if one fails (%s)',
+    'closes both the store and the transport even if closing one of them fails (%s)',
     async (how) => {
       const cluster = new NodeCluster();
       const { node, store, transport } = cluster.peer(A);
@@ -381,7 +381,7 @@ describe('a start() that is queued behind a stop()', () => {
     expect([lifecycle.start(async () => {}) === starting, listens()]).toEqual([true, true]);
   });
 
-  test('is stopped only once, even if the previous stop() finishes in the meantime', async () => {
+  test('is followed by only one shutdown if stop() is called both before and after the earlier stop() finishes', async () => {
     const { lifecycle, stop, stopping } = restarting();
     const later = lifecycle.stop(() => new Promise(() => {}));
     stop.open();
@@ -389,7 +389,7 @@ describe('a start() that is queued behind a stop()', () => {
     expect(lifecycle.stop(async () => {}) === later).toBe(true);
   });
 
-  test('stays queued when the previous run fails', async () => {
+  test('stays queued if the node fails before the stop() finishes', async () => {
     const { lifecycle, first, stop, failing, stopping, starting } = restarting();
     lifecycle.fail(() => Promise.reject(new Error('closed twice')));
     expect(lifecycle.start(async () => {})).toBe(starting);

@@ -60,7 +60,7 @@ const BAD_LISTENERS: readonly (readonly [string, Listener])[] = [
 
 describe.each(BAD_LISTENERS)('when a listener %s', (_, fail) => {
   test.each(NAMES)(
-    'during %s, the failure is reported and affects neither the node nor other listeners',
+    'during a %s event, the failure is reported and affects neither the node nor other listeners',
     async (name) => {
       const cluster = new NodeCluster();
       const after: string[] = [];
@@ -108,7 +108,7 @@ describe('a listener', () => {
     expect(errors[0]?.message).toContain('makeLeader');
   });
 
-  test('added with `once` is called once, even if it fails', async () => {
+  test('added with `once()` is called only one time, even if it fails', async () => {
     const cluster = new NodeCluster();
     let calls = 0;
     const { node } = cluster.peer(A);
@@ -131,7 +131,7 @@ describe('a listener', () => {
     expect(cluster.leaders).toEqual([leader.ip]);
   });
 
-  test('that blocks the event loop past the lease makes isLeader() false', async () => {
+  test('that blocks the event loop until the lease has expired sees isLeader() return false', async () => {
     const cluster = new NodeCluster();
     const answers: boolean[] = [];
     for (const { node } of cluster.peers) {
@@ -147,7 +147,7 @@ describe('a listener', () => {
     await cluster.until(() => cluster.leaders.length === 1);
   });
 
-  test.each(NAMES)('for %s can call back into the node', async (name) => {
+  test.each(NAMES)('for the %s event can call methods of the node', async (name) => {
     const cluster = new NodeCluster();
     const answers: unknown[] = [];
     for (const { node } of cluster.peers) {
@@ -165,7 +165,7 @@ describe('a listener', () => {
     expect(cluster.peers.map(({ store }) => store.opens)).toEqual([1, 1, 1]);
   });
 
-  test.each(NAMES)('for %s can stop its own node without affecting other nodes', async (name) => {
+  test.each(NAMES)('for the %s event can stop its own node without affecting other nodes', async (name) => {
     const cluster = new NodeCluster();
     const stopped = new Set<string>();
     const stops: Promise<void>[] = [];
@@ -196,7 +196,7 @@ describe('a listener', () => {
     expect(cluster.leaders).toHaveLength(1);
   });
 
-  test('for makeLeader can resign immediately, every time', async () => {
+  test('for the makeLeader event can resign immediately after every election', async () => {
     const cluster = new NodeCluster();
     let resigns = 0;
     for (const { node } of cluster.peers) {

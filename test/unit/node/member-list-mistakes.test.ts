@@ -76,19 +76,22 @@ test('an unknown peer is reported with both member lists, and does not depose th
   expect(node.leader?.term).toBe(term);
 });
 
-test.each([HttpTransport, WebSocketTransport])('reports a duplicate node id over %o', async (Served) => {
-  const clock = new PatientClock();
-  const [reached, other] = [await freeAddress(), await freeAddress()];
-  const transport = (at: string) =>
-    new Served({ address: () => reached, bind: { port: Number(at.split(':')[1]) } });
-  await using first = await startNodes([{ ip: 'a', clock, members: ['a'], transport: transport(reached) }]);
-  await using second = await startNodes([{ ip: 'a', clock, members: ['a'], transport: transport(other) }]);
-  await clock.until(() => second.errors.length > 0);
-  expect(second.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: 'a' }]);
-  expect(first.errors).toEqual([]);
-});
+test.each([HttpTransport, WebSocketTransport])(
+  'a duplicate node id is reported (transport: %o)',
+  async (Served) => {
+    const clock = new PatientClock();
+    const [reached, other] = [await freeAddress(), await freeAddress()];
+    const transport = (at: string) =>
+      new Served({ address: () => reached, bind: { port: Number(at.split(':')[1]) } });
+    await using first = await startNodes([{ ip: 'a', clock, members: ['a'], transport: transport(reached) }]);
+    await using second = await startNodes([{ ip: 'a', clock, members: ['a'], transport: transport(other) }]);
+    await clock.until(() => second.errors.length > 0);
+    expect(second.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: 'a' }]);
+    expect(first.errors).toEqual([]);
+  },
+);
 
-test('reports a duplicate node id even if the other process takes seconds to reply', async () => {
+test('a duplicate node id is reported even if the other process takes seconds to reply', async () => {
   const cluster = new NodeCluster([A, B, C]);
   const reply = { ip: A };
   cluster.network.treat((from, to) =>

@@ -8,7 +8,7 @@ forbidUnhandledRejections();
 
 const D = 'd:1';
 
-/** Starts a cluster with a registry, in which a:1 is the leader. */
+/** Starts a cluster that has a registry and is led by node A. */
 async function ledByA(others: readonly (string | { ip: string; priority: number })[] = [B, C], options = {}) {
   const members = [{ ip: A, priority: 9 }, ...others];
   const cluster = new Deployment({ members, registry: true, ...options }).keepStores();
@@ -59,21 +59,18 @@ describe('a membership change that lacks the quorum to commit', () => {
   test.each([
     ['becomes unreachable', { does: 'reject', cause: new Error('down') } as const],
     ['falls silent', LOSE],
-  ])(
-    'does not count a voter that replies at first but %s before a missing voter returns',
-    async (_name, treatment) => {
-      const cluster = await ledByA([B, C, D, 'e:1']);
-      for (const ip of [D, 'e:1']) await cluster.stop(ip);
-      const removal = cluster.node(A).removePeer(B);
-      removal.catch(() => {});
-      await cluster.world.advance(H / 2);
-      cluster.network.treat((_, to) => (to === C ? treatment : null));
-      await cluster.world.advance(4 * H);
-      await cluster.start([D]);
-      await expect(cluster.settle(removal)).rejects.toMatchObject({ code: 'BUSY' });
-      expect(cluster.leaders).toEqual([A]);
-    },
-  );
+  ])('is still rejected if a missing voter returns after another voter %s', async (_name, treatment) => {
+    const cluster = await ledByA([B, C, D, 'e:1']);
+    for (const ip of [D, 'e:1']) await cluster.stop(ip);
+    const removal = cluster.node(A).removePeer(B);
+    removal.catch(() => {});
+    await cluster.world.advance(H / 2);
+    cluster.network.treat((_, to) => (to === C ? treatment : null));
+    await cluster.world.advance(4 * H);
+    await cluster.start([D]);
+    await expect(cluster.settle(removal)).rejects.toMatchObject({ code: 'BUSY' });
+    expect(cluster.leaders).toEqual([A]);
+  });
 
   test('does not count a voter that has not been readmitted', async () => {
     const cluster = await ledByA([B, C], { readmit: false });
@@ -137,7 +134,7 @@ describe('a leader that removes itself', () => {
     },
   );
 
-  test("hands over leadership if a voter failed just before removePeer() and the leader's job has already been aborted", async () => {
+  test("still hands over leadership if the removal is rejected after the leader's job was aborted", async () => {
     const cluster = await ledByA();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
@@ -146,7 +143,7 @@ describe('a leader that removes itself', () => {
     expect([signal.aborted, cluster.leaders, votersOf(cluster)]).toEqual([true, [B], [A, B, C]]);
   });
 
-  test('waits for its job to finish if a missing voter returns in time', async () => {
+  test('still waits for its job to finish when the removal was first delayed by a missing voter', async () => {
     const cluster = await ledByA();
     let finish = () => {};
     void cluster.node(A).whileLeader(() => new Promise<void>((resolve) => (finish = resolve)));
@@ -161,7 +158,7 @@ describe('a leader that removes itself', () => {
     expect(votersOf(cluster)).toEqual([B, C]);
   });
 
-  test('does not apply a duplicate of a removePeer() request that it has rejected', async () => {
+  test('also rejects a duplicate of a removePeer() request that it rejected earlier', async () => {
     const cluster = await ledByA();
     await cluster.stop(C);
     await cluster.world.advance(2 * H);
@@ -185,7 +182,7 @@ describe('a leader that removes itself', () => {
 describe('a leader that removes itself while its only successor lags behind the witnesses', () => {
   const WITH_WITNESSES = [B, { ip: C, priority: 0 }, { ip: D, priority: 0 }];
   /**
-   * Adds a delay of `ms` to node b:1's reply whenever a heartbeat carries batches. Other heartbeats are
+   * Adds a delay of `ms` to node B's reply whenever a heartbeat carries batches. Other heartbeats are
    * unaffected.
    */
   const delayData = (cluster: Deployment, ms: number) =>
@@ -196,8 +193,8 @@ describe('a leader that removes itself while its only successor lags behind the 
     );
 
   /**
-   * Returns a cluster in which b:1 has just restarted and is `batches` batches behind. Each batch takes `ms`
-   * to replicate.
+   * Returns a cluster in which node B has just restarted and lags by the given number of batches. Each batch
+   * takes `ms` to replicate.
    */
   async function withLaggingSuccessor(batches: number, ms: number, sendBeatOnly = false) {
     const cluster = await ledByA(WITH_WITNESSES, { registry: { maxMessageSize: 100 }, sendBeatOnly });
@@ -209,7 +206,7 @@ describe('a leader that removes itself while its only successor lags behind the 
   }
 
   test.each([false, true])(
-    'hands over once the successor has caught up (sendBeatOnly: %s)',
+    'hands over after the successor has caught up (sendBeatOnly: %s)',
     async (sendBeatOnly) => {
       const cluster = await withLaggingSuccessor(20, 10, sendBeatOnly);
       await cluster.settle(cluster.node(A).removePeer(A));
@@ -272,7 +269,7 @@ describe('a leader that removes itself while its only successor lags behind the 
 });
 
 describe('promote()', () => {
-  test('waits until the new node has replayed the log up to the membership change that added it', async () => {
+  test('waits until the new node has caught up to the log entry that added it', async () => {
     const cluster = await ledByA([], { registry: { maxMessageSize: 100 } });
     for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
     await cluster.start([B], { members: [] });

@@ -74,7 +74,7 @@ describe('metrics()', () => {
     expect(leader.node.metrics()).not.toEqual(copy);
   });
 
-  test('reports the leader and when it was elected on every node, and the remaining lease only on the leader', async () => {
+  test('reports the leader and its election time on every node, but the remaining lease only on the leader', async () => {
     const cluster = new NodeCluster();
     const heardAt = new Map<string, number>();
     for (const { ip, node, host } of cluster.peers)
@@ -164,7 +164,7 @@ describe('metrics()', () => {
     expect(cluster.node(A).metrics().rejoining).toBe(true);
   });
 
-  test('reports a learner both on the learner itself and on the leader', async () => {
+  test('shows that a node is a learner, both on that node and on the leader', async () => {
     const random = smallNumbers();
     const cluster = new NodeCluster([A, B, C], {
       stored: null,

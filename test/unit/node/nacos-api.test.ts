@@ -45,7 +45,7 @@ describe('node.nacos', () => {
     expect(node.nacos.get(KEY)).toBeNull();
   });
 
-  test('emits each change, but not the removal of a missing key', async () => {
+  test('emits an event for each change, but none for the removal of a key that does not exist', async () => {
     const { cluster, leader, follower } = await newCluster();
     const changeLogs = [leader, follower].map(changesOf);
     const datum = { key: KEY, value: VALUE, timestamp: 1 };
@@ -112,7 +112,7 @@ describe('node.nacos', () => {
     await expect(nacos.remove(KEY)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('is unsupported without the Nacos rules, and publish() is unsupported with them', async () => {
+  test('requires the Nacos rules, whereas node.publish() is unsupported under those rules', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const { nacos } = leader.node;

@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 const KEY = 'com.alibaba.nacos.naming.domains.meta.public##a';
 const VALUE = { name: 'a' };
 
-/** A datum store that all nodes share, and that records their calls. */
+/** A datum store that is shared by all nodes and records every call. */
 class Stores implements NacosDatumStore {
   readonly calls: string[] = [];
   fault: Error | null = null;
@@ -172,7 +172,7 @@ describe('with the Nacos rules,', () => {
     expect(new Set(await Promise.all(terms)).size).toBe(1);
   });
 
-  test('commits queued for an unresponsive peer are dropped, and it catches up later', async () => {
+  test('commits queued for an unresponsive peer are dropped, and the peer catches up later', async () => {
     const { cluster, leader, followers } = await newCluster();
     const silent = followers[0]?.ip as string;
     const release = cluster.network.isolate(silent);
@@ -184,7 +184,7 @@ describe('with the Nacos rules,', () => {
     expect(await ask(cluster, silent, get)).toEqual(held(3));
   });
 
-  test('a node warns once if it cannot fetch a datum', async () => {
+  test('a node warns only once if it cannot fetch a datum', async () => {
     const { cluster, leader, followers } = await newCluster();
     const behind = followers[0] as (typeof followers)[number];
     cluster.network.treat((_from, to, { type }) =>
@@ -214,7 +214,7 @@ describe('with the Nacos rules,', () => {
     ['requests time out', LOSE],
     ['peers reject its requests', { does: 'answer', reply: { code: 'NOT_LEADER', message: 'deposed' } }],
   ] as const)(
-    "a partitioned leader's term grows by at most 100 every 5 s, and its successor's writes survive (fault: %s)",
+    "failed publishes raise a partitioned leader's term by at most 100 every 5 s, so the new leader's writes survive (fault: %s)",
     async (_, fault) => {
       const { cluster, leader, followers } = await newCluster();
       await ask(cluster, leader.ip, publish);
@@ -267,12 +267,15 @@ describe('with the Nacos rules,', () => {
   });
 });
 
-test.each([publish, remove, get])('a cluster without the Nacos rules rejects $type', async (request) => {
-  const cluster = new NodeCluster();
-  const { leader } = await cluster.elect();
-  const reply = await ask(cluster, leader.ip, request);
-  expect(reply).toMatchObject({ code: 'UNSUPPORTED' });
-});
+test.each([publish, remove, get])(
+  'a cluster without the Nacos rules rejects a $type request',
+  async (request) => {
+    const cluster = new NodeCluster();
+    const { leader } = await cluster.elect();
+    const reply = await ask(cluster, leader.ip, request);
+    expect(reply).toMatchObject({ code: 'UNSUPPORTED' });
+  },
+);
 
 test('under the Nacos rules, a node shows random timer values for a peer until it first hears from that peer', async () => {
   const { node } = new NodeCluster([A, B, C], { rules: 'nacos', random: () => 0.5 }).peer(A);

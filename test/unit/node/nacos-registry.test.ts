@@ -9,8 +9,8 @@ const value = { name: 'a' };
 const refused = new RaftError('TIMEOUT', 'no majority', { cause: new Error('refused') });
 
 /**
- * Returns a NacosRegistry whose core has no driver, and the requests that the registry forwards to the
- * leader.
+ * Creates a NacosRegistry whose core has no driver. Returns the registry and a list of the requests that it
+ * forwards to the leader.
  */
 function registry(leader: string | null, rules: RulesName = 'nacos') {
   const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules });
@@ -65,7 +65,7 @@ describe('a Nacos publish', () => {
     [{ code: 'BAD_OPTION', message: 'what no peer says' }, 'BAD_REPLY'],
     [{ done: false }, 'BAD_REPLY'],
     [null, 'BAD_REPLY'],
-  ])('that gets the reply %j from the leader fails with %s', async (answer, code) => {
+  ])('turns the reply %j from the leader into the error %s', async (answer, code) => {
     const { nacos, answerWith } = registry(B);
     answerWith(() => answer);
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code });
@@ -113,17 +113,17 @@ describe('a Nacos publish', () => {
 
   test.each([
     [
-      'fails the queued writes too if no peer responded',
+      'also fails the queued writes if no peer responded',
       new RaftError('TIMEOUT', 'no peer responded'),
       'rejected',
     ],
     [
-      'fails the queued writes too if peers are unreachable',
+      'also fails the queued writes if peers are unreachable',
       new RaftError('TIMEOUT', '', { cause: new RaftError('UNREACHABLE', '') }),
       'rejected',
     ],
-    ['lets the next write run if peers rejected it', refused, 'pending'],
-  ])('that fails without a quorum %s', async (_what, error, next) => {
+    ['lets the next write run if the peers did respond, but with a rejection', refused, 'pending'],
+  ])('that misses its quorum %s', async (_what, error, next) => {
     const { nacos } = registry(A);
     const first = nacos.publish({ key, value });
     const second = nacos.publish({ key, value });

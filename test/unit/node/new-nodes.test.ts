@@ -40,21 +40,18 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
     ['does not list it as a member', [A], false],
     ['does not list it as a member, even with bootstrap: true', [A], true],
     ['lists it as an observer', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],
-  ])(
-    'does not start a second cluster while a node that is already running %s',
-    async (_name, running, bootstrap) => {
-      const cluster = new Deployment({ members, bootstrap }, kind);
-      await cluster.start([A], { members: running });
-      const token = cluster.peer(await cluster.leader()).term;
-      await cluster.start([B, C]);
-      expect(await cluster.world.until(() => cluster.leaders.join() !== A, 7 * L)).toBe(false);
-      expect(cluster.messages(B, 'NO_LEADER')[0]).toMatch(/a:1 (does not list|has different voters)/);
-      if (running.length === 1) expect(cluster.messages(A, 'STRANGER')[0]).toContain('a:1, b:1, c:1');
+  ])('does not start a second cluster if an already running node %s', async (_name, running, bootstrap) => {
+    const cluster = new Deployment({ members, bootstrap }, kind);
+    await cluster.start([A], { members: running });
+    const token = cluster.peer(await cluster.leader()).term;
+    await cluster.start([B, C]);
+    expect(await cluster.world.until(() => cluster.leaders.join() !== A, 7 * L)).toBe(false);
+    expect(cluster.messages(B, 'NO_LEADER')[0]).toMatch(/a:1 (does not list|has different voters)/);
+    if (running.length === 1) expect(cluster.messages(A, 'STRANGER')[0]).toContain('a:1, b:1, c:1');
 
-      await cluster.start([A]);
-      expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
-    },
-  );
+    await cluster.start([A]);
+    expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
+  });
 
   test("accepts replies from older versions, which do not report the sender's role", async () => {
     const cluster = new Deployment({ members }, kind);
@@ -67,7 +64,7 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
 });
 
 describe('with a registry,', () => {
-  test('unlisted nodes become learners, and vote once they are added and promoted', async () => {
+  test('unlisted nodes become learners, and vote after they are added and promoted', async () => {
     const cluster = new Deployment({ members, registry: true, bootstrap: true });
     await cluster.start([A], { members: [A] });
     await cluster.start([B, C]);
@@ -84,8 +81,8 @@ describe('with a registry,', () => {
   });
 
   test.each([
-    ['emitted once after a restart with other members', members, 1],
-    ['emitted once after a restart with another priority', [{ ip: A, priority: 2 }], 1],
+    ['emitted once after a restart with a different member list', members, 1],
+    ['emitted once after a restart with a different priority', [{ ip: A, priority: 2 }], 1],
     ['not emitted after a restart with the same members', [A], 0],
     ['not emitted after a restart with an empty member list', [], 0],
   ])('MEMBERS_IGNORED is %s', async (_name, configured, count) => {

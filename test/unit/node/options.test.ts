@@ -115,7 +115,7 @@ test.each([0, 2 ** 31 - 1])('handoverMs may be %i', (handoverMs) => {
   expect(resolveOptions({ ip: IP, handoverMs }).handoverMs).toBe(handoverMs);
 });
 
-test.each([-1, 2 ** 31, Number.NaN, '5', null])('rejects handoverMs: %j', (handoverMs) => {
+test.each([-1, 2 ** 31, Number.NaN, '5', null])('handoverMs must not be %j', (handoverMs) => {
   expect(optionError({ ip: IP, handoverMs }).message).toMatch(/^handoverMs: expected/);
 });
 
@@ -257,7 +257,7 @@ describe('the members option', () => {
     },
   );
 
-  test.each([0, 1, 'true', null, {}])('rejects observer: %j', (observer) => {
+  test.each([0, 1, 'true', null, {}])('rejects %j as the value of `observer`', (observer) => {
     const members = [IP, { ip: 'b:1', observer }];
     expect(optionError({ ip: IP, members, transport }).message).toMatch(/^members\[1\]\.observer: expected/);
   });
@@ -357,14 +357,14 @@ describe('option validation', () => {
   );
 
   test.each([null, 'all', true, 5, {}, circular()])(
-    "requires rejoin to be 'majority' or 'strict', not %s",
+    "requires the rejoin option to be 'majority' or 'strict', not %s",
     (rejoin) => {
       expect(optionError({ ip: IP, rejoin }).message).toMatch(/^rejoin: expected/);
     },
   );
 
   test.each([null, 0.5, 'random', {}, circular(), 5n])(
-    'requires random to be a function, not %s',
+    'requires the `random` option to be a function, not %s',
     (random) => {
       expect(optionError({ ip: IP, random }).message).toMatch(/^random: expected a function/);
     },
@@ -431,7 +431,7 @@ test.each([undefined, null, 5, 'a:1', true, () => {}])('options must be an objec
   expect(optionError(options).message).toMatch(/^options: expected an object/);
 });
 
-test('keeps valid options unchanged', () => {
+test('valid options are kept unchanged', () => {
   const given = {
     ip: IP,
     members: [IP, 'b:1'],
@@ -520,7 +520,7 @@ test.each([null, 0, 'true', {}])(
   },
 );
 
-test('rejects releaseOnDisconnect with the Nacos rules', () => {
+test('releaseOnDisconnect cannot be combined with the Nacos rules', () => {
   const options = { ip: IP, rules: 'nacos', releaseOnDisconnect: true };
   expect(optionError(options).message).toMatch(/^releaseOnDisconnect: expected/);
   expect(resolveOptions({ ip: IP, rules: 'nacos', releaseOnDisconnect: false }).rules).toBe('nacos');

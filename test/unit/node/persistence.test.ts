@@ -86,7 +86,7 @@ describe('until a save is durable,', () => {
     expect((await waiting).ip).toBe(B);
   });
 
-  test('a heartbeat that raises the stored promise duration is not acknowledged', async () => {
+  test('a follower does not acknowledge a heartbeat that raises `promisedMs`, the time for which it withholds its vote', async () => {
     const { cluster, own } = await voter();
     await cluster.network.receive(A, beat(B, 4));
     own.store.hangs = true;
@@ -224,7 +224,7 @@ describe('a failed save', () => {
     await cluster.until(() => cluster.leaders.length === 1);
   });
 
-  test('leaves the node able to stop and start again', async () => {
+  test('does not prevent the node from being stopped and restarted', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     await cluster.network.receive(A, vote(B, 4));
@@ -236,7 +236,7 @@ describe('a failed save', () => {
     expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ granted: true });
   });
 
-  test('does not affect the new run if it happens during a restart', async () => {
+  test('during a restart does not stop the restarted node', async () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store, errors } = cluster.peer(A);
     await cluster.elect();
@@ -369,7 +369,7 @@ describe('a hanging save', () => {
   test.each([
     ['completes', (own: Peer) => own.store.release()],
     ['fails', (own: Peer) => own.store.fail(new Error('closed'))],
-  ])('does not affect the new run if it %s after a restart', async (_, end) => {
+  ])('that %s after a restart does not affect the restarted node', async (_, end) => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     void cluster.network.receive(A, beat(B, 4));

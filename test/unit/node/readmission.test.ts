@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 const [D, E] = ['d:1', 'e:1'];
 const FIRST = { ip: A, priority: 9 };
 
-/** Starts a cluster that holds data, and in which a:1 is the leader. */
+/** Starts a cluster that holds data and is led by node A. */
 async function running(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
   const { members = [FIRST, B, { ip: C, priority: 3 }] } = options;
   const cluster = new Deployment({ registry: true, members, ...options });
@@ -32,7 +32,10 @@ const suspended = (cluster: Deployment, ip: string = A): readonly string[] =>
     .members.filter((member) => 'readmit' in member)
     .map((member) => member.ip);
 
-/** Wipes c:1, and advances time only until the leader has appended the first step of its readmission. */
+/**
+ * Wipes node C's store. Then advances time just until the leader has appended the first step of node C's
+ * readmission.
+ */
 async function duringReadmission(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
   const cluster = await running(options);
   await cluster.start([C]);
@@ -45,7 +48,7 @@ test.each<[string, Partial<RaftNodeOptions>]>([
   ['from a snapshot', { registry: { maxHistorySize: 1 } }],
   ['with sendBeatOnly', { sendBeatOnly: true }],
 ])(
-  'a wiped node regains its vote and priority within 1.5 election timeouts after it catches up %s',
+  'a wiped node regains its vote and priority within 1.5 election timeouts after it catches up (%s)',
   async (_name, options) => {
     const cluster = await running(options);
     await cluster.start([C], { members: [A, B, C] });
@@ -59,7 +62,7 @@ test.each<[string, Partial<RaftNodeOptions>]>([
   },
 );
 
-test('no acknowledged write is lost in ten rolling restarts that wipe each store and wait for health.ok', async () => {
+test('no acknowledged write is lost in ten rolling restarts with wiped stores, if each step waits for health.ok', async () => {
   const cluster = await running();
   const keys = ['key'];
   for (let deploy = 0; deploy < 10; deploy++) {
@@ -98,7 +101,7 @@ test('a leadership transfer skips a node that is being readmitted, and the new l
 });
 
 test.each([A, B])(
-  'removePeer() on %s cancels a readmission, and the node does not vote again until it is added and promoted',
+  'removePeer() cancels a readmission, so the removed node must be added and promoted to vote again (called on node %s)',
   async (ip) => {
     const cluster = await duringReadmission();
     await cluster.settle(cluster.node(ip).removePeer(C));
@@ -151,7 +154,7 @@ test("with sendBeatOnly, a learner's replies do not renew the lease", async () =
   expect(cluster.leaders).toEqual([]);
 });
 
-test('a node that returns to its old store after it was readmitted with a new one must be readmitted again', async () => {
+test('a node that was readmitted with a new store needs another readmission if it switches back to its old store', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   for (const options of [{ store }, {}]) {

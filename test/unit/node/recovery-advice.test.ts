@@ -17,8 +17,8 @@ async function withData(members: readonly (string | { ip: string; priority: numb
 }
 
 /**
- * Reads which node the health text of `adviser` recommends for recovery, and runs `recoverCluster` on that
- * node. Then restarts the recovered node alone, and returns its keys.
+ * Follows the recovery advice in the health text of the node `adviser`: runs `recoverCluster` on the
+ * recommended node. Then restarts the recovered node alone, and returns its keys.
  */
 async function followAdvice(cluster: Deployment, adviser: string) {
   const { text } = cluster.health(adviser);
@@ -57,7 +57,7 @@ async function publishVia(cluster: Deployment, ip: string) {
   await cluster.world.advance(L);
 }
 
-test('a removed node advises recovering the member that has newer data', async () => {
+test('the health text of a removed node advises recovering a member that has newer data', async () => {
   const cluster = await withData([A, B, C]);
   await cluster.settle(cluster.node(B).removePeer(A));
   await publishVia(cluster, B);
@@ -164,7 +164,7 @@ test('one lost heartbeat does not mark a voter as missing, even after a wall clo
 const ONE_ELECTABLE = [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
 
 test.each([A, B])(
-  'removing the last electable voter through %s succeeds with a warning, and recovery restores a leader',
+  'removing the last electable voter succeeds with a warning, and recovery restores a leader (called on node %s)',
   async (via) => {
     const cluster = await withData(ONE_ELECTABLE);
     await cluster.settle(cluster.node(via).removePeer(A));
@@ -191,7 +191,7 @@ test('health advises recovery immediately if no voter is electable, even while a
 });
 
 test.each([A, B])(
-  'requireElectable rejects the removal of the last electable voter through %s',
+  'requireElectable rejects the removal of the last electable voter (called on node %s)',
   async (via) => {
     const cluster = await withData(ONE_ELECTABLE, { requireElectable: true });
     await expect(cluster.settle(cluster.node(via).removePeer(A))).rejects.toMatchObject({

@@ -28,7 +28,7 @@ function recordingTo(calls: string[]): Listener {
   };
 }
 
-/** Returns a heartbeat from b:1 that carries an already committed write to `k`. */
+/** Returns a heartbeat from node B that carries a committed write to the key `k`. */
 function committing(): unknown {
   const peer = { ip: B, state: 'LEADER', term: 1, voteFor: B, leaderDueMs: 0, heartbeatDueMs: 0 };
   const batch = { revision: { term: 1, seq: 1 }, ops: [{ key: 'k', value: '1', timestamp: 1 }] };
@@ -42,7 +42,7 @@ function committing(): unknown {
 }
 
 describe('a registry listener', () => {
-  test('receives the current data immediately, then each change once and in order', async () => {
+  test('receives the current data immediately, then each change exactly once and in order', async () => {
     const { cluster, leader, followers } = await registryCluster();
     await cluster.settle(leader.node.publish('a', 1));
     await cluster.settle(leader.node.publish('b', 1));
@@ -57,7 +57,7 @@ describe('a registry listener', () => {
     for (const calls of all) expect(calls.slice(2)).toEqual(changes);
   });
 
-  test('receives only its key or prefix', async () => {
+  test('receives only the changes that match its key or prefix', async () => {
     const { cluster, leader } = await registryCluster();
     const one = listen(leader.node, 'a/1');
     const some = listen(leader.node, { prefix: 'a/' });
@@ -264,7 +264,7 @@ describe('across restarts, a registry listener', () => {
     expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
   });
 
-  test('receives missed removals when a stale store is replaced by a snapshot', async () => {
+  test('is told about the removals that it missed when a snapshot replaces stale data', async () => {
     const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     follower.store.fold = () => {};
@@ -284,7 +284,7 @@ describe('across restarts, a registry listener', () => {
     ['succeeded', (store: TestStore) => store.release()],
     ['failed', (store: TestStore) => store.fail(new Error('gone'))],
   ])(
-    "receives a snapshot only once if the snapshot's save hung during stop() and later %s",
+    'receives a snapshot exactly once, even if saving the snapshot hung during stop() and later %s',
     async (_, end) => {
       const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
       const [follower] = followers;
@@ -309,7 +309,7 @@ describe('across restarts, a registry listener', () => {
     },
   );
 
-  test('receives each change once, even if a change was visible to getDatum() but failed to save', async () => {
+  test('receives each change exactly once, even if a change was visible to getDatum() but failed to save', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [{ ip, node, store }] = followers;
     const calls = listen(node);

@@ -11,8 +11,8 @@ forbidUnhandledRejections();
 const D = 'd:1';
 
 /**
- * Returns a cluster and simulates a joining node, `d:1`. That node answers only `peer` requests, and adds the
- * fields of `view` to its reply.
+ * Creates a cluster and a simulated joining node, `d:1`. The joining node answers only `peer` requests, and
+ * adds the fields of `view` to its reply.
  */
 async function newCluster(view: object = {}) {
   const { cluster, leader, followers } = await registryCluster();
@@ -97,7 +97,7 @@ describe('addPeer()', () => {
 
 describe('membership changes', () => {
   test.each(['leader', 'follower'] as const)(
-    'that are invalid fail with a definite error on a %s',
+    'fail with a definite error if they are invalid (requested on a %s)',
     async (role) => {
       const { cluster, leader, follower } = await newCluster();
       const { node } = role === 'leader' ? leader : follower;
@@ -125,7 +125,7 @@ describe('membership changes', () => {
     expect(cluster.sent(leader.ip, 'peer')).toEqual([]);
   });
 
-  test('reject with NO_LEADER without a leader, and NOT_RUNNING on a stopped node', async () => {
+  test('fail with NO_LEADER if there is no leader, and with NOT_RUNNING on a stopped node', async () => {
     const { cluster, leader, follower } = await newCluster();
     cluster.network.isolate(follower.ip);
     await cluster.advance(3 * L);
@@ -134,7 +134,7 @@ describe('membership changes', () => {
     expect(await statusOf(cluster, leader.node.promote(B))).toBe('NOT_RUNNING');
   });
 
-  test('get UNSUPPORTED from a node without a registry', async () => {
+  test('are rejected with UNSUPPORTED by a node that has no registry', async () => {
     const cluster = new NodeCluster([A, B, C]);
     const { leader } = await cluster.elect();
     const request = { type: 'member', process: 5, number: 6, term: 1, change: { action: 'promote', ip: B } };
@@ -142,7 +142,7 @@ describe('membership changes', () => {
   });
 });
 
-describe('when the leader rejects a forwarded write', () => {
+describe('when a forwarded write is rejected', () => {
   const certain: readonly RaftErrorCode[] = [
     'BAD_REQUEST',
     'BAD_TARGET',
@@ -162,7 +162,7 @@ describe('when the leader rejects a forwarded write', () => {
       reported: 'OUTCOME_UNKNOWN',
     })),
   ])(
-    'the code $code reaches the caller as $reported, whether it applies to one write or to the whole request',
+    'by the leader with $code, the caller gets $reported, whether the leader rejected one write or the whole request',
     async ({ code, reported }) => {
       for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
         const { cluster, follower } = await newCluster();
@@ -174,7 +174,7 @@ describe('when the leader rejects a forwarded write', () => {
     },
   );
 
-  test('as too large for the transport, the caller gets the original TOO_LARGE error', async () => {
+  test('by the transport as too large, the caller gets the original TOO_LARGE error', async () => {
     const { cluster, follower } = await newCluster();
     const cause = new RaftError('TOO_LARGE', 'too long');
     cluster.network.treat((_from, _to, request) =>
@@ -185,7 +185,7 @@ describe('when the leader rejects a forwarded write', () => {
 });
 
 describe('a node with many concurrent callers', () => {
-  test('rejects with BUSY beyond 10,000 pending calls, and accepts calls again once they settle', async () => {
+  test('rejects with BUSY beyond 10,000 pending calls, and accepts new calls after the pending calls settle', async () => {
     const { cluster, leader } = await newCluster();
     const release = cluster.network.treat((from, to) =>
       from === leader.ip || to === leader.ip ? LOSE : null,

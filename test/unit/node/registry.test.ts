@@ -9,7 +9,7 @@ forbidUnhandledRejections();
 
 describe('publish()', () => {
   test.each(['leader', 'follower'])(
-    'called on the %s resolves once a quorum has the write, which then reaches every node',
+    'called on the %s resolves when a quorum has the write, and the write then reaches every node',
     async (role) => {
       const { cluster, leader, followers } = await registryCluster();
       const { node } = role === 'leader' ? leader : followers[0];
@@ -34,7 +34,7 @@ describe('publish()', () => {
   test.each([
     { who: 'both followers', hang: [false, true, true] },
     { who: 'the leader and a follower', hang: [true, true, false] },
-  ])('stays pending, and the write stays invisible, until $who have saved it', async ({ hang }) => {
+  ])('neither resolves nor makes the write visible while saves hang on $who', async ({ hang }) => {
     const { cluster, leader, followers } = await registryCluster();
     const hanging = [leader, ...followers].filter((_, at) => hang[at]);
     for (const { store } of hanging) store.hangs = true;
@@ -240,7 +240,7 @@ describe('publish()', () => {
     expect(await cluster.resultOf(leader.node.readDatum('k'))).toBe('UNSUPPORTED');
   });
 
-  test('gets UNSUPPORTED when forwarded to a node without a registry', async () => {
+  test('is rejected with UNSUPPORTED when it is forwarded to a node without a registry', async () => {
     const { cluster, leader } = await registryCluster({ registry: false });
     const writes = [{ number: 1, key: 'k', value: '1' }];
     const unsupported = { code: 'UNSUPPORTED' };
@@ -281,7 +281,7 @@ describe('remove()', () => {
 });
 
 describe('registry reads:', () => {
-  test('readDatum reflects acknowledged writes on every node, even where getDatum lags', async () => {
+  test('readDatum reflects acknowledged writes on every node, even on a node where getDatum is stale', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     const heal = cluster.network.treatType('beat', (_from, to) => (to === follower.ip ? LOSE : null));

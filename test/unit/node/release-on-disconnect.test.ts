@@ -9,7 +9,7 @@ forbidUnhandledRejections();
 
 const hold = (ip: string, wait = true) => ({ type: 'hold', ip, wait });
 
-/** Returns a cluster with a leader, and `ask`, which sends a request to one of its nodes. */
+/** Creates a cluster with a leader. The returned `ask` function sends a request to one of the nodes. */
 async function newCluster(options: { releaseOnDisconnect?: boolean } = { releaseOnDisconnect: true }) {
   const cluster = new NodeCluster([A, B, C], options);
   const { leader } = await cluster.elect();
@@ -21,7 +21,7 @@ async function newCluster(options: { releaseOnDisconnect?: boolean } = { release
 }
 
 describe('a `hold` request, which a follower keeps open to detect a disconnect,', () => {
-  test('is kept open by the leader, unless it is only a probe', async () => {
+  test('gets no immediate reply from the leader, unless the request is only a probe', async () => {
     const { leader, follower, ask } = await newCluster();
     expect(await ask(leader.ip, hold(follower.ip, false))).toEqual({ held: true });
     expect(await outcome(ask(leader.ip, hold(follower.ip)))).toBe('pending');
@@ -67,7 +67,7 @@ describe('a `hold` request, which a follower keeps open to detect a disconnect,'
     await stopped;
   });
 
-  test('ends the lease immediately when every follower disconnects', async () => {
+  test('lets the leader end its lease as soon as every follower has disconnected', async () => {
     const { leader, follower, other, gone, ask } = await newCluster();
     for (const { ip } of [follower, other]) void ask(leader.ip, hold(ip));
     await outcome(Promise.resolve());

@@ -21,7 +21,10 @@ function deployment(options = {}) {
 
 const startAlone = (cluster: Deployment) => cluster.start([A], { members: [A] });
 
-/** Starts a:1 alone and grows the cluster to three voters. Then stops a:1, unless `stopsFounder` is false. */
+/**
+ * Starts node A alone and grows the cluster to three voters. Then stops node A, unless `stopsFounder` is
+ * false.
+ */
 async function grown(cluster = deployment(), stopsFounder = true) {
   await startAlone(cluster);
   await cluster.leader();
@@ -38,7 +41,7 @@ async function grown(cluster = deployment(), stopsFounder = true) {
 }
 
 /**
- * Starts node a:1 as a single-node cluster, blocks heartbeats to that node, and writes to its registry.
+ * Starts node A as a single-node cluster, blocks heartbeats to node A, and writes to its registry.
  * Returns a function that heals the partition.
  */
 async function writeInIsolation(cluster: Deployment) {
@@ -49,7 +52,7 @@ async function writeInIsolation(cluster: Deployment) {
   return heal;
 }
 
-describe('a node that founded a cluster alone, then lost its store and restarted with only itself as a member,', () => {
+describe('after restarting as a single-node cluster with an empty store, the node that created the original cluster', () => {
   test.each([false, true])(
     "steps down at the original cluster's next heartbeat, and keeps its own writes (sendBeatOnly: %s)",
     async (sendBeatOnly) => {
@@ -104,7 +107,7 @@ describe('a node that founded a cluster alone, then lost its store and restarted
     expect(cluster.node(A).keys()).toEqual(['original']);
   });
 
-  test('steps down even if an older version founded the cluster, provided that the cluster grew after the upgrade', async () => {
+  test('steps down even if it ran an older version at first, provided that the cluster grew after the upgrade', async () => {
     const cluster = deployment();
     const op = {
       key: MEMBERS_KEY,
@@ -141,7 +144,7 @@ describe('a node that founded a cluster alone, then lost its store and restarted
     expect(cluster.node(A).keys()).toEqual([]);
   });
 
-  test('steps down even after it has promoted an empty node, and the promoted node does not advise recovery', async () => {
+  test('steps down even if it has already added and promoted a new node', async () => {
     const D = 'd:1';
     const cluster = await grown();
     const [leader] = cluster.leaders;
@@ -163,7 +166,7 @@ describe('a node that founded a cluster alone, then lost its store and restarted
     expect(cluster.health(D).text).not.toContain('raftbeat recover');
   });
 
-  test('cannot recruit a member of the original cluster', async () => {
+  test('cannot take over a member of the original cluster by calling addPeer()', async () => {
     const cluster = await grown();
     const [leader] = cluster.leaders;
     const { term } = cluster.node(leader!);
@@ -189,7 +192,7 @@ describe.each([
     },
   ],
   [
-    'removed its founder and added it again',
+    'had removed and re-added its first node',
     async () => {
       const cluster = await grown(deployment(), false);
       await cluster.settle(cluster.node(A).removePeer(A));
@@ -200,7 +203,7 @@ describe.each([
       return cluster;
     },
   ],
-])('when a cluster %s, and a wiped member restarts with only itself in its member list,', (_name, found) => {
+])('when a wiped member restarts as a single-node cluster (the original cluster %s),', (_name, found) => {
   async function ledByA() {
     const cluster = await found();
     const leader = await cluster.leader();
@@ -214,7 +217,7 @@ describe.each([
     return cluster;
   }
 
-  test('the two clusters stay separate even if the wiped node adds the others, and neither loses a write', async () => {
+  test('both clusters stay separate and keep their writes, even if the wiped node adds the other members', async () => {
     const cluster = await ledByA();
     await cluster.settle(cluster.node(A).publish('second', 2));
     for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
@@ -239,7 +242,7 @@ test('a cluster that grew from one node serves forwarded calls', async () => {
   expect(await cluster.settle(cluster.node(C).readDatum('k'))).toMatchObject({ value: 1 });
 });
 
-describe('an observer whose only voter has lost its store', () => {
+describe('after the only voter in a cluster loses its store, an observer', () => {
   async function observed(options = {}) {
     const cluster = deployment(options);
     await startAlone(cluster);
@@ -289,7 +292,7 @@ describe('an observer whose only voter has lost its store', () => {
     expect(cluster.health(B).ok).toBe(true);
   });
 
-  test('receives data again once the voter has its original store back', async () => {
+  test('receives data again when the voter gets its original store back', async () => {
     const cluster = await observed();
     const original = cluster.store(A);
     await cluster.wipe(A);
@@ -302,7 +305,7 @@ describe('an observer whose only voter has lost its store', () => {
     expect(cluster.health(B).ok).toBe(true);
   });
 
-  test('rejects a second cluster that another node leads', async () => {
+  test('refuses to follow a different node that leads a new cluster', async () => {
     const cluster = await observed();
     await cluster.stop(A);
     await cluster.start([C], { members: [C] });
@@ -316,7 +319,7 @@ describe('an observer whose only voter has lost its store', () => {
   });
 });
 
-describe('a node that runs alone, although another cluster lists it as a member,', () => {
+describe('a single-node cluster whose node is also listed as a member of another cluster', () => {
   async function expectUndisturbed(cluster: Deployment, keys: readonly string[]) {
     await cluster.world.advance(3 * L);
     expect(cluster.node(A).isLeader()).toBe(true);
@@ -325,7 +328,7 @@ describe('a node that runs alone, although another cluster lists it as a member,
     expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
   }
 
-  test('keeps its leadership and data, and warns, if it founded the other cluster together with other nodes', async () => {
+  test('warns but keeps its leader and data if the node was one of several initial members of the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([A, B, C], { members: [A, B, C] });
     await cluster.leader();
@@ -335,7 +338,7 @@ describe('a node that runs alone, although another cluster lists it as a member,
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('keeps its leadership and data, and warns, if another node founded that cluster', async () => {
+  test('warns but keeps its leader and data if a different node created the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -343,7 +346,7 @@ describe('a node that runs alone, although another cluster lists it as a member,
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('keeps its leadership and data, and warns, if it founded the other cluster but is now only an observer in it', async () => {
+  test('warns but keeps its leader and data if the node created the other cluster and is now only an observer there', async () => {
     const cluster = await grown();
     const leader = cluster.node(cluster.leaders[0]!);
     await cluster.settle(leader.removePeer(A));
@@ -353,14 +356,14 @@ describe('a node that runs alone, although another cluster lists it as a member,
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('keeps its leadership and data, and warns, if its store was recovered', async () => {
+  test('warns but keeps its leader and data if recoverCluster() was run on its store', async () => {
     const cluster = await grown();
     await recoverCluster(cluster.store(A), A);
     await startAlone(cluster);
     await expectUndisturbed(cluster, ['original']);
   });
 
-  test('keeps its leadership and data, and warns, if its store was recovered after it had stepped down', async () => {
+  test('warns but keeps its leader and data if recoverCluster() was run after the node had stepped down', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     (await writeInIsolation(cluster))();
@@ -372,7 +375,7 @@ describe('a node that runs alone, although another cluster lists it as a member,
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('keeps its leadership, and warns, if its store was recovered before it held any data', async () => {
+  test('warns but keeps its leader if recoverCluster() was run before the store held any data', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: 0 });
@@ -381,7 +384,7 @@ describe('a node that runs alone, although another cluster lists it as a member,
     await expectUndisturbed(cluster, []);
   });
 
-  test("still becomes the leader and keeps its data if that cluster's heartbeat arrives first", async () => {
+  test("still elects its leader and keeps its data if the other cluster's heartbeat arrives before the election", async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -405,7 +408,7 @@ describe('a node that runs alone, although another cluster lists it as a member,
   });
 });
 
-test('a node that founded a cluster alone and kept its store rejoins that cluster, even though it is configured with only itself as a member', async () => {
+test('the node that created a cluster rejoins it if its store is intact, even though its `members` option lists only itself', async () => {
   const cluster = await grown();
   await startAlone(cluster);
   await cluster.world.advance(2 * L);

@@ -26,7 +26,7 @@ describe('a leader whose event loop was blocked', () => {
     ]);
   });
 
-  test('returns false from isLeader() in an application timer that fires before its own timer', async () => {
+  test('returns false from isLeader() in an application timer that fires before the timer of the node', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const answers: boolean[] = [];
@@ -226,7 +226,7 @@ describe('a leader whose machine was suspended', () => {
     expect(leader.events).toContain(`leaderLost ${leader.ip} 1`);
   });
 
-  test('never overlaps with a leader that was elected meanwhile', async () => {
+  test('never acts as the leader at the same time as its successor', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.host.suspend();
@@ -241,7 +241,7 @@ describe('a leader whose machine was suspended', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('loses its lease after several short suspends that together exceed it', async () => {
+  test('loses its lease after several short suspends that add up to more than the lease duration', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.isolate(leader.ip);

@@ -18,7 +18,7 @@ describe('startup warnings:', () => {
     }
   });
 
-  test('EMPTY_STORE advises addPeer only for a registry without automatic readmission', async () => {
+  test('EMPTY_STORE advises calling addPeer() only if the registry is enabled and automatic readmission is off', async () => {
     for (const options of [{}, { registry: true }, { registry: true, readmit: false }]) {
       const cluster = new NodeCluster([A, B, C], { durable: true, stored: null, ...options });
       const messages: string[] = [];

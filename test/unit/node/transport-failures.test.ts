@@ -40,7 +40,7 @@ const IMMEDIATE_FAILURES: readonly Failure[] = [
 ];
 
 describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])('a transport that %s', (_, treatment) => {
-  test('ends leadership as a network partition would, without stopping the node', async () => {
+  test('makes the leader step down, as in a network partition, but does not stop the node', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(2 * H);
@@ -131,7 +131,7 @@ describe('a request', () => {
     expect(signal.reason).toMatchObject({ code: 'TIMEOUT' });
   });
 
-  test('is never aborted once it has been answered', async () => {
+  test('is never aborted after it has been answered', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const first = cluster.sent(leader.ip, 'beat')[0]!;

@@ -76,7 +76,7 @@ test('unknown fields that only loosely resemble a safety option, such as secret 
 });
 
 test.each(Object.entries({ RaftNode, RaftHost }))(
-  'a %s warns about unknown member fields',
+  'a %s warns about unknown fields in an entry of the `members` option',
   async (_, Subject) => {
     const logger = { info() {}, warn: vi.fn(), error() {} };
     await using subject = new Subject({ ip: 'a', members: [{ ip: 'a', priorty: 0 } as never], logger });

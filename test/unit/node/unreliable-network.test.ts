@@ -42,7 +42,7 @@ describe('a reply', () => {
     expect(cluster.leaders).toEqual([leader.ip]);
   });
 
-  test('to a vote request or heartbeat counts for the peer that was asked, whatever id the reply claims', async () => {
+  test('is attributed to the peer that the request was sent to, regardless of the id in the reply', async () => {
     const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
     // Every peer claims the same id, so counting by claimed id would not reach a quorum.
     cluster.network.treat((_from, to) => ({

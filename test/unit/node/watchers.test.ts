@@ -118,7 +118,7 @@ describe('the key pattern', () => {
     [{ prefix: 'raftbeat:m' }, ['raftbeat:members']],
     ['raftbeat:members', ['raftbeat:members']],
   ])(
-    '%j matches the keys %j (reserved keys match only a pattern that names the reserved prefix)',
+    '%j matches exactly the keys %j (a reserved key matches only if the pattern includes the reserved prefix)',
     (pattern, keys) => {
       const { listeners, calls, listener } = setUp();
       listeners.attach(committed(['a', 'ab', 'b', 'raftbeat:members'].map((key) => put(key))));

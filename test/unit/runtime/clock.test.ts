@@ -3,8 +3,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { suspendAwareNow, systemClock } from '../../../src/runtime/clock.js';
 
 /**
- * Returns a function and a list. The function sets the monotonic and wall clocks, and then reads
- * `suspendAwareNow`. The list collects the reported clock jumps.
+ * Returns `readAt` and `jumps`. `readAt` sets the monotonic and wall clocks, and then reads
+ * `suspendAwareNow`. `jumps` collects the reported clock jumps.
  */
 function manualClock() {
   const shown = { now: 1_000, wall: 50_000 };
@@ -25,7 +25,7 @@ describe('suspendAwareNow', () => {
     expect(jumps).toEqual([]);
   });
 
-  test('reports a wall clock jump of more than 2 ms once', () => {
+  test('reports each wall clock jump of more than 2 ms exactly once', () => {
     const { readAt, jumps } = manualClock();
     readAt(1_000, 50_002);
     expect(jumps).toEqual([]);

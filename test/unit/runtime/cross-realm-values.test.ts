@@ -52,7 +52,7 @@ test("a listener's rejected promise from another realm is reported", async () =>
   await expect.poll(() => errors, { timeout: 5_000 }).toEqual([expect.stringContaining('boom')]);
 });
 
-test('runNow rejects a Date from another realm in place of its options', async () => {
+test('runNow() rejects a Date from another realm that is passed as its options argument', async () => {
   const { raft } = await singleNode();
   void schedule(raft, { name: 'report', cron: '0 3 * * *' }, () => {});
   await expect(controlSchedule(raft, 'report').runNow(runInNewContext('new Date(0)'))).rejects.toMatchObject({

@@ -105,11 +105,14 @@ test.each<[others: string, process: string, then: readonly string[], add: (fake:
     [],
     (fake) => signalExit4(fake.on('SIGTERM', () => {})),
   ],
-])('on SIGTERM with %s, the process %s after the nodes stop', async (_, _process, then, add) => {
-  const { fake, signal } = newProcess();
-  add(fake);
-  expect(await signal()).toEqual(['a stopped', 'b stopped', ...then]);
-});
+])(
+  'when a process with %s receives SIGTERM, it %s after its nodes have stopped',
+  async (_, _process, then, add) => {
+    const { fake, signal } = newProcess();
+    add(fake);
+    expect(await signal()).toEqual(['a stopped', 'b stopped', ...then]);
+  },
+);
 
 test('a cleanup handler can exit by re-raising the signal, even after the nodes have stopped', async () => {
   const { fake, signal } = newProcess();
@@ -155,7 +158,7 @@ test('stopOnSignals re-raises the received signal after the node has stopped', a
 test.each([
   ['node', (options: object) => new RaftNode({ ip: 'a', ...options })],
   ['host', (options: object) => new RaftHost({ ip: 'a', ...options })],
-])('a %s handles signals from each start() until the next stop()', async (_, make) => {
+])('a %s listens for exit signals only between start() and stop()', async (_, make) => {
   const listeners = (): number[] => ['SIGTERM', 'SIGINT'].map((name) => process.listenerCount(name));
   const before = listeners();
   const one = make({ stopOnSignals: true });
@@ -201,7 +204,7 @@ test('stopOnSignals is off by default, and requires a process object', async () 
   vi.unstubAllGlobals();
 });
 
-test('rejects stopOnSignals in a worker thread', () => {
+test('stopOnSignals is rejected in a worker thread', () => {
   vi.spyOn(process, 'getBuiltinModule').mockReturnValue({ isMainThread: false });
   const make = (stopOnSignals: boolean) => () => new RaftNode({ ip: 'a', stopOnSignals });
   expect(make(true)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
@@ -223,7 +226,7 @@ test('a failed start leaves no signal listener', async () => {
 });
 
 test.each([[['SIGKILL']], [['SIGSTOP']], [['-SIGTERM']], [['SIGTERM-']], [['']], [7], ['SIGTERM']])(
-  'rejects stopOnSignals: %j',
+  'stopOnSignals must not be %j',
   (stopOnSignals) => {
     expect(() => new RaftNode({ ip: 'a', stopOnSignals: stopOnSignals as never })).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^stopOnSignals: /) }),

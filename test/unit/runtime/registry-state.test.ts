@@ -3,13 +3,16 @@ import type { Base, Batch, DataChanges, StoredData } from '../../../src/core/reg
 import { Datums } from '../../../src/core/registry/datums.js';
 import { copyIncrementally, RegistryState } from '../../../src/runtime/store/registry-state.js';
 
-/** Returns the batch with the sequence number `seq`. The batch writes one key, whose name is that number. */
+/**
+ * Returns a batch with the sequence number `seq`. The batch writes a single key, which is named after that
+ * number.
+ */
 const batch = (seq: number): Batch => ({
   revision: { term: 1, seq },
   ops: [{ key: String(seq), value: '1', timestamp: 1 }],
 });
 
-/** Returns an empty snapshot whose revision is at `seq`. */
+/** Returns an empty snapshot whose revision has the sequence number `seq`. */
 function baseAt(seq: number): Base {
   return { revision: { term: 1, seq }, stampFloor: 0, datums: new Map() };
 }
@@ -33,11 +36,14 @@ test.each<[DataChanges, tail: string]>([
   [{ cutFrom: 4, append: [batch(4)] }, '3,4'],
   [{ base: baseAt(9), append: [batch(10)] }, '10'],
   [{ base: baseAt(9), cutFrom: 10 }, ''],
-])('RegistryState truncates and appends uncommitted batches: %j', (changes, tail) => {
-  const data = filled();
-  data.check(changes);
-  expect(keysIn(data.change(changes as object).copy())[1]).toBe(tail);
-});
+])(
+  'RegistryState applies a change that truncates or appends uncommitted batches (change: %j)',
+  (changes, tail) => {
+    const data = filled();
+    data.check(changes);
+    expect(keysIn(data.change(changes as object).copy())[1]).toBe(tail);
+  },
+);
 
 test.each<DataChanges>([
   { cutFrom: 2 },
@@ -47,16 +53,19 @@ test.each<DataChanges>([
   { append: [batch(5), batch(7)] },
   { cutFrom: 3, append: [batch(4)] },
   { base: baseAt(9), append: [batch(5)] },
-])('RegistryState rejects a change that truncates committed batches or leaves a gap: %j', (changes) => {
-  expect(() => filled().check(changes)).toThrow(expect.objectContaining({ code: 'INTERNAL' }));
-});
+])(
+  'RegistryState rejects a change that truncates committed batches or leaves a gap (change: %j)',
+  (changes) => {
+    expect(() => filled().check(changes)).toThrow(expect.objectContaining({ code: 'INTERNAL' }));
+  },
+);
 
 test.each([
   [1, '1,2', '3,4'],
   [3, '1,2,3', '4'],
   [9, '1,2,3,4', ''],
 ])(
-  'fold(%i) applies the log up to that sequence number to the snapshot, and never moves the snapshot backward',
+  'fold(%i) advances the snapshot through the log up to that sequence number, and never moves it backward',
   (seq, base, tail) => {
     const data = filled();
     data.fold(seq);

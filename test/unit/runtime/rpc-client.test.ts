@@ -32,7 +32,7 @@ test("RpcClient aborts an abandoned request's signal, whether the transport read
   expect([before?.aborted, options[0]?.signal, options[1]?.signal.reason]).toEqual([true, before, error]);
 });
 
-test('RpcClient shares a signal among at most five peers, to avoid MaxListenersExceededWarning', () => {
+test('RpcClient uses one abort signal for the requests to at most five peers, to avoid MaxListenersExceededWarning', () => {
   const { transport, options } = silent();
   const to = Array.from({ length: 12 }, (_, at) => `p${at}:1`);
   new RpcClient(transport, systemClock, 1).begin(to, { type: 'peer' }, ignore, ignore);
@@ -77,7 +77,7 @@ test('RpcClient sets no timer for an infinite deadline', () => {
   expect(timed).toEqual([1_000]);
 });
 
-test('a broadcast settles once per peer, and is counted once per peer', () => {
+test('a broadcast reports and counts exactly one outcome for each peer', () => {
   let onReply = (_from: string, _reply: unknown): void => {};
   let fireTimer = (): void => {};
   const transport: Transport = {
@@ -109,7 +109,7 @@ test('a broadcast settles once per peer, and is counted once per peer', () => {
   expect(traffic.metrics().sent.peer).toMatchObject({ timedOut: 1, failed: 0 });
 });
 
-test('a broadcast is cleaned up once all peers have replied', () => {
+test('a broadcast is cleaned up after all peers have replied', () => {
   const { transport, options } = silent();
   const timers = new Set<() => void>();
   const clock = {

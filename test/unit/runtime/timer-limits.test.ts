@@ -26,7 +26,7 @@ test('a long timer can be cancelled after its first 24.8 days', () => {
 });
 
 test.each(Object.entries({ RaftNode, RaftHost }))(
-  'a %s with every duration at its maximum does not warn early',
+  'a %s emits no premature warning when its timing options are set to their maximum',
   async (_, Subject) => {
     const durations = { leaderTimeoutMs: MAX_MS, randomMs: MAX_MS, staggerMs: MAX_MS, handoverMs: MAX_MS };
     const warn = vi.fn();

@@ -53,7 +53,7 @@ describe('waiters', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'ABORTED', cause: 'enough' });
   });
 
-  test.each(['value', 'error'])('remove their abort listener once settled (%s)', async (what) => {
+  test.each(['value', 'error'])('remove their abort listener after they settle (%s)', async (what) => {
     const waiters = new Waiters<number>();
     const { signal, listening } = counted();
     const waiting = waiters.next(signal);

@@ -6,7 +6,10 @@ import { World } from '../../../support/virtual/time.js';
 
 type Probe = Extract<RaftRequest, { readonly type: 'peer' }>;
 
-/** Returns a detector for the node id `a`. The callback `carry` receives each probe and returns the reply. */
+/**
+ * Returns a detector for the node id `a`. The `carry` callback simulates the network: it receives each probe
+ * and returns the reply.
+ */
 function setUp(carry: (probe: Probe) => unknown) {
   const found: RaftError[] = [];
   const asked: Probe[] = [];

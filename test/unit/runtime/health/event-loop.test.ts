@@ -89,7 +89,7 @@ test('EventLoopMonitor ignores an event loop stall that is too short to end a le
   expect(warnings).toEqual([]);
 });
 
-test('EventLoopMonitor warns once a minute unless the delay doubles, and resets after a minute without delays', () => {
+test('EventLoopMonitor repeats its warning only after a minute or when the delay doubles, and resets after a minute without delays', () => {
   const { monitor, warnings, turns, block } = setUp(1_000);
   for (let time = 0; time < 60; time++) block(1_500);
   expect(warnings).toHaveLength(2);

@@ -59,9 +59,12 @@ describe("a leader's health", () => {
     ['an observer down', [up('b'), up('c'), { ...down('d'), observer: true }], false, 1],
     ['one witness', [up('b'), witness('c')], true, 1],
     ['no other electable node', [witness('b'), witness('c')], true, 0],
-  ])('says how many more node failures the cluster tolerates with %s', (_, peers, ok, failuresTolerated) => {
-    expect(assess({ peers })).toMatchObject({ ok, failuresTolerated });
-  });
+  ])(
+    'says how many more node failures the cluster can tolerate (cluster: %s)',
+    (_, peers, ok, failuresTolerated) => {
+      expect(assess({ peers })).toMatchObject({ ok, failuresTolerated });
+    },
+  );
 
   test('allows a peer one election timeout to reply before listing it as missing', () => {
     const peers = [up('b', { silentMs: null })];
@@ -106,7 +109,7 @@ describe('the health of a node without a leader', () => {
     [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
     [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
     [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
-  ])('names the cause with text that matches %s', (cause, suggestsRecovery, input) => {
+  ])('explains why there is no leader (expected text: %s)', (cause, suggestsRecovery, input) => {
     const health = assess({ ...input, role: 'leaderless' });
     expect(health).toMatchObject({ ok: false, failuresTolerated: 0, text: expect.stringMatching(cause) });
     expect(health.text.includes('raftbeat recover')).toBe(suggestsRecovery);
@@ -166,7 +169,7 @@ describe('the health of a node without a leader', () => {
     [false, 'A new cluster needs every member running'],
     [true, 'A new group must be opened on every host'],
   ])(
-    'names only the absent voters while it waits for the first election (is a RaftHost: %s)',
+    'names only the voters that are not running while the first election is pending (isHost: %s)',
     (isHost, rule) => {
       const awaited = [
         { ip: 'b', isRunning: true },

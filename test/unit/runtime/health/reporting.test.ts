@@ -106,7 +106,7 @@ describe.each([
     },
   );
 
-  test('reports a stopped member with the cause, and leaves no timer behind', async () => {
+  test('reports a stopped member as missing and gives the cause, and the stopped member leaves no timer behind', async () => {
     const { world, a, b } = await elected();
     await b.raft.stop();
     expect([b.health().ok, b.clock.timers]).toEqual([false, 0]);
@@ -123,7 +123,7 @@ describe.each([
     expect(await world.until(() => !a.health().ok, 2 * L)).toBe(false);
   });
 
-  test('does not count a member that rejects every heartbeat', async () => {
+  test('does not count a member as available if it rejects every heartbeat', async () => {
     const { world, network, a } = await elected();
     network.treat((_, to) =>
       to === B ? { does: 'answer', reply: { code: 'BUSY', message: 'full' } } : null,
@@ -132,7 +132,7 @@ describe.each([
     expect(a.health()).toMatchObject({ ok: false, failuresTolerated: 0, missing: [B] });
   });
 
-  test('does not count a member with an empty store until it can vote', async () => {
+  test('does not count a member with an empty store as available until it can vote', async () => {
     const { world, network, add, a, b } = await elected();
     await b.raft.stop();
     await add(B);
@@ -170,7 +170,7 @@ describe.each([
     expect([...b.problems, ...c.problems]).toEqual([]);
   });
 
-  test('warns about a lost quorum at growing intervals, and is healthy again once the quorum returns', async () => {
+  test('warns about a lost quorum at growing intervals, and is healthy again when the quorum returns', async () => {
     const { world, a, b, c } = await elected();
     await Promise.all([b.raft.stop(), c.raft.stop()]);
     await world.advance(24 * L);
@@ -183,7 +183,7 @@ describe.each([
     expect(await world.until(() => a.health().ok, 10 * L)).toBe(true);
   });
 
-  test('explains a lost quorum on a witness, which never campaigns', async () => {
+  test('reports a lost quorum even as a witness, which never campaigns', async () => {
     const { world, network, c } = await elected({
       members: [{ ip: A, priority: 2 }, B, { ip: C, priority: 0 }],
     });
@@ -225,7 +225,7 @@ describe.each([
     ]);
   });
 
-  test('warns once about an unknown peer, with both member lists', async () => {
+  test('warns only once about an unknown peer, and shows the member lists of both nodes', async () => {
     const { world, add } = setUp();
     const a = await add(A, { members: [A] });
     await add(B, { members: [B, { ip: A, observer: true }] });
@@ -241,7 +241,7 @@ describe.each([
     expect(first.codes()).toEqual(['NO_LEADER', 'DUPLICATE_PEER']);
   });
 
-  test('warns about a transport without members, and forwards warnings from the transport', async () => {
+  test('warns if it has a transport but no members, and forwards warnings from the transport', async () => {
     const transport: Transport = {
       start: async (_ip, _receive, _failed, warn) => warn?.({ code: 'NO_AUTHENTICATION', message: '' }),
       request: async () => null,

@@ -14,7 +14,7 @@ test.each([
   ['did not send its member list', {}],
   ['did not send its member list', { members: 'c' }],
   ['lists c, b', { members: ['c', 'b', 'two words', 'two\nlines', 'end '] }],
-])('an unknown peer that is rejected three times is reported once, saying that it %s', (what, request) => {
+])('after three rejected requests, a single warning says that the unknown peer %s', (what, request) => {
   const { warnings, reject } = setUp();
   reject('c', 2, request);
   expect(warnings).toEqual([]);
