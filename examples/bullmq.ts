@@ -22,7 +22,7 @@ worker.on('error', logError);
 
 const raft = fromEnv({ logger: console });
 await raft.start();
-// Graceful shutdown: stop() makes whileLeader resolve, and the worker then finishes its current job.
+// Graceful shutdown: after stop(), whileLeader resolves. The worker then finishes its current job.
 process.once('SIGTERM', () => raft.stop()).once('SIGINT', () => raft.stop());
 
 await raft.whileLeader(async ({ signal, fencingToken }) => {

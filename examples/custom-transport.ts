@@ -46,7 +46,7 @@ interface Message {
   readonly reply?: unknown;
 }
 
-/** Sends a message through the parent. The callback ignores errors after the parent exits. */
+/** Sends a message through the parent. The empty callback ignores the send error if the parent has exited. */
 function post(message: Message): void {
   process.send?.(message, undefined, undefined, () => {});
 }

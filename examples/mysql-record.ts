@@ -4,7 +4,8 @@
  *
  *     const raft = new Replica({ record: new MysqlRecord(process.env.DATABASE_URL, 'billing') });
  *
- * A failover to an asynchronous replica can undo a swap, which can cause split brain for one lease.
+ * A failover to an asynchronous replica can undo a swap, which can cause split brain for the duration of one
+ * lease.
  */
 import { connect, type Socket } from 'node:net';
 import { type Connection, createConnection, type ResultSetHeader, type RowDataPacket } from 'mysql2/promise';
@@ -104,8 +105,8 @@ export class MysqlRecord implements SharedRecord {
     } catch (cause) {
       // Reconnect after an error, because after a failover only a new connection reaches the new primary.
       if (errnoOf(cause) !== DUPLICATE_ENTRY && !signal.aborted) this.close();
-      // A RaftError in the first read fails start(). After any other error, the replica warns and keeps
-      // retrying.
+      // If the first read throws a RaftError, start() rejects. After any other error, the replica warns and
+      // keeps retrying.
       if (!MISCONFIGURED.includes(errnoOf(cause))) throw cause;
       throw new RaftError('STORE_FAILED', (cause as Error).message, { cause });
     } finally {
@@ -114,8 +115,8 @@ export class MysqlRecord implements SharedRecord {
   }
 
   async #connect(): Promise<Connection> {
-    // Create the socket here, so that close() can destroy it. The driver's destroy() waits for the server,
-    // which keeps the process alive.
+    // Create the socket here, so that close() can destroy it. The driver's own destroy() would wait for the
+    // server, and so keep the process alive.
     const { hostname, port } = new URL(this.#url);
     this.#socket = connect({
       host: hostname.replace(/^\[|]$/g, ''),

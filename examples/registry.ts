@@ -1,7 +1,7 @@
 /**
- * The registry under failures. Three services register themselves and keep publishing orders while each is
- * killed and restarted in turn. An observer node prints the registrations, and finally checks that no
- * acknowledged order was lost.
+ * Shows how the registry survives failures. Three services register themselves and keep publishing orders.
+ * Meanwhile, the services are killed and restarted one after another. An observer node prints the
+ * registrations, and finally checks that no acknowledged order was lost.
  *
  *     node --import tsx examples/registry.ts
  */

@@ -49,7 +49,7 @@ groups:
 
       # 26 hours suits daily schedules. For other periods, copy the rule and filter on the `schedule` label.
       - alert: ScheduleNotSucceeding
-        # abs() also catches a time that a wrong clock stored in the future.
+        # abs() also catches a future timestamp, which a node with a wrong clock may have stored.
         expr: abs(time() - max by (schedule) (raftbeat_schedule_last_success_timestamp_seconds{job="billing"})) > 26 * 3600
         annotations:
           summary: 'Schedule {{ $labels.schedule }} has not succeeded for 26 hours'

@@ -25,7 +25,7 @@ services:
     volumes: ['billing-1:/data']
   witness:
     <<: *common
-    # Not npx, which does not pass SIGTERM on to the witness.
+    # Do not use npx, because it does not pass SIGTERM on to the witness.
     command: node node_modules/.bin/raftbeat witness witness:7001 --members billing-0:7001,billing-1:7001,witness:7001 --preset service --data /data
     environment:
       RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?set a secret of at least 16 characters}

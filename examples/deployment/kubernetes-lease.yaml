@@ -1,5 +1,5 @@
 # A Deployment with one leader, and neither volumes nor a database. The pods use inKubernetes('billing'), and
-# inKubernetes('billing-schedules') for schedules. They create both Leases; do not add those to this file.
+# inKubernetes('billing-schedules') for schedules. The pods create both Leases, so do not add the Leases to this file.
 apiVersion: v1
 kind: ServiceAccount
 metadata:

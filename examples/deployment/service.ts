@@ -10,6 +10,6 @@ import { fromEnv } from 'raftbeat/env';
 const raft = fromEnv({ logger: console });
 await raft.start();
 
-// Rejects if the node fails, for example on a full disk. The process then exits with code 1, and its
-// supervisor restarts it.
+// `whileLeader` rejects if the node fails, for example on a full disk. The process then exits with code 1,
+// and its supervisor restarts it.
 await raft.whileLeader(({ fencingToken }) => console.log(`running the job with token ${fencingToken}`));

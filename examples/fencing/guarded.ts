@@ -1,4 +1,4 @@
-/** A stored value that rejects writes from an old leader once a newer leader has written. */
+/** A stored value that rejects writes from an old leader after a newer leader has written. */
 export interface Guarded {
   /** Writes `value` and returns true, or returns false if a higher token has already been used. */
   write(token: number, value: string): Promise<boolean>;

@@ -7,7 +7,7 @@
  */
 import type { Guarded } from './guarded.js';
 
-/** 409: a concurrent conditional write. 412: the precondition failed. */
+/** The statuses of a lost race: 409 for a concurrent conditional write, and 412 for a failed precondition. */
 const CONFLICT_STATUSES: readonly number[] = [409, 412];
 
 interface Version {

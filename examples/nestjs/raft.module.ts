@@ -16,9 +16,9 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
 
 function createNode(options: EnvOptions): RaftNode {
   const logger = new Logger('Raft');
-  // Test suites run in parallel, so each gets a single node with no files and no port. The global `describe`
-  // shows that a test is running. An environment variable would be unsafe: real instances started by a test
-  // would inherit the variable, and each instance would become a leader.
+  // Test suites run in parallel, so each suite gets a single node with no files and no port. Tests are
+  // detected by the global `describe` function. Detecting them by an environment variable would be unsafe:
+  // real instances started by a test would inherit the variable, and each instance would become a leader.
   if ('describe' in globalThis)
     return new RaftNode({
       ip: 'test',

@@ -8,6 +8,6 @@
  * `curl 127.0.0.1:3001/api/leader` shows the leader. Do not set `NEXT_MANUAL_SIG_HANDLE`.
  */
 export async function register(): Promise<void> {
-  // Next.js removes this branch, and with it raftbeat, from the Edge bundle.
+  // Next.js removes this branch from the Edge bundle, so that bundle does not include raftbeat.
   if (process.env.NEXT_RUNTIME === 'nodejs') await (await import('./raft')).startRaft();
 }

@@ -2,8 +2,8 @@ import { leaderOf, type PeerView, type Picture } from './picture.js';
 import type { Verb } from './run.js';
 
 /**
- * The selected node (`a`), link (`a-b`) or message number. If the selection is null, the page shows whichever
- * node is the leader.
+ * The user's selection: a node (such as `a`), a link (such as `a-b`) or a message number. If the selection is
+ * null, the page shows whichever node is the leader.
  */
 export type Selection = { readonly type: 'peer' | 'link' | 'message'; readonly id: string } | null;
 

@@ -133,8 +133,8 @@ export class Cluster {
   }
 
   /**
-   * Returns the node's current promise not to replace its leader. A newer term cancels the promise, because
-   * only a leadership transfer can raise the term before the promise expires.
+   * Returns the node's current promise not to elect another leader, or null. A newer term cancels the
+   * promise: if the term rises before the promise expires, the leader must have transferred its leadership.
    */
   #promiseOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
     const promise = this.sim.checker.groupCheckers[0]?.promises.promiseOf(ip) ?? null;
@@ -151,7 +151,7 @@ export class Cluster {
     const boundMs = Math.max(0, (promise?.until ?? 0) - this.now);
     const isLeader = node?.isLeader() ?? false;
     // After a node has won, keep showing its vote count from the election. A recount would be wrong, because
-    // every follower later reports the leader as its vote, even if it never voted.
+    // every follower later reports that it voted for the leader, even a follower that never voted.
     const hasWon = node?.state === 'LEADER' && before?.term === node.term && before.mode !== 'candidate';
     const hasLed = hasWon && before.mode !== 'elected';
     return {
@@ -179,7 +179,7 @@ export function votesOf(
   return peers.filter((peer) => peer.voteFor === ip && peer.term === term).length;
 }
 
-/** Returns the mode of a node that holds no lease. */
+/** Returns the role to display for a node that holds no lease. */
 export function modeOf({ state }: Pick<RaftNode, 'state'>): Mode {
   if (state === 'LEADER') return 'elected';
   return state === 'CANDIDATE' ? 'candidate' : 'follower';

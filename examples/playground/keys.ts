@@ -18,13 +18,14 @@ export function listenForKeys(table: KeyTable): void {
     event.preventDefault();
     action();
   });
-  // Blur a clicked button, or Space would press it again instead of toggling playback.
+  // Remove the focus from a clicked button. Otherwise the Space key would press the button again instead of
+  // toggling playback.
   document.addEventListener('click', ({ target, detail }) => {
     if (detail > 0 && target instanceof Element) target.closest('button')?.blur();
   });
 }
 
-/** Returns whether the field itself uses this key. */
+/** Whether the input field needs this key, so that the key must not act as a shortcut. */
 function uses({ type }: HTMLInputElement | HTMLSelectElement, key: string): boolean {
   if (type === 'range') return /^(Arrow|Home|End|Page)/.test(key);
   return type !== 'select-one' || !/^([a-z]|Escape)$/i.test(key);

@@ -2,7 +2,7 @@ import type { LinkWeather } from '../../src/testing/sim/faults.js';
 import type { SimNetwork } from '../../src/testing/sim/network.js';
 import type { LinkFault } from './picture.js';
 
-/** The fault that each verb injects or clears. */
+/** Maps an action name to the network fault that the action injects. */
 const BEGINS: Readonly<Record<string, LinkFault>> = { cut: 'cut', slow: 'slow', lossy: 'lossy' };
 const ENDS: Readonly<Record<string, LinkFault>> = { join: 'cut', fast: 'slow', clean: 'lossy' };
 

@@ -2,7 +2,7 @@ import { set, svg } from './dom.js';
 import { PEER_R, type Point } from './peer-mark.js';
 import type { LinkFault, Picture } from './picture.js';
 
-/** The distance between the two directions of a link. */
+/** The distance between the two lines of a link, one for each direction. */
 const APART = 3;
 
 const FAULTS: readonly LinkFault[] = ['cut', 'lossy', 'slow'];

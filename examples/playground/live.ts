@@ -53,8 +53,8 @@ export class Live implements Show {
   }
 
   /**
-   * Seeks to `at`, in ms. The previous picture is kept until the replay ends, so that shortcuts act on what
-   * the user sees.
+   * Seeks to `at`, in ms. Seeking backward replays the run in a new cluster. The old cluster stays in use
+   * until the replay ends, so that keyboard shortcuts act on what the user sees.
    */
   async goTo(at: number): Promise<void> {
     const end = toTenths(Math.max(0, at));
@@ -72,7 +72,7 @@ export class Live implements Show {
     this.#furthest = Math.max(this.#furthest, end);
   }
 
-  /** Applies an action now, and discards any recorded later actions. */
+  /** Applies an action now, and discards any actions that were recorded for a later time. */
   async act(verb: Verb, target: string): Promise<void> {
     this.#run = { ...this.#run, actions: [...this.run.actions, { at: this.now, verb, target }] };
     this.#furthest = this.now;

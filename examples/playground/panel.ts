@@ -54,8 +54,8 @@ export class Panel {
   }
 
   /**
-   * Lists the node's links and, while playback is paused, the in-flight messages, for keyboard
-   * access.
+   * Lists the node's links, so that they can be selected with the keyboard. While playback is paused, also
+   * lists the in-flight messages.
    */
   #drawOthers(peer: PeerView | null, picture: Picture, canAct: boolean, isPlaying: boolean): void {
     const links = canAct && peer !== null ? linksOf(peer.ip, picture) : [];

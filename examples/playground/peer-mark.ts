@@ -13,7 +13,10 @@ const ARC_R = 40;
 /** The radius of a node's click target. */
 const HIT_R = 48;
 
-/** Draws a node, with an arc for the time left on its lease or on its promise to the leader. */
+/**
+ * Draws a node, with an arc that shows the time left on its lease, or on its promise not to elect another
+ * leader.
+ */
 export class PeerMark {
   readonly element: SVGGElement;
   readonly #arc = svg('circle', { class: 'arc', r: ARC_R, pathLength: 100, transform: 'rotate(-90)' });

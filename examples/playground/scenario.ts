@@ -14,7 +14,8 @@ const LINE_MS = 1_000;
 export interface Outcome {
   readonly happened: readonly string[];
   /**
-   * Whether the output so far matches the expected block. Null if no such block follows this line.
+   * Whether the output so far matches the expected output in the scenario file. Null if no expected output
+   * follows this line.
    */
   readonly isAsExpected: boolean | null;
   readonly error: string | null;
@@ -80,7 +81,7 @@ export class ScenarioShow implements Show {
     return this.goTo(0);
   }
 
-  /** Replays the first `commands` commands. */
+  /** Restarts the scenario and replays the given number of commands. */
   async goTo(commands: number): Promise<void> {
     this.#scenario = new Scenario();
     this.#outcomes = [];
@@ -131,8 +132,8 @@ function viewOf(ip: string, process: Process | undefined): PeerView {
 }
 
 /**
- * Converts a scenario's message for drawing. A message that the scenario holds back is drawn halfway along
- * its link.
+ * Converts a scenario's message to the form that is used for drawing. A message that the scenario holds back
+ * is drawn halfway along its link.
  */
 function messageOf(
   { at, from, to, kind, isAnswer, text }: Mail,

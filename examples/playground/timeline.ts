@@ -11,7 +11,7 @@ const WINDOW_MS = 1_800;
 /** The position of the current time, as a fraction of the window's width. */
 const NOW_SHARE = 0.96;
 
-/** Draws the latest events: a row for each peer, and the messages between them. */
+/** Draws a timeline of the latest events, with a row for each node and the messages between the nodes. */
 export class Timeline {
   readonly #canvas: HTMLCanvasElement;
   readonly #palette: Palette;

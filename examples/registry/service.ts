@@ -26,7 +26,7 @@ const raft = new RaftNode({
 let writes = true;
 
 function send(message: Message): void {
-  // The callback ignores errors after the parent exits.
+  // The empty callback ignores the send error if the parent has exited.
   process.send?.(message, undefined, undefined, () => {});
 }
 

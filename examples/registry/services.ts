@@ -85,7 +85,7 @@ export class Service {
   }
 }
 
-/** The services, the directory of their stores, and the acknowledged orders. */
+/** Manages the service processes and the directory of their stores, and tracks the acknowledged orders. */
 export class Services {
   readonly all: readonly Service[];
   /** The keys of all orders whose write was acknowledged. */

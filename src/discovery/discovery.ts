@@ -40,7 +40,8 @@ export interface DiscoveryEvents {
   /** A lookup failed. The previous result remains in use. */
   error: (error: RaftError) => void;
   /**
-   * `DISCOVERY_STALLED`: all peers have disappeared, or a lookup or `members()` has been pending for 30 s.
+   * Emitted with the code `DISCOVERY_STALLED` if all peers have disappeared, or if a lookup or a `members()`
+   * call has been pending for 30 s.
    */
   warning: (warning: RaftWarning) => void;
 }
@@ -56,7 +57,7 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   readonly #stderr = new StderrFallback('discovery');
   readonly #unwatch: () => void;
   #peers: readonly FoundPeer[] = [];
-  /** Cancels the next lookup; null while one is running. */
+  /** The function that cancels the timer for the next lookup, or null while a lookup is running. */
   #cancelTimer: (() => void) | null = null;
   #changedDuringLookup = false;
   #wasEmpty = true;
@@ -87,8 +88,8 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   readonly address = (ip: string): string => findMember(this.#peers, ip)?.address ?? '';
 
   /**
-   * Resolves with the node ids once a lookup finds exactly `count` peers. Use it for the `members` option of
-   * a new cluster, where every node must start with the same list.
+   * Resolves with the node ids as soon as a lookup finds exactly `count` peers. Use it for the `members`
+   * option of a new cluster, where every node must start with the same list.
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, `NOT_RUNNING` if the discovery is closed
    */
@@ -187,8 +188,8 @@ export class Discovery extends Emitter<DiscoveryEvents> {
   }
 
   /**
-   * Emits an event. An error or warning that has no listener is printed to stderr. This includes the error
-   * that reports a failed `found` listener.
+   * Emits an event. An error or warning that has no listener is printed to stderr. This also applies to the
+   * error that is emitted when a `found` listener fails.
    */
   override emit<Name extends keyof DiscoveryEvents>(
     name: Name,

@@ -17,11 +17,15 @@ export interface FoundPeer {
   readonly observer?: boolean;
 }
 
-/** Looks up all current peers. A plain string serves as both node id and address. */
+/**
+ * Looks up all current peers. If a peer is returned as a plain string, the string is both its node id and its
+ * address.
+ */
 export interface Find {
   (): Promise<readonly (string | FoundPeer)[]>;
   /**
-   * Subscribes to changes; calling `changed` triggers an early lookup. Returns an unsubscribe function.
+   * Subscribes to changes in the list of peers. Call `changed` to trigger an early lookup. Returns an
+   * unsubscribe function.
    * @default none
    */
   readonly watch?: (changed: () => void) => () => void;
@@ -53,8 +57,8 @@ function newResolver(): DnsResolver {
 }
 
 /**
- * Finds one peer per `A` or `AAAA` record of `name`. The address and `port` also form the node id, so use
- * this only where addresses are stable. For Kubernetes pods, use {@link bySrv}.
+ * Finds one peer per `A` or `AAAA` record of `name`. A peer's node id is its IP address plus `port`, so use
+ * this function only where addresses are stable. For Kubernetes pods, use {@link bySrv}.
  *
  * @throws RaftError `BAD_OPTION` unless `port` is an integer from 1 to 65535
  */
@@ -62,9 +66,9 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
   const isPort = Number.isInteger(port) && port > 0 && port < 65_536;
   checkOption('port', isPort, 'an integer from 1 to 65535', port);
   /**
-   * For each query type (`A`, then `AAAA`), whether a query of that type has ever been answered. Some DNS
-   * servers always ignore one of the two types. A failed query is therefore tolerated if its type has never
-   * been answered.
+   * Tracks whether the DNS server has ever answered an `A` query (index 0) and an `AAAA` query (index 1).
+   * Some DNS servers always ignore one of the two types. A failed query is therefore tolerated if its type
+   * has never been answered.
    */
   const wasEverAnswered = [false, false];
   return () =>
@@ -149,7 +153,10 @@ function lineAfter(before: string): number {
   return before.split('\n').length;
 }
 
-/** These codes mean that the name has no records. Any other error is inconclusive. */
+/**
+ * The DNS error codes that mean that a name has no records. After any other error, it is unknown whether the
+ * name has records.
+ */
 const NO_RECORDS: readonly unknown[] = ['ENOTFOUND', 'ENODATA'];
 
 function isNoRecords(error: unknown): boolean {

@@ -13,8 +13,8 @@ const debug = createDebug('raftbeat:discovery');
 /** Options for {@link follow}. */
 export interface FollowOptions extends WaitOptions {
   /**
-   * Removes a member once lookups have not returned it for this many ms; must be positive. A restarting node
-   * may disappear from lookups too, so choose a value well above your longest restart.
+   * How long a member must be missing from lookups before it is removed, in ms. Must be positive. A
+   * restarting node may disappear from lookups too, so choose a value well above your longest restart.
    *
    * @default members are never removed
    */
@@ -23,7 +23,7 @@ export interface FollowOptions extends WaitOptions {
 
 /**
  * Keeps the membership in sync with `discovery` until the node stops or `signal` is aborted. Requires the
- * registry. The leader adds new peers, promotes them once they have caught up, and removes members according
+ * registry. The leader adds new peers, promotes them after they have caught up, and removes members according
  * to `removeAfterMs`. It makes one change at a time. Start new nodes with `members: []`.
  *
  * A failed change is retried after each lookup. If it still fails after 30 s, the node emits a
@@ -82,8 +82,8 @@ function pendingChanges(
 }
 
 /**
- * Promotes an observer. If the observer has lost its store since it was added, it is removed and added again,
- * and promoted later.
+ * Promotes an observer to a voter. If the observer has lost its store since it was added, this function
+ * instead removes the observer and adds it again. A later call then promotes it.
  */
 async function promote(raft: RaftNode, ip: string): Promise<void> {
   try {

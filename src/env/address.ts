@@ -11,7 +11,12 @@ export function withoutScheme(address: string): string {
   return address.replace(/^http:\/\/(.*?)\/?$/i, '$1');
 }
 
-/** @throws RaftError `BAD_OPTION` naming `name` */
+/**
+ * Parses a `host:port` address.
+ *
+ * @param name the variable or option to name in an error
+ * @throws RaftError `BAD_OPTION`
+ */
 export function toEndpoint(name: string, address: string): Endpoint {
   // Reject `$` and `=`. An unexpanded $VARIABLE or etcd's name=host:port syntax would otherwise pass as a
   // host that never resolves.
@@ -80,9 +85,9 @@ function hostOf(member: string): string {
 }
 
 /**
- * Returns the endpoint to listen on. `bind` is the value of `RAFTBEAT_BIND`: a host, a port or both. If the
- * node's address has a host name other than a loopback name, the node listens on all interfaces by default,
- * because the name may not resolve yet, or may resolve to a loopback address.
+ * Returns the endpoint to listen on. `bind` is the value of `RAFTBEAT_BIND`: a host, a port or both. By
+ * default, a node whose address has a non-loopback host name listens on all interfaces. The reason is that
+ * the name may not resolve yet, or may resolve to a loopback address.
  */
 export function resolveBind(own: Endpoint, bind: string | undefined): Endpoint {
   const host = isIP(own.host) !== 0 || isLoopback(own.host) ? own.host : '::';

@@ -1,4 +1,5 @@
-// `node --env-file` makes a file's byte order mark part of the first variable's name.
+// If an env file starts with a byte order mark, `node --env-file` includes the mark in the name of the first
+// variable.
 import type { Environment } from './parse.js';
 
 /**

@@ -7,7 +7,7 @@ import type { Settings } from './settings.js';
 
 const POLL_MS = 100;
 
-/** How a pm2 worker waits while another process holds the store or the port. */
+/** The settings with which a pm2 worker waits for another process to release the store or the port. */
 interface Wait {
   readonly ms: number;
   /** The worker's `NODE_APP_INSTANCE`. */

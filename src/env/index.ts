@@ -11,7 +11,7 @@ export type { EnvOptions } from './options.js';
 
 /**
  * How long a new pm2 worker waits for the old worker to release the port and the store. `pm2 reload` starts
- * the new worker first, and stops the old worker once pm2's `listen_timeout` has passed.
+ * the new worker first, and stops the old worker after pm2's `listen_timeout` has passed.
  */
 const PM2_RELOAD_MS = 60_000;
 
@@ -19,8 +19,8 @@ const PM2_RELOAD_MS = 60_000;
  * Creates a node from environment variables. It uses HTTP, a file store, `preset: 'service'` and
  * `stopOnSignals`.
  *
- * - `RAFTBEAT_MEMBERS`: every node's `host:port`. If unset, the node runs alone; with `NODE_ENV=production`
- *   that is an error.
+ * - `RAFTBEAT_MEMBERS`: every node's `host:port`. If it is unset, the node runs alone. With
+ *   `NODE_ENV=production`, leaving it unset is an error.
  * - `RAFTBEAT_ADDRESS`: this node's entry in that list. By default it is found by host name, IP address and
  *   `NODE_APP_INSTANCE`.
  * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): required beyond loopback.
@@ -46,8 +46,8 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
     return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, wait);
   } catch (error) {
     if (!(error instanceof RaftError) || ignored.length === 0) throw error;
-    // An ignored variable is the likely cause of this error. There is no node that could emit the warnings
-    // about ignored variables, so add them to the error message.
+    // Add the warnings about ignored variables to the error message. An ignored variable is the likely cause
+    // of the error, and no node exists that could emit the warnings.
     const notes = ignored.map(({ message }) => message).join('; ');
     throw new RaftError(error.code, `${error.message}. Note: ${notes}`, { cause: error.cause });
   }

@@ -1,6 +1,6 @@
 // Detects common mistakes in env files, such as leftover quotes and unexpanded variables. The values are
-// still used as written: correcting a secret would split a cluster during its upgrade, and correcting a path
-// would orphan the store.
+// still used as written. If raftbeat corrected a secret, upgraded nodes would disagree with older nodes about
+// the secret. If it corrected a path, the existing store would be orphaned.
 import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 
@@ -34,7 +34,11 @@ export function secretMistake(secret: string): string | undefined {
   return findMistake(SECRET_MISTAKES, secret);
 }
 
-/** @param name the variable or flag that `secrets` came from */
+/**
+ * Returns a warning for each secret that looks like a mistake.
+ *
+ * @param name the variable or flag that `secrets` came from
+ */
 export function secretWarnings(name: string, secrets: readonly string[]): readonly RaftWarning[] {
   return secrets.flatMap((secret, at) => {
     const cause = secretMistake(secret);

@@ -7,8 +7,9 @@ import type { HttpTransportOptions } from '../transports/http/options.js';
 export interface EnvOptions extends WithAnyLogger<Partial<RaftNodeOptions>> {
   /**
    * Options for the HTTP transport that `fromEnv` creates, such as `address`, `server` and `tls`. Omit
-   * `secret`: it overrides the environment, so a rotation through `RAFTBEAT_SECRETS` would have no effect.
-   * With `address`, `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of addresses.
+   * `secret`: it overrides the environment, so a rotation through `RAFTBEAT_SECRETS` would have no effect. If
+   * you set `address`, the variables `RAFTBEAT_MEMBERS` and `RAFTBEAT_ADDRESS` hold node ids instead of
+   * addresses.
    *
    * @default none
    */

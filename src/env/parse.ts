@@ -17,8 +17,8 @@ export function unquote(text: string): string {
 }
 
 /**
- * Parses members separated by commas, semicolons or whitespace, or a JSON array, whose entries may be
- * `Member` objects.
+ * Parses a list of members. The members can be separated by commas, semicolons or whitespace. The list can
+ * also be a JSON array, whose entries may be `Member` objects.
  *
  * @param name the variable or flag to name in an error
  * @throws RaftError `BAD_OPTION`
@@ -68,9 +68,9 @@ export function parseDuration(name: string, text: string, minMs: number): number
 export const SECRET_VARIABLES = ['RAFTBEAT_SECRETS', 'RAFTBEAT_SECRET', 'RAFTBEAT_SECRET_FILE'] as const;
 
 /**
- * Reads the cluster's secrets from the first of `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and
- * `RAFTBEAT_SECRET_FILE` that is not empty. Secrets are verbatim, except for a trailing newline. Returns
- * undefined if there is none.
+ * Reads the cluster's secrets from the first non-empty variable, in this order: `RAFTBEAT_SECRETS` (a JSON
+ * array), `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE`. Secrets are used verbatim, except that a trailing
+ * newline is stripped. Returns undefined if there is no secret.
  *
  * @throws RaftError `BAD_OPTION` naming the variable, never its value
  */
@@ -91,7 +91,12 @@ export function secretVariables(env: Environment): readonly string[] {
   return SECRET_VARIABLES.filter((name) => /[^\r\n]/.test(env[name] ?? ''));
 }
 
-/** Reads one secret from a file. @throws RaftError `BAD_OPTION` naming `name` */
+/**
+ * Reads one secret from a file.
+ *
+ * @param name the variable or flag to name in an error
+ * @throws RaftError `BAD_OPTION`
+ */
 export function readSecretFile(name: string, path: string): string {
   let text: string;
   try {
@@ -111,8 +116,8 @@ function checkSecret(name: string, value: unknown): string {
 }
 
 /**
- * Returns undefined for invalid JSON. The parser's own error is dropped because it quotes the input, which
- * may be a secret.
+ * Parses JSON, and returns undefined if it is invalid. The parser's own error is dropped because it quotes
+ * the input, which may be a secret.
  */
 function parseJson(text: string): unknown {
   try {

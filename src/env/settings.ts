@@ -101,8 +101,8 @@ function readDataDirectory(env: Environment): string {
 }
 
 /**
- * The file is named after the node, so that pm2 workers can share a directory. Changing the name would orphan
- * existing stores.
+ * Creates the file store. The file is named after the node, so that pm2 workers can share a directory.
+ * Changing the naming scheme would orphan existing stores.
  */
 function newStore(directory: string, ip: string): FileStore {
   return new FileStore(join(directory, `raft-${nodeIdKey(ip).replace(/[^\p{L}\d.-]/gu, '_')}`));

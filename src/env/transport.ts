@@ -10,7 +10,12 @@ import type { EnvOptions } from './options.js';
 import { type Environment, readSecrets, secretVariables } from './parse.js';
 import { ignored, readVariable } from './variables.js';
 
-/** @param members all node ids. @throws RaftError `BAD_OPTION` */
+/**
+ * Creates the transport, and returns it together with any configuration warnings.
+ *
+ * @param members all node ids
+ * @throws RaftError `BAD_OPTION`
+ */
 export function newTransport(
   env: Environment,
   given: EnvOptions,
@@ -49,7 +54,7 @@ export function newTransport(
 }
 
 /**
- * Throws if the node may be reachable beyond loopback without a secret or mutual TLS.
+ * Throws if the node has neither a secret nor mutual TLS, but may be reachable beyond loopback.
  *
  * @param endpoints the members' addresses, or null if `http.address` resolves them
  */

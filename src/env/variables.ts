@@ -32,7 +32,8 @@ export function readVariable(
 }
 
 /**
- * Returns a warning for each unknown `RAFTBEAT_` variable, and for a variable that a byte order mark hides.
+ * Returns a warning for each unknown `RAFTBEAT_` variable, and for a variable that is ignored because its
+ * name starts with a byte order mark.
  */
 export function ignoredVariables(env: Environment): readonly RaftWarning[] {
   const unknown = Object.keys(env).filter(

@@ -205,13 +205,14 @@ function sampleOf<Metrics>(
   return value === null ? [] : [{ labels, value: Number(value) / (name.endsWith('Ms') ? 1_000 : 1) }];
 }
 
-/** Reads a field that may exist only on nodes or only on hosts. */
+/** Returns a reader for one metrics field. Some fields exist only on nodes, and others only on hosts. */
 function field(name: ScalarField<RaftMetrics> | ScalarField<HostMetrics>): Read {
   return (metrics) => sampleOf(metrics as RaftMetrics & HostMetrics, name);
 }
 
 /**
- * A per-follower metric. Only the leader reports it, because only the leader contacts every peer.
+ * Returns a reader for a per-follower metric. Only the leader reports such a metric, because only the leader
+ * contacts every peer.
  */
 function ofFollowers(name: ScalarField<LinkMetrics>): Read {
   return (metrics) => {
@@ -269,8 +270,8 @@ function byName<Name extends string>(
 }
 
 /**
- * Counts requests by type and outcome. The `none` parameter holds the zero counts that are reported for a
- * common request type until the first request of that type.
+ * Counts requests by type and outcome. The common request types are reported even before their first request,
+ * with the zero counts in `none`.
  */
 function ofRequests(kind: 'sent' | 'received', none: Readonly<Record<string, 0>>): Read {
   return (metrics) => {

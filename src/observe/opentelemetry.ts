@@ -49,7 +49,7 @@ interface Point {
 function register(watched: Watched | readonly Watched[], meter: Meter): () => void {
   const observables = new Map(INSTRUMENTS.map((instrument) => [instrument, create(instrument, meter)]));
   // With cumulative temporality, the SDK repeats the last value of a series forever. A gauge that no longer
-  // applies is therefore set to its `absentValue` once.
+  // applies is therefore set to its `absentValue`, a single time.
   let resets = new Map<string, Point>();
   let isEnded = false;
   const remove = (): void => meter.removeBatchObservableCallback(observe, [...observables.values()]);

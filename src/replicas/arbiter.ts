@@ -47,8 +47,8 @@ export class Arbiter {
   #forwarded: LeaseEntry | null = null;
   #heartbeatTerm = -1;
   /**
-   * The term in which the node tried to acquire the lease, while no job has started in that term. It is reset
-   * to null once the arbiter acknowledges the node's first heartbeat of the term.
+   * The term in which the node tried to acquire the lease, as long as no job has started in that term. The
+   * field is reset to null when the arbiter acknowledges the node's first heartbeat of the term.
    */
   #unusedTerm: number | null = null;
   #isStopped = false;
@@ -68,8 +68,8 @@ export class Arbiter {
   }
 
   /**
-   * Rejects if the record is misconfigured. An outage only causes a warning, so that the service can still
-   * start.
+   * Starts the arbiter. Rejects if the record is misconfigured. A database outage only causes a warning, so
+   * that the service can still start.
    */
   async start(): Promise<void> {
     await this.lease.refresh().catch((error: unknown) => {
@@ -84,8 +84,8 @@ export class Arbiter {
     if (request.type !== 'vote' && request.type !== 'beat' && request.type !== 'transfer') return reply;
     const { ip, term } = request.peer;
     if (request.type === 'vote') {
-      // Denying every pre-vote keeps the node's own timer from starting an election. Only the arbiter knows
-      // when the entry expires.
+      // Deny every pre-vote, so that the node's own timer cannot start an election. The arbiter starts the
+      // elections, because only the arbiter knows when the lease expires.
       if (request.preVote === true) return { ...reply, granted: false, round: request.round };
       const granted = await this.#enqueue('acquire', term, signal);
       return { ...reply, term, granted, voteFor: granted ? ip : null };
@@ -142,7 +142,8 @@ export class Arbiter {
       // Poll faster if a candidate wrote the current entry. The candidate renews the entry as soon as it
       // learns that it has won.
       const intervalMs = timing.heartbeatMs / (entry?.candidate === true && expiresAt > calledAt ? 5 : 1);
-      // The lease holder does not poll, because its renewals already detect any change to the record.
+      // A replica does not poll while it holds the lease, because its renewals already detect any change to
+      // the record.
       const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : intervalMs;
       const pollAt = Math.min(calledAt + pollMs, expiresAt > calledAt ? expiresAt : Infinity);
       const write = this.#waiting;
@@ -216,8 +217,8 @@ export class Arbiter {
   }
 
   /**
-   * Makes the node a follower by sending it a heartbeat. The heartbeat needs a term that the node accepts.
-   * The node rejects a term lower than its own, and also a term in which it was the leader.
+   * Makes the node a follower by sending it a heartbeat. For the node to accept the heartbeat, the term must
+   * be at least the node's own term, and must not be a term in which the node was the leader.
    */
   #sendHeartbeat(minTerm = 0): PeerSnapshot {
     const nodeTerm = this.#options.node().term;
@@ -228,7 +229,10 @@ export class Arbiter {
     return peer;
   }
 
-  /** Warns once per outage. While the outage lasts, the `NO_LEADER` warning reports the latest reason. */
+  /**
+   * Records a failed call, and emits only one warning per outage. While the outage lasts, the `NO_LEADER`
+   * warning reports the latest reason.
+   */
   #onFailure(error: unknown, isWrite: boolean): void {
     const isNew = this.#failure === null && !this.#isStopped;
     this.#failure = { reason: reasonOf(error), isWrite };

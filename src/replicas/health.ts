@@ -2,8 +2,8 @@ import { describeDelay, describeJobFaults, stoppedHealth } from '../runtime/heal
 import type { Health, RaftMetrics } from '../wire/metrics-reply.js';
 
 /**
- * Restates the node's health in terms of the record. `problem` says why the record cannot be used, and is
- * null while the record works.
+ * Converts the inner node's health to the replica's health, which describes the shared record instead of a
+ * quorum. `problem` says why the record cannot be used, and is null while the record works.
  */
 export function replicaHealth(
   { ip, isRunning, leader, health }: RaftMetrics,

@@ -11,8 +11,8 @@ const KIND = 'raftbeat-lease';
 /** The content of a record that replicas use for their election. */
 export interface LeaseEntry {
   /**
-   * A replica writes `vacant` when it finds the record missing. Replicas must wait for a `vacant` entry to
-   * expire, because an unknown replica may still hold the lease.
+   * The state of the lease. A replica writes `vacant` if the record does not exist. All replicas must then
+   * wait for the `vacant` entry to expire, because an unknown replica may still hold the lease.
    */
   readonly state: 'held' | 'released' | 'vacant';
   /** A random id that the writing replica generated when it started. */
@@ -24,8 +24,8 @@ export interface LeaseEntry {
   /** How long the entry must stay unchanged before another replica may replace it. */
   readonly timeoutMs: number;
   /**
-   * Set on the write that acquires the lease. The writer becomes the leader only after it has renewed the
-   * entry.
+   * True in the entry that a replica writes to acquire the lease. That replica becomes the leader only after
+   * it has renewed the entry.
    */
   readonly candidate?: true;
   /**
@@ -40,8 +40,9 @@ export function encodeEntry(entry: LeaseEntry): string {
 }
 
 /**
- * @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`. A replica never overwrites a value
- *   that it cannot decode
+ * Decodes the record's value. A replica never overwrites a value that it cannot decode.
+ *
+ * @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`
  */
 export function decodeEntry(value: string): LeaseEntry {
   const { kind, format, ...entry } = parse(value);

@@ -30,7 +30,7 @@ interface ServerError {
 }
 
 // The following options override the settings of the client and the collection.
-/** A failover can undo a write that has not reached a majority of the replica set. */
+/** Makes writes wait for a majority of the replica set, because a failover can undo any other write. */
 const MAJORITY_WRITE = { writeConcern: { w: 'majority' } };
 const PRIMARY_READ = { readPreference: 'primary', readConcern: { level: 'majority' } };
 /** Compares values byte by byte. A collection's own collation may treat different values as equal. */
@@ -62,7 +62,7 @@ const NOT_A_COLLECTION =
  */
 export function inMongo(collection: MongoCollection, name: string): SharedRecord {
   // The `typeof` check rejects a Mongoose model, which has the same methods but is a function. The error
-  // omits the value, which may contain the password.
+  // message omits the rejected argument, which may contain the password.
   if (typeof collection !== 'object' || !hasMethods(collection, 'findOne', 'insertOne', 'updateOne'))
     throw new RaftError('BAD_OPTION', NOT_A_COLLECTION);
   checkOption('name', typeof name === 'string' && name !== '', 'a non-empty string', name);

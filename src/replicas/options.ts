@@ -12,7 +12,7 @@ export interface ReplicaOptions
   > {
   /**
    * The record that decides the election, such as `inPostgres(pool, 'billing')`. All replicas must use the
-   * same one.
+   * same record.
    */
   readonly record: SharedRecord;
   /**
@@ -22,8 +22,8 @@ export interface ReplicaOptions
    */
   readonly label?: string | undefined;
   /**
-   * The election timeout, in ms: how long other replicas wait after this replica's last renewal before they
-   * take over. At least 10.
+   * The election timeout, in ms; at least 10. Other replicas wait this long after this replica's last renewal
+   * before they take over.
    * @default 5000
    */
   readonly leaderTimeoutMs?: number;

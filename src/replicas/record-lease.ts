@@ -121,8 +121,9 @@ export class RecordLease {
   }
 
   /**
-   * Writes `change` if `isAllowed` returns true. Tries twice, because the first compare-and-swap fails if an
-   * earlier write by this replica took effect but its reply was lost.
+   * Writes `change` if `isAllowed` returns true. Makes up to two attempts, because the reply to an earlier
+   * write may have been lost. If that write took effect, the local view is stale and the first
+   * compare-and-swap fails.
    */
   async #writeIf(isAllowed: () => boolean, change: Change): Promise<boolean> {
     const timeoutMs = this.#options.timing.leaderTimeoutMs;
@@ -193,8 +194,8 @@ export class RecordLease {
   }
 
   /**
-   * Warns if the record was deleted or its term decreased. Losing a candidate's write causes no warning,
-   * because no job has run in the candidate's term.
+   * Warns if the record was deleted or its term decreased. There is no warning if only a candidate's write
+   * was lost, because no job has run in the candidate's term.
    */
   #warnIfRolledBack({ state, term, candidate }: LeaseEntry): void {
     const ledTerm = this.#ledTerm;
@@ -211,8 +212,8 @@ export class RecordLease {
   }
 
   /**
-   * Runs one call to the record, with a time limit of half the election timeout. This limit leaves a leader
-   * time to reconnect and renew before its lease ends.
+   * Runs one call to the record, with a time limit of half the election timeout. After a timeout, the leader
+   * then still has time to reconnect and renew its lease.
    */
   async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
     const { clock, timing, record } = this.#options;

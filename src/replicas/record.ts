@@ -27,9 +27,10 @@ export interface SharedRecord {
    */
   swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean>;
   /**
-   * Returns the same record on a connection that the application's queries cannot delay. A `Replica` calls
-   * this method at each `start()`, makes one call at a time to the returned record, and closes that record at
-   * `stop()`. Omit this method if the record does not share a connection pool.
+   * Returns a copy of this record that has its own connection, so that the application's queries cannot delay
+   * its calls. A `Replica` calls this method at each `start()`, makes one call at a time to the returned
+   * record, and closes that record at `stop()`. Omit this method if the record does not share a connection
+   * pool.
    *
    * @param warn a callback that makes the replica emit a warning
    */

@@ -118,7 +118,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     return this.#node.state;
   }
 
-  /** The term last seen in the record, or 0 while the replica is stopped. */
+  /** The term that was last seen in the record, or 0 while the replica is stopped. */
   get term(): number {
     return this.#arbiter?.lease.entry?.term ?? 0;
   }
@@ -132,8 +132,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * The term while this replica is the leader, otherwise null. Tokens are at least the Unix time in ms: store
-   * them as `bigint`.
+   * The term while this replica is the leader, otherwise null. Tokens are large numbers, at least the Unix
+   * time in ms, so store them as `bigint`.
    */
   get fencingToken(): number | null {
     return this.#node.fencingToken;
@@ -148,8 +148,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * Reads the record and joins the election. Idempotent. If the database is unreachable, it resolves with a
-   * `RECORD_UNAVAILABLE` warning, and the replica keeps retrying.
+   * Reads the record and joins the election. Idempotent. If the database is unreachable, the call still
+   * resolves; the replica emits a `RECORD_UNAVAILABLE` warning and keeps retrying.
    *
    * @throws RaftError `STORE_FAILED` for wrong credentials or missing privileges; `STORE_MISMATCH`,
    *   `STORE_TOO_NEW` or `STORE_CORRUPT` if the record contains something other than a supported lease
@@ -172,8 +172,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
-    // Wait on the inner node first, because the node's `waitForLeader` survives a restart. That call can
-    // resolve before any replica is the leader, so check again afterwards.
+    // Wait on the inner node first, because the node's `waitForLeader` keeps waiting across a restart. That
+    // call can resolve before any replica is the leader, so check again afterwards.
     if (this.leader === null) await this.#node.waitForLeader(options);
     if (this.#arbiter === null) throw notRunning('node');
     return this.leader ?? this.#leaderWaiters.next(options.signal);

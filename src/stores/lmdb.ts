@@ -29,9 +29,11 @@ const FORMAT = 1;
 const HEAD = 'store';
 /** Loading yields to the event loop after this many datums. */
 const YIELD_EVERY_DATUMS = 1_000;
-/** How long to wait for the reason of a failed commit. For some error numbers, lmdb never reports one. */
+/**
+ * How long to wait for the reason of a failed commit. For some error numbers, lmdb never reports a reason.
+ */
 const COMMIT_ERROR_WAIT_MS = 1_000;
-/** Enough space for an empty database and LMDB's own lock file. */
+/** The disk space that is enough for an empty database and LMDB's own lock file. */
 const INITIAL_BYTES = 256 * 1024;
 const MAGIC = { at: 24, bytes: Buffer.from([0xde, 0xc0, 0xef, 0xbe]) };
 
@@ -170,8 +172,8 @@ export class LmdbStore implements RaftStore {
 }
 
 /**
- * Waits for a commit. If it fails, lmdb rejects a second promise, `commitError`, with the real reason. That
- * rejection would terminate the process if it were left unhandled.
+ * Waits for a commit. If the commit fails, lmdb also rejects a second promise, `commitError`, with the real
+ * reason. That rejection would terminate the process if it were left unhandled.
  */
 async function committed(commit: Promise<unknown>): Promise<void> {
   try {
@@ -197,7 +199,8 @@ async function checkMagicNumber(path: string): Promise<void> {
 }
 
 /**
- * LMDB crashes the process if the disk fills up while it creates its files, so try an ordinary write first.
+ * Checks for free disk space with an ordinary write. LMDB crashes the process if the disk fills up while LMDB
+ * is creating its files.
  */
 async function checkSpaceToCreate(path: string): Promise<void> {
   const files = await Promise.allSettled([access(path), access(`${path}-lock`)]);

@@ -7,7 +7,7 @@ export const TOUCH_INTERVAL_MS = 1_000;
 /** The contents of a lock file. Fields that come from `/proc` are null on platforms other than Linux. */
 export interface LockOwner {
   readonly pid: number;
-  /** The process's start time in clock ticks since boot, which reveals pid reuse. */
+  /** The process's start time, in clock ticks since boot. It is used to detect that a pid has been reused. */
   readonly start: string | null;
   readonly boot: string | null;
   readonly namespace: string | null;
@@ -19,7 +19,7 @@ export interface LockOwner {
   readonly beatMs: number | null;
 }
 
-/** Describes this process, with a new token. */
+/** Returns a `LockOwner` that describes this process and has a new token. */
 export async function newOwner(): Promise<LockOwner> {
   const [stat, boot, namespace] = await Promise.all([
     processStat(process.pid),

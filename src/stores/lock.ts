@@ -23,7 +23,7 @@ const releasedTokens = new Set<string>();
 /**
  * An exclusive lock file that can be taken over once its owner has died. On the same host and in the same pid
  * namespace, the pid shows whether the owner is running. Other processes watch the modification time of the
- * file, which the owner touches once a second.
+ * file, which the owner touches every second.
  *
  * The file is written under another name and then hard-linked, so readers never see it half-written. A
  * malformed file can only result from a power failure, and counts as stale.
@@ -35,7 +35,7 @@ export class FileLock {
   readonly #token: string;
   readonly #fileId: string;
   readonly #timer: NodeJS.Timeout;
-  /** The start time of the last read that found our token in the file. */
+  /** When the lock file was last confirmed to contain our token, measured at the start of that read. */
   #verifiedAt = -Infinity;
   #isTouching = false;
   #isReleased = false;
@@ -78,9 +78,10 @@ export class FileLock {
   }
 
   /**
-   * Whether this instance still holds the lock. Every save waits for this check, so it normally uses one
-   * `stat` call instead of reading the file, which takes four calls. NFS may answer `stat` from a cache. The
-   * file is therefore read if enough time for a takeover has passed since the last read.
+   * Whether this instance still holds the lock. Every save waits for this check, so it normally makes one
+   * `stat` call. Reading the file would take four calls. However, NFS may answer `stat` from a cache. The
+   * file is therefore read anyway if the last read was so long ago that another process could have taken over
+   * the lock.
    */
   async isHeld(): Promise<boolean> {
     const isSameFile = (await ifExists(fileIdOf(this.#path))) === this.#fileId;
@@ -147,6 +148,8 @@ class Takeover {
   }
 
   /**
+   * Removes the lock file if it is stale.
+   *
    * @returns true if the lock is gone, false if the caller must wait and retry
    * @throws RaftError `STORE_IN_USE`
    */

@@ -12,8 +12,9 @@ const FORMAT = 1;
 const SUFFIX = '.datum.json';
 
 /**
- * Stores each Nacos datum in its own file, named by a hash of the key and replaced atomically. The directory
- * is not locked, so give each node its own, on the same volume as its `FileStore`.
+ * Stores each Nacos datum in its own file. Each file is named by a hash of the key, and is replaced
+ * atomically. The directory is not locked, so give each node its own directory, on the same volume as the
+ * node's `FileStore`.
  */
 export class NacosDatumFiles implements NacosDatumStore {
   /** The absolute path of the directory. */

@@ -1,15 +1,15 @@
 /**
- * Matches the start of a key or value that needs padding. A string needs padding if it has at most ten
- * characters. A string that starts with a space also needs padding, or it would be mistaken for a padded
- * string.
+ * Matches the start of a key or value that `parseStored` must pad with spaces. A string needs padding if it
+ * has at most ten characters. A string that starts with a space also needs padding, or it would be mistaken
+ * for a padded string.
  */
 const TO_PAD = /"(?:key|value)":"(?= |(?:[^"\\]|\\.){0,10}")/g;
 const PADDING = ' '.repeat(11);
 
 /**
- * Parses JSON written by a store. V8's `JSON.parse` interns every string of up to ten characters, and at a
- * million entries, growing the string table blocks the event loop for 90 ms. Short keys and values are
- * therefore padded during parsing.
+ * Parses JSON written by a store. V8's `JSON.parse` interns every string of up to ten characters. When V8's
+ * string table has a million entries, growing the table blocks the event loop for 90 ms. To avoid interning,
+ * short keys and values are padded during parsing.
  */
 export function parseStored(json: string): unknown {
   const padded = json.replace(TO_PAD, `$&${PADDING}`);

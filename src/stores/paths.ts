@@ -9,7 +9,7 @@ export function resolveStorePath(path: string): string {
   return process.platform === 'win32' ? escapeColons(resolve(path)) : resolve(path);
 }
 
-/** Escapes every colon in an absolute Windows path, except for the drive's. */
+/** Escapes every colon in an absolute Windows path, except for the colon after the drive letter. */
 export function escapeColons(path: string): string {
   const { root } = win32.parse(path);
   return root + path.slice(root.length).replaceAll(':', '%3A');

@@ -2,7 +2,7 @@ import { RaftError } from '../core/errors.js';
 import { isSameNodeId } from '../core/node-id.js';
 import type { StoredState } from '../core/outputs.js';
 
-/** @throws RaftError `STORE_MISMATCH` unless the store at `path` belongs to `ip` */
+/** Checks that the store at `path` belongs to the node `ip`. @throws RaftError `STORE_MISMATCH` */
 export function checkOwner(path: string, owner: string, ip: string): void {
   if (isSameNodeId(owner, ip)) return;
   const remedy = 'check the store path and the `ip` option';

@@ -7,8 +7,8 @@ import { type Bus, type BusListener, type BusMessage, BusTransport } from './sha
 /** Options for {@link BroadcastTransport}. */
 export interface BroadcastTransportOptions {
   /**
-   * The `BroadcastChannel` or `MessagePort` that carries all messages. A port connects either two
-   * nodes, or one node and a hub that relays each message to all other nodes. The transport never
+   * The `BroadcastChannel` or `MessagePort` that carries all messages. A port can connect two nodes directly.
+   * It can also connect a node to a hub that relays each message to all other nodes. The transport never
    * closes a channel that you pass in.
    *
    * @default a `BroadcastChannel` named `raftbeat`, opened on start and closed on stop

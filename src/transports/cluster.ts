@@ -140,8 +140,8 @@ function isWrapped(message: unknown): message is Wrapped {
  */
 class IpcSender {
   /**
-   * Maps the id of each node in the receiving process to the node's incarnation id, which is random for each
-   * start.
+   * Maps the id of each node in the receiving process to the node's incarnation id, a random id that changes
+   * at each start.
    */
   readonly peers: Map<string, string> = new Map();
   readonly #port: IpcPort;

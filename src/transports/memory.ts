@@ -33,7 +33,11 @@ export class MemoryNetwork {
     else this.#isolated.delete(keyOf(ip));
   }
 
-  /** @internal @throws RaftError `UNREACHABLE` if either node is isolated */
+  /**
+   * @internal Checks that two nodes can communicate.
+   *
+   * @throws RaftError `UNREACHABLE` if either node is isolated
+   */
   checkLink(from: string, to: string): void {
     const isolated = [from, to].find((ip) => this.#isolated.has(nodeIdKey(ip)));
     if (isolated !== undefined) throw new RaftError('UNREACHABLE', `${isolated} is isolated`, { ip: to });
@@ -86,6 +90,8 @@ export class MemoryTransport implements Transport {
   }
 
   /**
+   * Attaches the node `local` to the network.
+   *
    * @throws RaftError `INVALID_STATE` if already started; `DUPLICATE_PEER` if the node id is taken
    */
   async start(local: string, receive: Receive): Promise<void> {
@@ -96,13 +102,18 @@ export class MemoryTransport implements Transport {
   }
 
   /**
-   * @throws RaftError `UNREACHABLE`, `ABORTED` (by `signal`, or because the transport stopped), `NOT_RUNNING`
+   * Sends a request to a peer.
+   *
+   * @throws RaftError `UNREACHABLE`; `ABORTED` if `signal` aborts or the transport stops; `NOT_RUNNING`
    */
   async request(to: string, request: RaftRequest, { signal }: RequestOptions): Promise<unknown> {
     return this.#deliver(to, request, signal);
   }
 
-  /** Ignores unreachable peers, as most real broadcast media do. Cannot be aborted. */
+  /**
+   * Sends a request to several peers. Unreachable peers are ignored, as in most real broadcast media. A
+   * broadcast cannot be aborted.
+   */
   broadcast(to: readonly string[], request: RaftRequest, { answered }: BroadcastOptions): void {
     for (const ip of to) {
       this.#deliver(ip, request, null).then(

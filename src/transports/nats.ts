@@ -135,8 +135,8 @@ class NatsBus implements Bus {
   }
 
   /**
-   * Sends to one peer. If it is not subscribed, NATS sends a "no responders" status to the reply
-   * subject.
+   * Sends a message to one peer. If the peer is not subscribed, NATS sends a "no responders" status to the
+   * reply subject.
    */
   #sendTo(ip: string, text: string): void {
     const token = tokenOf(ip);

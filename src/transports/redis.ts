@@ -29,7 +29,7 @@ export interface RedisTransportOptions {
 
   /**
    * A dedicated client for subscribing, such as `client.duplicate()`. The transport never closes
-   * it, but forces a reconnect if it stops receiving messages.
+   * it, but forces a reconnect if the client stops receiving messages.
    */
   readonly subscriber: RedisTransportSubscriber;
 
@@ -80,8 +80,8 @@ export class RedisTransport extends BusTransport {
 }
 
 /**
- * node-redis has the same method names as ioredis, but other signatures and events. Only node-redis spells
- * `pSubscribe` in camel case.
+ * Rejects a node-redis client, which has the same method names as ioredis but different signatures and
+ * events. Such a client is recognized by its `pSubscribe` method, which ioredis does not spell in camel case.
  */
 function rejectNodeRedis(option: string, client: { readonly status?: string }): void {
   if (client.status !== undefined || !('pSubscribe' in client)) return;
@@ -91,7 +91,11 @@ function rejectNodeRedis(option: string, client: { readonly status?: string }): 
   );
 }
 
-/** @param cause why publishing failed, if it did */
+/**
+ * Creates the error for a probe message that never reached the subscriber.
+ *
+ * @param cause why publishing failed, if it did
+ */
 function noEcho(cause: unknown): RaftError {
   if (cause !== undefined)
     return new RaftError('BAD_OPTION', `client cannot publish: ${reasonOf(cause)}`, { cause });
@@ -111,7 +115,7 @@ class RedisBus implements Bus {
   #onUndeliverable: (ip: string) => void = () => {};
   #listen: (channel: string, message: string) => void = () => {};
   #isEchoed = false;
-  /** Consecutive probes that were published but not received. */
+  /** The number of consecutive probes that were published but not received. */
   #lostEchoes = 0;
   #echoes: NodeJS.Timeout | undefined;
   #failed: BusListener['failed'] = () => {};
@@ -178,7 +182,10 @@ class RedisBus implements Bus {
     this.#countsAll = count > 0 && !/"mode"[,:]"cluster"/.test(server);
   }
 
-  /** Returns the number of subscribers that the last PUBLISH reported. */
+  /**
+   * Publishes the probe repeatedly until the subscriber receives it. Returns the number of subscribers that
+   * the last PUBLISH reported.
+   */
   async #publishUntilEchoed(timeout: AbortSignal): Promise<number> {
     let count = 0;
     let publishError: unknown;
@@ -220,8 +227,8 @@ class RedisBus implements Bus {
   }
 
   /**
-   * Returns whether the message may have been delivered. Bypasses the offline queue, which would
-   * deliver stale messages.
+   * Publishes a message, and returns whether it may have been delivered. The client's offline queue is
+   * bypassed, because it would deliver stale messages.
    */
   async #publish(channel: string, text: string): Promise<boolean> {
     if (this.#client.status !== 'ready') return false;

@@ -78,7 +78,7 @@ export class LeaseApi {
       signal,
     };
     // Use `ClientRequest` directly, because packages such as global-agent patch `https.request` to replace
-    // the agent with a proxy's.
+    // our agent with a proxy agent.
     const { ClientRequest } = process.getBuiltinModule('node:http');
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       new ClientRequest(options, resolve).on('error', reject).end(body);

@@ -10,8 +10,8 @@ export function isDenied({ status }: ApiReply): boolean {
 }
 
 /**
- * Converts a reply to an error. If retrying cannot help, the result is a `RaftError`, which fails `start()`.
- * For an outage, the result is a plain `Error`.
+ * Converts a reply to an error. If retrying cannot help, the result is a `RaftError`, which makes `start()`
+ * reject. For an outage, the result is a plain `Error`.
  */
 export function errorOf(reply: ApiReply, address: LeaseAddress): Error {
   const { status, body } = reply;

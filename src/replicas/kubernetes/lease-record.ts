@@ -18,11 +18,14 @@ const MAX_RETRY_AFTER_MS = 30_000;
 const DENIAL_GRACE_MS = 2_000;
 const DENIAL_RETRY_MS = 200;
 
-/** A record in one Lease. The server's `resourceVersion` check makes each swap atomic. */
+/**
+ * A shared record that is stored in one Kubernetes Lease. The server's `resourceVersion` check makes each
+ * swap atomic.
+ */
 export class LeaseRecord implements SharedRecord {
   readonly #address: LeaseAddress;
   readonly #api: LeaseApi;
-  /** The last version of the Lease seen. It is cached so that a renewal takes only one request. */
+  /** The most recently seen version of the Lease. It is cached so that a renewal takes only one request. */
   #lease: Lease;
   #readsPausedUntil = 0;
 
@@ -33,8 +36,8 @@ export class LeaseRecord implements SharedRecord {
   }
 
   /**
-   * Only reads obey `Retry-After`. A leader that delayed its renewals would lose its lease in a brief
-   * overload.
+   * Reads the record. Reads obey the `Retry-After` header, but swaps do not: a leader that delayed its
+   * renewals would lose its lease during a brief overload.
    */
   async read({ signal }: RecordCallOptions): Promise<string | null> {
     const pausedMs = Math.ceil(this.#readsPausedUntil - performance.now());
@@ -63,8 +66,8 @@ export class LeaseRecord implements SharedRecord {
   }
 
   /**
-   * The returned record checks the permissions before its first read. Otherwise a missing `update` permission
-   * would go unnoticed until the leader is gone and this replica tries to take over.
+   * Returns a record that checks the permissions before its first read. Otherwise a missing `update`
+   * permission would go unnoticed until the leader is gone and this replica tries to take over.
    */
   dedicated(warn?: (warning: RaftWarning) => void): DedicatedRecord {
     const record = new LeaseRecord(this.#address);
@@ -90,7 +93,7 @@ export class LeaseRecord implements SharedRecord {
     const deadline = performance.now() + Math.min(DENIAL_GRACE_MS, timeoutMs / 2);
     for (;;) {
       // A blank Lease is enough for the dry run, because the server authorizes a request before validating
-      // it. The server requires `create` only if there is no Lease yet.
+      // it. The server requires the `create` permission only if there is no Lease yet.
       const write = await this.#api.put(newLease(this.#address.name), signal, { isDryRun: true });
       const reply = isDenied(write) ? write : await this.#api.get(signal);
       if (!isDenied(reply)) return;
@@ -100,8 +103,8 @@ export class LeaseRecord implements SharedRecord {
   }
 
   /**
-   * Caches and returns the Lease in the reply, or a blank Lease if the server has none. Throws for any other
-   * reply.
+   * Caches and returns the Lease in the reply. If the reply says that the Lease does not exist, uses a blank
+   * Lease instead. Throws for any other reply.
    */
   #remember(reply: ApiReply): Lease {
     if (isSuccess(reply)) this.#lease = reply.body as Lease;

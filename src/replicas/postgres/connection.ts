@@ -10,8 +10,8 @@ const LOGIN_TIMEOUT_MS = 30_000;
 const CLOSE_TIMEOUT_MS = 1_000;
 
 /**
- * Allows one `pg-native` login at a time. Such a login cannot be canceled, and occupies one of the four
- * threads that the process needs for files and DNS.
+ * Allows only one `pg-native` login at a time. Such a login cannot be canceled, and it occupies one of the
+ * four threads that the process also needs for file I/O and DNS lookups.
  */
 const nativeLogins = new CallLimit(1);
 
@@ -73,8 +73,8 @@ export class Connection {
   };
 
   /**
-   * Closes gracefully, which keeps the server's log clean. If the server is unreachable, the closing socket
-   * does not keep the process alive.
+   * Closes the connection gracefully, so that the server does not log an error. If the server is unreachable,
+   * the closing socket does not keep the process alive.
    */
   close(): void {
     if (!this.#end(new Error('the connection was closed'))) return;
@@ -123,9 +123,9 @@ export class Connection {
   }
 
   /**
-   * Runs a query on behalf of one of the application's hooks. If the connection fails, the query never
-   * settles. Hooks often lack error handling, so a rejection would crash the process, even though the
-   * application does not use this connection.
+   * Runs a query on behalf of one of the application's hooks. If the connection fails, the query deliberately
+   * never settles. Hooks often lack error handling, so a rejection would crash the process because of a
+   * connection that the application does not even use.
    */
   #queryForHook(args: readonly unknown[]): unknown {
     const isMuted = (error: unknown): boolean => {

@@ -3,7 +3,7 @@ import { errorField } from '../../runtime/errors.js';
 export const UNDEFINED_TABLE: string = '42P01';
 export const SERIALIZATION_FAILURE: string = '40001';
 const LOCK_TIMEOUT = '55P03';
-/** PgBouncer reports every error of its own with this code, whether or not it is transient. */
+/** PgBouncer uses this SQLSTATE code for all of its own errors, both transient and permanent. */
 const PROTOCOL_VIOLATION = '08P01';
 
 /**

@@ -15,15 +15,15 @@ const MAX_RETRY_MS = 5_000;
 /** A connection that is being opened. */
 interface Attempt {
   readonly controller: AbortController;
-  /** Resolves once the connection is in use. */
+  /** Resolves when the new connection has become the current connection. */
   readonly done: Promise<void>;
 }
 
 /**
  * The dedicated connection of one lease, opened on demand. The connection is replaced after an error and at
  * the end of its lifetime, so that the replica follows the database to a new address. At most two connections
- * are open at a time: either the current connection and its replacement, or two connections that are still
- * logging in.
+ * are open at a time. They are either the current connection and its replacement, or two connections that are
+ * still logging in.
  */
 export class LeaseConnection {
   readonly #pool: Pool;
@@ -56,7 +56,7 @@ export class LeaseConnection {
     const connection = this.#current as Connection;
     const result = connection.query(text, signal).catch((error: unknown) => {
       // Drop the connection even after an SQL error: the server may have become a read-only standby, and its
-      // name may now point to the new primary.
+      // host name may now point to the new primary.
       if (!isContention(error)) connection.destroy(error);
       throw error;
     });

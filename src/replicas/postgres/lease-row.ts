@@ -13,10 +13,10 @@ import { Table } from './table.js';
 const LOOKUP_TIMEOUT_MS = 1_000;
 
 /**
- * Opens connections to the row that stores a lease. The pool's `verify` hook can select another schema or
- * role, but raftbeat 0.3.0 did not run the hook. A 0.3.0 replica may therefore still use a lease that is only
- * visible without the hook. If such a lease exists, this class skips the hook too, because moving the lease
- * would elect a second leader.
+ * Opens the connections through which a replica accesses the row of its lease. These connections normally run
+ * the pool's `verify` hook, which can select another schema or role. raftbeat 0.3.0 did not run the hook, so
+ * a 0.3.0 replica may still be using a lease that the hook would hide. If such a lease exists, this class
+ * skips the hook too, because moving the lease would elect a second leader.
  */
 export class LeaseRow {
   readonly #pool: Pool;

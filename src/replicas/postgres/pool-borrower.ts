@@ -5,8 +5,9 @@ import { type Pool, type PooledClient, type Rows, rowsOf, untilIdle } from './dr
 import { isContention } from './errors.js';
 
 /**
- * The maximum number of pending requests for a pooled connection. The same limit applies separately to
- * connections opened outside the pool. The limit is needed because many records can be queried at once.
+ * The maximum number of concurrent attempts to borrow a connection from the pool. The same limit applies
+ * separately to connections opened outside the pool. The limit is needed because many records can be queried
+ * at once.
  */
 const MAX_AT_ONCE = 2;
 

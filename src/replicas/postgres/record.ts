@@ -38,7 +38,8 @@ const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
  * @throws RaftError `BAD_OPTION`
  */
 export function inPostgres(pool: PostgresPool, name: string, options: PostgresOptions = {}): SharedRecord {
-  // The error omits the value, because a connection string or a client contains the password.
+  // The error message omits the rejected argument, because a connection string or a client contains the
+  // password.
   if (!isPool(pool)) throw new RaftError('BAD_OPTION', NOT_A_POOL);
   const isName = isText(name) && name.length <= MAX_NAME_LENGTH;
   checkOption('name', isName, `a string of 1 to ${MAX_NAME_LENGTH} characters without NUL`, name);

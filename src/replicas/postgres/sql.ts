@@ -10,10 +10,10 @@ const LOCK_SHARE = 0.4;
  * Makes the server give up on `statement` no later than the caller does. A backend that waits for a lock does
  * not notice that its client is gone, so each timeout would otherwise leave a waiting backend behind.
  *
- * The returned SQL is sent as one message and runs as one implicit transaction. It leaves no session state,
- * which PgBouncer's transaction mode requires, and a paused client cannot keep the transaction open. Such a
- * message cannot have parameters, so values are passed as literals. A parameterized statement would not work,
- * because it waits for a table lock before it can set any timeout.
+ * The returned SQL is sent as one message and runs as one implicit transaction. A paused client therefore
+ * cannot keep the transaction open. The SQL also leaves no session state behind, so it works in PgBouncer's
+ * transaction mode. Such a message cannot have parameters, so values are passed as literals. A parameterized
+ * statement would not work, because it waits for a table lock before it can set any timeout.
  */
 export function bounded(statement: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): string {
   return [

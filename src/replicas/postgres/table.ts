@@ -32,9 +32,9 @@ const locate = (preferred: string): string => `SELECT
 type Run = (text: string) => Promise<Rows>;
 
 /**
- * The table that stores the records. Its schema is pinned once it is known, because the search path can
- * change, or can leak from another PgBouncer client. A different search path could select a second table,
- * which would run a separate election.
+ * The table that stores the records. Its schema is pinned as soon as it is known, because the search path can
+ * change, and behind PgBouncer a connection can inherit another client's search path. A different search path
+ * could select a second table, which would run a separate election.
  */
 export class Table {
   #schema: string | null;
@@ -62,8 +62,8 @@ export class Table {
   }
 
   /**
-   * Returns the schema in which a connection's search path finds the row `name`, or null. It neither creates
-   * the table nor pins the schema.
+   * Looks for the row whose key is `name`, using the connection's search path. Returns the schema of the
+   * row's table, or null if the row is not found. This method neither creates the table nor pins the schema.
    */
   static async findRow(name: string, run: Run): Promise<string | null> {
     try {
@@ -100,7 +100,8 @@ export class Table {
         try {
           return (await run(swap, options)).length === 1;
         } catch (error) {
-          // Above the READ COMMITTED isolation level, losing a race is reported as an error.
+          // At isolation levels stricter than READ COMMITTED, the update that loses a race fails with an
+          // error.
           if (sqlState(error) === SERIALIZATION_FAILURE) return false;
           throw error;
         }

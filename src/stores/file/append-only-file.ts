@@ -3,8 +3,8 @@ import type { FileHandle } from 'node:fs/promises';
 import { open, replaceFile, supportsDsync } from './files.js';
 
 /**
- * The file grows in zero-filled steps of this size. Most appends then leave its length unchanged, which saves
- * a metadata write.
+ * The file is extended with this many zero bytes at a time. Most appends then leave the file's length
+ * unchanged, which saves a metadata write.
  */
 const PREALLOCATE_BYTES = 256 * 1024;
 
@@ -41,7 +41,8 @@ export class AppendOnlyFile {
   }
 
   /**
-   * Resolves once `lines` are durable. If the call rejects, the contents at the end of the file are unknown.
+   * Appends `lines`, and resolves when they are durable. If the call rejects, the contents at the end of the
+   * file are unknown.
    */
   async append(lines: Buffer): Promise<void> {
     const end = this.#end + lines.length;

@@ -23,8 +23,8 @@ export interface DataOptions {
 
 /**
  * A `FileStore`'s registry data: a snapshot (the base file) and a log (the tail file), to which each save
- * appends one line. Compaction starts a new generation, whose log receives the saves while its snapshot is
- * written in the background. Older generations are deleted once that snapshot is durable.
+ * appends one line. Compaction starts a new generation of both files. Saves go to the new log while the new
+ * snapshot is written in the background. Older generations are deleted after the new snapshot is durable.
  */
 export class DataFiles {
   readonly #options: DataOptions;
@@ -86,20 +86,21 @@ export class DataFiles {
     return this.#data.copyIncrementally(yieldToEventLoop);
   }
 
-  /** @throws RaftError `INTERNAL` if `changes` are inconsistent with the log */
+  /** Validates `changes`. @throws RaftError `INTERNAL` if they are inconsistent with the log */
   check(changes: OwnChanges): void {
     this.#data.check(changes);
   }
 
   /**
-   * @throws RaftError `STORE_FAILED` if an earlier write failed, because the contents at the end of the files
-   *   are then unknown
+   * Checks that no earlier write has failed. A failed write leaves unknown contents at the end of the files.
+   *
+   * @throws RaftError `STORE_FAILED`
    */
   checkWritable(): void {
     if (this.#failure !== null) throw earlierWriteFailed(this.#options.path, this.#failure);
   }
 
-  /** Writes `changes` atomically and durably. They must have passed `check`. */
+  /** Writes `changes` atomically and durably. The caller must first validate them with `check`. */
   async save(changes: OwnChanges): Promise<void> {
     try {
       await (changes.base === undefined ? this.#append(changes) : this.#replace(changes));

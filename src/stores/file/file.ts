@@ -25,8 +25,8 @@ import {
 import { removeUnused } from './generations.js';
 
 /**
- * State file formats. Format 2 means that data files exist. Older raftbeat versions would ignore the data
- * files, so the higher format number makes them reject the store.
+ * The format numbers of the state file. Format 2 means that the store also has registry data files. Older
+ * raftbeat versions would ignore the data files, so the higher format number makes them reject the store.
  */
 const FORMATS = { withoutData: 1, withData: 2 };
 const LAYOUT = /^\{"checksum":"([0-9a-f]{64})","content":(\{.*\})\}\n$/s;
@@ -48,13 +48,13 @@ interface Opened {
  *
  * The state file is replaced atomically. Registry data consists of a snapshot, `<path>.base.<n>`, and a log,
  * `<path>.tail.<n>`, to which each save appends one line with one sync. These files form a unit: never delete
- * one or restore one from a backup.
+ * any of them, and never restore any of them from a backup.
  *
- * An open store holds the lock file `<path>.lock` and touches it once a second. If the lock's owner is known
- * to be dead, the lock is taken over immediately. If the owner cannot be checked (in another container, on
- * another host, or after a reboot), the lock is taken over after 5 s without a touch. A store that loses its
- * lock, for example during a long pause, rejects further saves, and its node stops. Terminating a worker
- * thread that has the store open can leave it locked until the process exits.
+ * An open store holds the lock file `<path>.lock` and updates its modification time every second. If the
+ * lock's owner is known to be dead, the lock is taken over immediately. If the owner cannot be checked (in
+ * another container, on another host, or after a reboot), the lock is taken over after 5 s without an update.
+ * A store that loses its lock, for example during a long pause, rejects further saves, and its node stops.
+ * Terminating a worker thread that has the store open can leave it locked until the process exits.
  *
  * The file system must support hard links.
  */
@@ -113,7 +113,7 @@ export class FileStore implements RaftStore {
       // Validate first, so that invalid changes leave the state untouched too.
       (opened.data ?? new RegistryState()).check(changes);
       if (opened.data === null) {
-        // The first data file must exist before the state file refers to it.
+        // Create the first data file before writing the state file that refers to it.
         opened.data = await DataFiles.create(opened.options);
         opened.saved = null;
       }
@@ -171,8 +171,8 @@ function encode(content: Content): string {
 
 function decode(text: string, path: string): Content {
   const [, checksum, payload] = LAYOUT.exec(text) ?? [];
-  // Reject a file that is not a raftbeat store. A file that starts with a zero byte is exempt from this
-  // check: a crash damaged it, so it is reported as malformed below.
+  // Reject a file that is not a raftbeat store. A file that starts with a zero byte was damaged by a crash.
+  // Such a file skips this check, and is reported as malformed below.
   if (/^(?!\{"checksum":)[^\0]/.test(text))
     throw new RaftError('STORE_CORRUPT', `${path} is not a raftbeat store`);
   if (payload === undefined)

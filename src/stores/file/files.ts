@@ -152,13 +152,13 @@ export async function syncDirectory(path: string): Promise<void> {
 export async function makeDirectory(path: string): Promise<void> {
   const first = await fs.mkdir(path, { recursive: true });
   if (first === undefined) return;
-  // Sync the parent of each new directory, or a power failure could lose the whole store.
+  // Sync the parent of each new directory. Otherwise a power failure could lose the whole store.
   for (let made = path; made.length >= first.length; made = dirname(made)) await syncDirectory(dirname(made));
 }
 
 /**
- * The error that every save throws after a write has failed. A failed write leaves unknown contents at the
- * end of the files.
+ * Creates the error that every save throws after a write has failed. A failed write leaves unknown contents
+ * at the end of the files.
  */
 export function earlierWriteFailed(path: string, cause: unknown): RaftError {
   const reason = `an earlier write failed (${textOf(cause)}); fix the cause and reopen the store`;
@@ -175,9 +175,9 @@ export function corrupt(path: string, reason: string, cause?: unknown): RaftErro
 }
 
 /**
- * Checks a file's format number. Files use the lowest format that can hold their contents, so a downgrade
- * works until a newer feature is used. A new field needs no new format if older versions can safely ignore
- * and drop the field.
+ * Checks a file's format number. Each file is written in the lowest format that can hold its contents, so
+ * downgrading raftbeat works until a newer feature is used. A new field needs no new format if older versions
+ * can safely ignore and drop the field.
  *
  * All formats share the same framing, so that a file in a newer format can be told apart from a corrupt file.
  *

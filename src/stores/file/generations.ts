@@ -7,8 +7,9 @@ import { corrupt, removeFiles } from './files.js';
 import { encodeHeader, encodeList, LineReader } from './lines.js';
 
 /**
- * Each generation has a snapshot of the data at its start (the base file) and a log with one line per save
- * (the tail file). Generation 1 starts empty and has no snapshot.
+ * Matches the name of a data file. Each generation has two files. The base file is a snapshot of the data at
+ * the start of the generation. The tail file is a log with one line per save. Generation 1 starts empty and
+ * has no snapshot.
  */
 const NAME = /^(?<kind>base|tail)\.(?<generation>[1-9]\d*)(?<isUnfinished>\.tmp)?$/;
 
@@ -30,7 +31,7 @@ interface SnapshotHeader {
   readonly nextSequence: number;
 }
 
-/** One log line: the changes of a save, and the commit index at the time. */
+/** One log line: the changes of a save, and the commit index at the time of that save. */
 export interface TailRecord extends Omit<DataChanges, 'base'> {
   readonly committedSeq: number;
 }
@@ -48,7 +49,7 @@ export interface ReadData extends Checkpoint {
   readonly first: number;
   /** The complete lines of each log, from generation `first` onward. */
   readonly tails: readonly Buffer[];
-  /** Whether the log ends with a torn, and therefore unacknowledged, record. */
+  /** Whether the log ends with a torn (partly written) record. Such a record was never acknowledged. */
   readonly isTorn: boolean;
 }
 
@@ -140,16 +141,18 @@ function replay(data: RegistryState, reader: LineReader, record: TailRecord): vo
   }
 }
 
-/** Deletes unfinished data files and those older than `generation`. */
+/** Deletes unfinished data files, and the data files of all generations before `generation`. */
 export async function removeObsolete(path: string, generation: number): Promise<void> {
   const former = (await findFiles(path)).filter((file) => file.isUnfinished || file.generation < generation);
   await removeFiles(former.map((file) => file.path));
 }
 
 /**
- * Deletes the empty log left by a first save that crashed before it updated the state file.
+ * Deletes the empty log that remains if the process crashed during the first save, before it updated the
+ * state file.
  *
- * @throws RaftError `STORE_CORRUPT` if the files contain data, `STORE_MISMATCH`
+ * @throws RaftError `STORE_CORRUPT` if the files contain data; `STORE_MISMATCH` if they belong to another
+ *   node
  */
 export async function removeUnused(path: string, ip: string): Promise<void> {
   const files = await findFiles(path);

@@ -90,7 +90,9 @@ interface LogOptions {
   readonly checkLock: () => Promise<void>;
 }
 
-/** The open log. It is compacted when the appended saves outgrow the current states. */
+/**
+ * The open log. It is compacted when the appended saves take up more space than the groups' current states.
+ */
 class GroupLog {
   readonly #options: LogOptions;
   /**
@@ -128,7 +130,7 @@ class GroupLog {
   }
 
   /**
-   * Appends one save. Once a write has failed, every later call rejects, because a retried sync can succeed
+   * Appends one save. After a write has failed, every later call rejects, because a retried sync can succeed
    * even though the data was lost.
    */
   async append(entries: readonly Entry[]): Promise<void> {

@@ -75,7 +75,7 @@ export class LineReader {
     this.#bytes = bytes.subarray(0, end);
   }
 
-  /** @throws RaftError `STORE_CORRUPT` if the file does not exist */
+  /** Reads a file and returns a reader for it. @throws RaftError `STORE_CORRUPT` if the file is missing */
   static async open(path: string): Promise<LineReader> {
     const bytes = await readFileOrNull(path);
     if (bytes === null) throw corrupt(path, 'it is missing');
@@ -90,7 +90,11 @@ export class LineReader {
     return this.position === this.#bytes.length;
   }
 
-  /** @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW` */
+  /**
+   * Parses and validates the first line.
+   *
+   * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`
+   */
   header(kind: FileKind, generation: number, ip: string): unknown {
     const header = this.next({ generation, sequence: 0 }) as Record<'format' | 'kind' | 'ip', unknown>;
     checkFormat(this.path, header.format, FORMAT);
@@ -113,7 +117,10 @@ export class LineReader {
     return parseStored(json.toString());
   }
 
-  /** Call after each line, so that reading a large file does not block the event loop. */
+  /**
+   * Yields to the event loop if enough bytes have been read. Call this method after each line, so that
+   * reading a large file does not block the event loop.
+   */
   async yieldIfDue(): Promise<void> {
     if (this.position < this.#yieldAt) return;
     this.#yieldAt = this.position + YIELD_EVERY_BYTES;
@@ -130,8 +137,9 @@ export class LineReader {
   }
 
   /**
-   * Whether the next line is torn, meaning that its write was interrupted. Unlike a line that was corrupted
-   * later, a torn line is always the last line, and it either is truncated or has an unwritten sector.
+   * Whether the next line is torn, meaning that its write was interrupted. A torn line is always the last
+   * line, and it is either truncated or missing a sector. This distinguishes it from a line that was
+   * corrupted later.
    */
   #isTorn(): boolean {
     const rest = this.#bytes.subarray(this.position);

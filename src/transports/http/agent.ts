@@ -7,8 +7,8 @@ import { connect } from '../shared/connect.js';
 import type { Endpoint } from './wire.js';
 
 /**
- * How long to keep a connection that has never been used, in ms. Our server closes it after five
- * seconds.
+ * How long to keep a connection that has never been used, in ms. raftbeat's server closes such a connection
+ * after five seconds.
  */
 const UNUSED_MS = 4_000;
 
@@ -28,9 +28,9 @@ interface Attempt {
 }
 
 /**
- * A keep-alive agent whose connection attempts outlive aborted requests: the next request to the same
- * endpoint adopts the attempt. Otherwise a peer would be unreachable whenever connecting takes longer than
- * the request timeout, for example because DNS is slow.
+ * A keep-alive agent that keeps connecting after a request is aborted. The next request to the same endpoint
+ * takes over the pending connection attempt. Otherwise a peer would be unreachable whenever connecting takes
+ * longer than the request timeout, for example because DNS is slow.
  */
 export class PeerAgent extends Agent {
   readonly #tls: ConnectionOptions | null;
@@ -41,8 +41,8 @@ export class PeerAgent extends Agent {
   constructor(tls: ConnectionOptions | null, idleMs: number) {
     super({ keepAlive: true, timeout: idleMs, scheduling: 'lifo' });
     this.#tls = tls;
-    // Lift the listener limit: every attempt adds a listener, and Node would warn about a leak at the
-    // eleventh.
+    // Lift the listener limit. Every connection attempt adds a listener, and Node warns about a leak if there
+    // are more than ten.
     setMaxListeners(0, this.#destroyed.signal);
   }
 

@@ -64,8 +64,8 @@ export class HttpAuth {
   }
 
   /**
-   * Returns null unless the request is signed with one of the secrets. Does not check for replays; see
-   * {@link admit}.
+   * Verifies a request's signature, and returns null if it matches none of the secrets. Does not check for
+   * replays; see {@link admit}.
    */
   verify(request: Signable, header: string): Verified | null {
     const [, time, nonce, digest] = /^t=(\d{1,16}),n=([\da-f]{24}),s=([\da-f]{64})$/.exec(header) ?? [];
@@ -129,8 +129,8 @@ export class HttpAuth {
 
   /**
    * Rotates the two sets of the replay cache. A request is accepted from one `authWindowMs` before its
-   * timestamp until one `authWindowMs` after it. Each set therefore collects digests for two windows, and is
-   * then kept for two more windows.
+   * timestamp until one `authWindowMs` after it. Each set therefore collects digests for twice
+   * `authWindowMs`, and is then kept for the same time again.
    */
   #rotateCache(now: number): void {
     const ageMs = Math.abs(now - this.#rotatedAt);

@@ -25,7 +25,7 @@ type Sign = (status: number, body: Buffer | string) => string;
 /** Serves the requests under one path prefix, independently of which server received them. */
 export abstract class BaseHandler {
   protected readonly bodies: BodyReader;
-  /** Only authenticated requests have a signer, and therefore get a signed response. */
+  /** The function that signs each response. Only the responses to authenticated requests are signed. */
   protected readonly signers: WeakMap<ServerResponse, Sign> = new WeakMap();
   readonly #encodeError: ErrorEncoder;
   /**
@@ -40,8 +40,8 @@ export abstract class BaseHandler {
   }
 
   /**
-   * Returns the response, or null after writing to `res` directly. A thrown error becomes an error
-   * response.
+   * Handles a request. Returns the response, or null if the method has written to `res` directly. A thrown
+   * error becomes an error response.
    *
    * @param type the request path without the transport's prefix
    */
@@ -70,7 +70,7 @@ export abstract class BaseHandler {
     }
   }
 
-  /** Drains in-flight requests, and fails those that outlast the grace period. */
+  /** Waits for in-flight requests, and fails any request that is still running after the grace period. */
   async close(): Promise<void> {
     const open = [...this.#lastResponses].filter(([, res]) => !res.writableFinished);
     if (open.length === 0) return;
@@ -78,8 +78,8 @@ export abstract class BaseHandler {
     const failPending = (): void => {
       for (const [, res] of open) this.#sendError(res, stopped);
     };
-    // Destroy the socket as a last resort. Even the error response can stall, if the client does not read or
-    // an earlier response is pending.
+    // Destroy the socket as a last resort. Even the error response can stall if the client is not reading, or
+    // if an earlier response is still pending.
     const destroyStalled = (): void => {
       for (const [socket, res] of open) if (!res.writableFinished) socket.destroy();
     };
@@ -126,6 +126,8 @@ export function remoteAddressOf({ remoteAddress, remotePort }: Socket): string {
 type ErrorFields = Pick<ErrorReply, 'code' | 'message'>;
 
 /**
+ * Builds an HTTP response with `reply` as its JSON body.
+ *
  * @param status defaults to 200. For an error reply, the default is the HTTP status that matches the error
  *   code
  */

@@ -67,7 +67,7 @@ export abstract class BaseHttpTransport implements Transport {
 
   /**
    * Middleware that serves requests under `path` and passes all others to `next`, or returns 404 if
-   * there is no `next`. It is already bound. Mount it before any body parser:
+   * there is no `next`. The function is bound to the transport. Mount it before any body parser:
    * - Express: `app.use(transport.handler)`
    * - Fastify: `transport.handler(request.raw, reply.raw, done)` in an `onRequest` hook
    * - `node:http`: `createServer(transport.handler)`
@@ -106,7 +106,11 @@ export abstract class BaseHttpTransport implements Transport {
     return this.#running.client.request(to, request, options.signal);
   }
 
-  /** @throws RaftError `BAD_OPTION` if `ip` is not `host:port` and there is no `address` option */
+  /**
+   * Checks that a peer's node id can be turned into an address.
+   *
+   * @throws RaftError `BAD_OPTION` if `ip` is not `host:port` and there is no `address` option
+   */
   checkPeer(ip: string): void {
     if (this.#options.address === undefined) checkEndpoint('members', ip);
   }

@@ -5,8 +5,8 @@ import { RaftError } from '../../core/errors.js';
 import { isShort, parseJsonIncrementally } from '../../wire/parse-json.js';
 
 /**
- * The memory budget, as a multiple of the body limit. It applies separately to the bodies being read and to
- * those queued for parsing.
+ * The memory budget, as a multiple of the body limit. There is one such budget for the bodies being read, and
+ * another for the bodies queued for parsing.
  */
 const BUDGET_BODIES = 8;
 /**
@@ -46,7 +46,7 @@ export class BodyReader {
   }
 
   /**
-   * Reads a complete body. Fails as soon as it is known to exceed the limit.
+   * Reads a complete body. Rejects as soon as the body is known to exceed the limit.
    *
    * @param limitBytes must not exceed the constructor's limit
    * @throws RaftError `TOO_LARGE`; `UNREACHABLE` on disconnect; `BUSY` if the body is evicted to
@@ -87,8 +87,9 @@ export class BodyReader {
   }
 
   /**
-   * Parses a request body. Short bodies are parsed synchronously. Long ones return a promise: they
-   * are parsed incrementally, one at a time, and abandoned if the client disconnects.
+   * Parses a request body. Short bodies are parsed synchronously. For a long body, the method returns a
+   * promise. Long bodies are parsed incrementally and one at a time, and parsing stops if the client
+   * disconnects.
    *
    * @throws SyntaxError if the JSON is invalid or too complex; RaftError `BUSY`, `UNREACHABLE`
    */

@@ -19,8 +19,8 @@ export function unreadableReply(to: string, cause: RaftError): RaftError {
 }
 
 /**
- * The error for a response that came from a proxy or another application. Such a response does not show
- * whether the peer has the right secret.
+ * Creates the error for a response that came from a proxy or another application. Such a response does not
+ * show whether the peer has the right secret.
  */
 export function foreignReply(to: string, response: IncomingMessage): RaftError {
   const { statusCode } = response;
@@ -31,9 +31,9 @@ export function foreignReply(to: string, response: IncomingMessage): RaftError {
 }
 
 /**
- * The error for a raftbeat reply without a valid signature. Even a peer with the right secret sends an
- * unsigned reply if it rejects a request before verifying it. The body is unauthenticated, so it is used only
- * to choose the error, and is never passed on as a reply.
+ * Creates the error for a raftbeat reply without a valid signature. Even a peer with the right secret sends
+ * an unsigned reply if it rejects a request before verifying it. The body is unauthenticated, so it is used
+ * only to choose the error, and is never passed on as a reply.
  */
 export function unsignedReply(to: string, status: number, body: Buffer): RaftError {
   const { code, message } = Object(tryParseJson(body.toString()));

@@ -41,7 +41,7 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
   protected readonly options: Options;
   readonly #agent: PeerAgent;
   readonly #bodies: BodyReader;
-  /** For each in-flight request, the callback that fails it. */
+  /** One callback per in-flight request. Calling the callback rejects the request. */
   readonly #outstanding = new Set<(reason: RaftError) => void>();
   readonly #limiters = new Map<string, RequestLimiter>();
   #isClosed = false;

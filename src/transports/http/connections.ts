@@ -13,14 +13,14 @@ const MAX_PIPELINED = 16;
 interface Connection {
   readonly socket: Socket;
   response: ServerResponse | null;
-  /** Consecutive requests that arrived before the previous response had finished. */
+  /** The number of consecutive requests that arrived before the previous response had finished. */
   pipelined: number;
   isUpgraded: boolean;
 }
 
 /**
- * Tracks a server's connections. At the limit it closes the least recently used one, so idle
- * connections cannot lock out peers.
+ * Tracks a server's connections. When the connection limit is reached, the least recently used connection is
+ * closed, so that idle connections cannot lock out peers.
  */
 export class ConnectionTracker {
   readonly #handler: RequestListener;
@@ -36,7 +36,10 @@ export class ConnectionTracker {
     this.#max = max;
   }
 
-  /** Called on TCP accept, so connections that stall in the TLS handshake count too. */
+  /**
+   * Starts tracking a connection. This method is called as soon as the TCP connection is accepted, so that
+   * connections that stall in the TLS handshake also count toward the limit.
+   */
   add(socket: Socket): void {
     const name = remoteAddressOf(socket);
     this.#all.get(name)?.socket.destroy();
@@ -86,8 +89,8 @@ export class ConnectionTracker {
 }
 
 /**
- * Whether a connection is upgraded or is waiting for a response. A partly received request does not count, or
- * slow clients could occupy every connection.
+ * Whether a connection is upgraded or is waiting for a response. A connection with a partly received request
+ * does not count as in use. Otherwise slow clients could occupy every connection.
  */
 function isInUse({ response, isUpgraded }: Connection): boolean {
   return isUpgraded || (response?.req.complete === true && !response.writableEnded);

@@ -10,7 +10,7 @@ import { isLoopback } from './wire.js';
  */
 export function exposedAddressOfServer(server: Server): string | null {
   const bound = server.address();
-  // A string is the path of a Unix socket.
+  // An address that is a string is the path of a Unix socket.
   if (bound === null || typeof bound === 'string') return null;
   const { requestCert, rejectUnauthorized } = server as TlsOptions;
   return requestCert && rejectUnauthorized ? null : unlessLoopback(bound.address, bound.port);

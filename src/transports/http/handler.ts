@@ -22,7 +22,9 @@ import {
  */
 const MAX_GETS = 100;
 
-/** The load balancer check. HAProxy sends `OPTIONS` by default. */
+/**
+ * The path of the health check for load balancers. It also accepts `OPTIONS`, which HAProxy sends by default.
+ */
 const LEADER_CHECK = 'is-leader';
 const ROUTES = { ...METHODS, [LEADER_CHECK]: ['GET', 'HEAD', 'OPTIONS'] };
 
@@ -34,7 +36,10 @@ export interface HttpHandlerOptions extends Pick<HttpSettings, 'auth' | 'bodyLim
 /** Serves peer RPCs, the read-only endpoints and the status page. */
 export class HttpHandler extends BaseHandler {
   readonly #options: HttpHandlerOptions;
-  /** The encoded local id, cached so that most requests need only a string comparison. */
+  /**
+   * This node's id, encoded as a header value. It is cached so that checking a request's recipient usually
+   * takes only a string comparison.
+   */
   readonly #localHeader: string;
   readonly #page: StatusPage | null;
   #activeGets = 0;
@@ -74,8 +79,8 @@ export class HttpHandler extends BaseHandler {
   }
 
   /**
-   * A newer peer may send an unknown request type. Verify the request's signature anyway. The peer trusts
-   * only signed replies, and the 404 can be signed only for a verified request.
+   * Rejects an unknown request type, which a newer peer may send. The request's signature is still verified,
+   * because the peer trusts only signed replies, and the 404 can be signed only for a verified request.
    */
   async #rejectUnknown(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply> {
     const { auth, path } = this.#options;
@@ -85,7 +90,8 @@ export class HttpHandler extends BaseHandler {
 
   /**
    * Answers the load balancer check. The check needs no secret, so it reveals only whether this node is the
-   * leader. It uses a `metrics` request, which, unlike `state`, never waits behind a slow disk write.
+   * leader. It sends the node a `metrics` request, because a `state` request could be delayed by a slow disk
+   * write.
    */
   async #checkLeader(req: IncomingMessage): Promise<HttpReply> {
     const reply = await this.#options.receive({ type: 'metrics' }, remoteAddressOf(req.socket));
@@ -135,7 +141,10 @@ export class HttpHandler extends BaseHandler {
     return jsonResponse(await receive(request, remoteAddressOf(req.socket), gone));
   }
 
-  /** @throws RaftError `UNAUTHORIZED` if the signature is invalid, expired or replayed */
+  /**
+   * Verifies a request's signature.
+   * @throws RaftError `UNAUTHORIZED` if it is invalid, expired or replayed
+   */
   #verify(auth: HttpAuth, res: ServerResponse, type: string, body: Buffer): void {
     const { path, local } = this.#options;
     const to = this.#recipientOf(res.req) ?? local;
@@ -146,8 +155,8 @@ export class HttpHandler extends BaseHandler {
         'UNAUTHORIZED',
         'the request is not signed with the secret, or was signed for another node',
       );
-    // Set the signer before the replay check, so that the client can trust a clock skew or replay
-    // error.
+    // Set the signer before the replay check. An error about clock skew or a replay is then signed, so the
+    // client can trust it.
     this.signers.set(res, (status, reply) => auth.signReply(verified.digest, status, reply, verified.secret));
     auth.admit(verified);
   }

@@ -17,10 +17,10 @@ export interface HttpTransportOptions {
   readonly path?: string;
 
   /**
-   * An existing server to share; it need not be listening yet. The transport wraps the server's
-   * `emit` to intercept requests under `path`, passes all others to your listeners, and never
-   * closes the server. Keep its `keepAliveTimeout` (5 s by default) above `heartbeatMs`, so that
-   * connections stay open between heartbeats.
+   * An existing server to share; it need not be listening yet. The transport wraps the server's `emit` to
+   * intercept requests under `path`, and passes all other requests to your listeners. It never closes the
+   * server. Keep the server's `keepAliveTimeout` (5 s by default) above `heartbeatMs`, so that connections
+   * stay open between heartbeats.
    *
    * @default the transport creates its own server
    */
@@ -56,26 +56,25 @@ export interface HttpTransportOptions {
 
   /**
    * A shared secret of at least 16 characters, unique to the cluster. Requests and replies between nodes are
-   * signed with it (HMAC-SHA256), but not encrypted. Each request is accepted once, and only within
-   * `authWindowMs`.
+   * signed with it (HMAC-SHA256), but not encrypted. A request cannot be replayed, and is accepted only
+   * within `authWindowMs`.
    *
-   * With a list, the node signs its requests with the first secret and accepts any of them. To rotate a
-   * secret without downtime, deploy `[old, new]`, then `[new, old]`, then `[new]`, finishing each rollout
-   * before you begin the next.
+   * With a list, the node signs its requests with the first secret, and accepts requests signed with any
+   * secret in the list. To rotate a secret without downtime, deploy `[old, new]`, then `[new, old]`, then
+   * `[new]`, finishing each rollout before you begin the next.
    *
-   * Without a secret, anyone who can reach the port can act as a member. Even with one, the read-only `GET`
-   * endpoints stay open, except for the status page (`ui`), and reveal the members and the leader. To hide
-   * them, or to encrypt traffic, use `tls` with `requestCert`.
+   * Without a secret, anyone who can reach the port can act as a member. A secret does not protect the
+   * read-only `GET` endpoints, except for the status page (`ui`). These endpoints reveal the members and the
+   * leader. To protect them, or to encrypt traffic, use `tls` with `requestCert`.
    *
    * @default none
    */
   readonly secret?: string | readonly string[];
 
   /**
-   * Whether to accept admin commands: `POST {path}/resign` (`npx raftbeat resign`) and
-   * `POST {path}/members` (`npx raftbeat members`). With a `secret`, they must be signed. Without
-   * one, anyone who can reach the port can send them, so require client certificates with
-   * `tls.requestCert`.
+   * Whether to accept admin commands: `POST {path}/resign` (`npx raftbeat resign`) and `POST {path}/members`
+   * (`npx raftbeat members`). With a `secret`, the commands must be signed. Without a `secret`, anyone who
+   * can reach the port can send them, so you should require client certificates with `tls.requestCert`.
    *
    * @default true with `secret`, otherwise false
    */
@@ -91,7 +90,7 @@ export interface HttpTransportOptions {
 
   /**
    * The maximum difference between a signed request's timestamp and the local clock, in ms. A
-   * positive integer. A node whose clock skew exceeds it cannot communicate with its peers.
+   * positive integer. A node whose clock skew exceeds this value cannot communicate with its peers.
    *
    * @default 30_000
    */
@@ -169,7 +168,7 @@ export function withoutLineEnd(secret: string): string {
   return secret.replace(/[\r\n]+$/, '');
 }
 
-/** @throws RaftError `BAD_OPTION` naming the option */
+/** Validates the transport options. @throws RaftError `BAD_OPTION` naming the option */
 export function validate(options: HttpTransportOptions): void {
   const { path, listen, bind, secret, server, tls, address, ...others } = options;
   const { remoteOrders, ui, authWindowMs, bodyLimitBytes, ...unknown } = others;

@@ -9,7 +9,7 @@ import type { HttpReply } from './base-handler.js';
 
 const UPDATE_MS = 500;
 const MAX_VIEWERS = 32;
-/** A viewer with more than this many unread bytes is disconnected. */
+/** A client of the status page is disconnected if it has more than this many unread bytes. */
 const MAX_WAITING_BYTES = 262_144;
 
 export const PAGE_METHODS: Readonly<Record<string, readonly string[]>> = {
@@ -32,7 +32,8 @@ export class StatusPage {
   }
 
   /**
-   * Returns the page for `ui`, or starts the stream for `events`. @throws RaftError `UNAUTHORIZED`,
+   * Returns the page if the path is `ui`, or starts the event stream if the path is `events`.
+   * @throws RaftError `UNAUTHORIZED`,
    * `BUSY`
    */
   answer(req: IncomingMessage, res: ServerResponse, type: string): HttpReply | null {

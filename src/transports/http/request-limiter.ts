@@ -7,8 +7,8 @@ import { aborted, stopped } from '../shared/rpc-channel.js';
  */
 export const THROTTLE_AT = 4;
 /**
- * How often a new connection is still opened to a throttled peer, in ms. All existing connections to the peer
- * may be dead, so waiting for them is not enough.
+ * The interval at which a throttled peer gets a new connection despite the throttling, in ms. Waiting for the
+ * existing connections is not enough, because all of them may be dead.
  */
 export const PROBE_MS = 1_000;
 /** How long an overdue request stays open before its connection is presumed dead, in ms. */
@@ -21,8 +21,7 @@ export const MAX_OVERDUE = 16;
 /** Permission to keep one request open. */
 export interface Permit {
   /**
-   * Reports that the caller has stopped waiting. `close` is called if the request must not stay open any
-   * longer.
+   * Reports that the caller has stopped waiting. The limiter calls `close` when the request has to be closed.
    */
   markOverdue(close: () => void): void;
   /** Ends the request. Idempotent. @param isReusable whether its connection returns to the pool */

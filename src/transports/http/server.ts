@@ -17,8 +17,8 @@ const SLOW_CLIENT_MS = 5_000;
 export interface HttpListener {
   open(): Promise<void>;
   /**
-   * Stops accepting requests, and closes the connections once `drained` resolves. Resolves once the port is
-   * released.
+   * Stops accepting requests, and closes the connections after `drained` resolves. The returned promise
+   * resolves when the port is released.
    */
   close(drained: Promise<void>): Promise<void>;
 }
@@ -30,11 +30,14 @@ interface Mounted {
   readonly path: string;
   readonly handler: RequestHandler;
   readonly upgrade: UpgradeHandler | undefined;
-  /** Called once the server has an address. */
+  /** Called when the server has an address. */
   readonly onListening: (server: Server | TlsServer) => void;
 }
 
-/** Returns null if the application routes requests to the handler itself. */
+/**
+ * Creates a server, or mounts the transport on the application's server. Returns null if the application does
+ * its own routing of requests to the handler.
+ */
 export function listenerFor(
   { server, listen = server === undefined, bind, tls }: HttpTransportOptions,
   local: string,
@@ -83,8 +86,8 @@ class OwnServer implements HttpListener {
   open(): Promise<void> {
     const { host, port } = this.#endpoint;
     return new Promise((resolve, reject) => {
-      // The listener stays attached. A later error is just a failed accept, and the peer will
-      // reconnect.
+      // This listener stays attached after startup. A later error only means that the server failed to accept
+      // one connection, and the peer will reconnect.
       this.#server.on('error', (cause) => {
         reject(new RaftError('UNREACHABLE', `cannot listen on ${host}:${port}: ${cause.message}`, { cause }));
       });
@@ -125,7 +128,10 @@ function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
 
 const UNKNOWN_UPGRADE = { code: 'BAD_REQUEST', message: 'no WebSocket endpoint at this path' } as const;
 
-/** One wrapper per server, because several transports may be mounted on it and removed in any order. */
+/**
+ * Each shared server has a single `emit` wrapper, because several transports may be mounted on the server and
+ * removed in any order.
+ */
 const sharedServers = new WeakMap<Server | TlsServer, SharedServer>();
 
 class SharedServer {

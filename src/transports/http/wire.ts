@@ -4,15 +4,15 @@ import { RaftError, type RaftErrorCode } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 
 /**
- * The media type of peer traffic. The signature covers the raw bytes, so the application's body parsers must
- * skip these requests, which they would not do for `application/json`. In a browser, this media type also
- * forces a CORS preflight, which always fails.
+ * The media type of peer traffic. It is not `application/json`, so that the application's body parsers skip
+ * these requests. They must be skipped because the signature covers the raw bytes. In a browser, this media
+ * type also forces a CORS preflight, which always fails.
  */
 export const CONTENT_TYPE = 'application/vnd.raftbeat+json';
 
 /**
- * The intended recipient. If the recipient's address now belongs to another node, that node rejects the
- * request, so that its vote is not counted twice.
+ * The header that names the intended recipient. If the recipient's address now belongs to another node, the
+ * other node rejects the request. Otherwise that node's vote could be counted twice.
  */
 export const TO_HEADER = 'x-raftbeat-to';
 
@@ -118,7 +118,7 @@ export function parseEndpoint(address: string): Endpoint | null {
   return isHost && port >= 1 && port <= 65_535 ? { host, port } : null;
 }
 
-/** @throws RaftError `BAD_OPTION`, with a suggested correction, unless `address` is `host:port` */
+/** Checks that `address` is `host:port`. @throws RaftError `BAD_OPTION`, with a suggested correction */
 export function checkEndpoint(option: string, address: string): void {
   if (parseEndpoint(address) !== null) return;
   const host = address.replace(/^\w+:\/+/, '').replace(/[/?#].*$/, '');

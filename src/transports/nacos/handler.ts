@@ -8,8 +8,8 @@ import { writeRefusal, writeReply } from './replies.js';
 import { FORWARDED_HEADER, methodsOf, readRequest } from './requests.js';
 
 /**
- * The body size limit for each route, which applies both before and after decompression. A heartbeat lists
- * every key, whereas a datum holds a single value.
+ * The body size limit for each route, which applies both before and after decompression. The limits differ
+ * because a heartbeat lists every key, whereas a datum holds a single value.
  */
 const LIMITS_BYTES: Readonly<Partial<Record<string, number>>> = {
   beat: Infinity,

@@ -11,8 +11,8 @@ export function urlProofJson(value: unknown): string {
 }
 
 /**
- * Formats a node's state like Nacos 1.3.2: the same field order, integer times, and no `voteFor` before a
- * vote.
+ * Formats a node's state like Nacos 1.3.2: the same field order, integer times, and no `voteFor` field until
+ * the node has voted.
  */
 export function wirePeer(peer: PeerSnapshot): object {
   const { ip, voteFor, term, leaderDueMs, heartbeatDueMs, state } = peer;
@@ -36,6 +36,6 @@ export function peerFields(raw: unknown): Readonly<Record<string, unknown>> {
     heartbeatDueMs,
     state,
   } = (raw ?? {}) as Readonly<Record<string, unknown>>;
-  // A restarted Nacos server sends an empty string until it votes.
+  // A restarted Nacos server sends an empty string as `voteFor` until it has voted.
   return { ip, voteFor: voteFor === '' ? null : voteFor, term, leaderDueMs, heartbeatDueMs, state };
 }

@@ -9,10 +9,15 @@ import { peerFields, urlProofJson, wirePeer } from './json.js';
 const gzip = promisify(zlib.gzip);
 const gunzip: (body: Buffer, options: zlib.ZlibOptions) => Promise<Buffer> = promisify(zlib.gunzip);
 
-/** Prevents forwarding loops between raftbeat nodes. Nacos ignores it. */
+/**
+ * Marks a forwarded request, to prevent forwarding loops between raftbeat nodes. Nacos ignores this header.
+ */
 export const FORWARDED_HEADER = 'raftbeat-forwarded';
 
-/** A starting Nacos server answers 503 to everyone except its peers, which it recognizes by this prefix. */
+/**
+ * While a Nacos server is starting, it answers 503 to every client except its peers. It recognizes its peers
+ * by the prefix of this `User-Agent` value.
+ */
 const USER_AGENT = 'Nacos-Server:1.2.1';
 const JSON_TYPE = 'application/json; charset=UTF-8';
 const NO_BODY = Buffer.alloc(0);
@@ -23,7 +28,7 @@ export interface NacosIncoming {
   readonly isForm: boolean;
   readonly isForwarded: boolean;
   readonly bodyLimitBytes: number;
-  /** @throws SyntaxError for invalid JSON */
+  /** Parses JSON. @throws SyntaxError if it is invalid */
   readonly parse: (text: string) => Promise<unknown>;
 }
 
@@ -232,8 +237,8 @@ function fieldsOf(name: string, value: unknown): Readonly<Record<string, unknown
 }
 
 /**
- * The error for an unparsable request. It always has a `cause`, which makes `writeRefusal` send status 500,
- * as Nacos does.
+ * Creates the error for an unparsable request. The error always has a `cause`, which makes `writeRefusal`
+ * send status 500, as Nacos does.
  */
 function unreadable(message: string, cause: unknown = message): RaftError {
   return new RaftError('BAD_REQUEST', message, { cause });

@@ -20,9 +20,9 @@ export function wellFormed(ip: string): string {
 }
 
 /**
- * Runs `task` with a signal that aborts after `ms`. The timeout counts timer ticks, so a long block of the
- * event loop counts as only one tick. Services often block the event loop while they start, and the broker's
- * reply may be waiting to be read when the block ends.
+ * Runs `task` with a signal that aborts after `ms`. The time is measured in timer ticks, so a long stall of
+ * the event loop counts as only one tick. This matters because services often block the event loop while they
+ * start. When the stall ends, the broker's reply may already be waiting to be read.
  */
 export async function withTimeout<T>(ms: number, task: (timeout: AbortSignal) => Promise<T>): Promise<T> {
   const timeout = new AbortController();

@@ -8,18 +8,23 @@ import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 const LIVENESS_CHECK_MS = 250;
 /** Requests to a peer fail after this many liveness checks without a message from the peer. */
 const MAX_SILENT_CHECKS = 2;
-/** The higher limit, ten seconds, for a peer that is known to be running and may just be busy. */
+/**
+ * Replaces `MAX_SILENT_CHECKS` for a peer that is known to be running and may just be busy. It amounts to ten
+ * seconds.
+ */
 const MAX_SILENT_CHECKS_IF_ALIVE = 40;
 
 export interface BusMessage {
   readonly from: string;
-  /** The sender's incarnation id: random for each start, so that peers can detect a restart. */
+  /**
+   * The sender's incarnation id. This random id changes at each start, so that peers can detect a restart.
+   */
   readonly process: string;
   /** The recipients, or null for all nodes. */
   readonly to: readonly string[] | null;
   /**
-   * An RPC frame or a control frame: `p` is a ping, `h` a hello or pong, and `end` means that the
-   * sender is gone.
+   * An RPC frame or a control frame. In a control frame, `p` marks a ping, `h` marks a hello or pong, and
+   * `end` means that the sender is gone.
    */
   readonly frame: Frame & { readonly p?: 1; readonly h?: 1; readonly end?: 1 };
 }
@@ -77,8 +82,9 @@ export class BusTransport implements Transport {
   /** Broadcast ids are negative, so they never collide with unicast ids. */
   #lastBroadcastId = 0;
   /**
-   * The incarnation id of every start of this transport. Earlier ids are kept so that this node's own late
-   * message from before a restart is not mistaken for a duplicate node.
+   * The incarnation id of every start of this transport. Earlier ids are kept because a message that this
+   * node sent before a restart can arrive late. That message must not be mistaken for a message from a
+   * duplicate node.
    */
   readonly #processes = new Set<string>();
 
@@ -93,6 +99,8 @@ export class BusTransport implements Transport {
   }
 
   /**
+   * Opens the bus and starts serving requests.
+   *
    * @param failed receives bus failures, and `DUPLICATE_PEER` if another process uses the id
    * `local`
    * @throws RaftError `INVALID_STATE` if already started; `ABORTED` if stopped during startup; any
@@ -136,6 +144,8 @@ export class BusTransport implements Transport {
   }
 
   /**
+   * Sends a request to a peer.
+   *
    * @throws RaftError `UNREACHABLE` if the peer is down or restarts; `ABORTED` if `signal` aborts
    * or the transport stops; `TOO_LARGE`; `NOT_RUNNING`
    */
@@ -211,7 +221,8 @@ export class BusTransport implements Transport {
   }
 
   /**
-   * Reports a duplicate node id once, and sends a hello so that the other process detects it too.
+   * Reports that another process uses this node's id, unless that has already been reported. Also sends a
+   * hello message, so that the other process detects the duplicate too.
    */
   #reportDuplicate(running: Running): void {
     if (running.hasReportedDuplicate) return;
@@ -223,8 +234,8 @@ export class BusTransport implements Transport {
   }
 
   /**
-   * Checks the peers with pending requests, and evicts idle peers. Sender ids are unauthenticated, so the map
-   * could otherwise grow without bound.
+   * Checks the peers with pending requests, and evicts idle peers. Without eviction, the map of peers could
+   * grow without bound, because sender ids are unauthenticated.
    */
   #checkLiveness(): void {
     if (this.#running === null) return;
@@ -238,8 +249,8 @@ export class BusTransport implements Transport {
 }
 
 /**
- * Records the sender's spelling of its id, and whether it is running. Only peers that this node has sent
- * requests to are tracked, because anyone on the bus can use any name.
+ * Records how the sender spells its own node id, and whether the sender is running. Only peers that this node
+ * has sent requests to are tracked, because anyone on the bus can use any name.
  */
 function trackSender({ names, alive }: Running, { from, frame }: BusMessage): void {
   const key = nodeIdKey(from);
@@ -257,7 +268,7 @@ function rejectPending({ livenessTimer, peers }: Running): void {
 /** The RPC channel to one peer, with liveness tracking. */
 class BusPeer extends RpcChannel {
   #process: string | null = null;
-  /** Liveness checks since the peer's last message. */
+  /** The number of liveness checks since the peer's last message. */
   #silentChecks = 0;
 
   /**
@@ -271,8 +282,8 @@ class BusPeer extends RpcChannel {
   }
 
   /**
-   * Handles the exit of the peer's incarnation `process`. The exit is ignored if the peer has already
-   * restarted with another incarnation id.
+   * Handles the exit of the peer process whose incarnation id is `process`. The exit is ignored if the peer
+   * has already restarted with another incarnation id.
    */
   ended(process: string): void {
     if (this.#process === null || this.#process === process) this.end(unreachable(this.ip));

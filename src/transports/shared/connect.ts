@@ -5,8 +5,9 @@ import type { Endpoint } from '../http/wire.js';
 import { addressesOf } from './dns.js';
 
 /**
- * Timeout of a TCP connection attempt, in ms. The timeout is short because, when a network partition heals, a
- * new attempt succeeds sooner than an attempt that is already waiting.
+ * Timeout of a TCP connection attempt, in ms. The timeout is short to speed up recovery from a network
+ * partition: after the partition heals, a new attempt succeeds sooner than an attempt that is already
+ * waiting.
  */
 const CONNECT_MS = 1_000;
 /**

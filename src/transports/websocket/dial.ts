@@ -87,7 +87,8 @@ export function accept(
 ): void {
   try {
     const identity = handshake.accept(req);
-    // One server object per connection, because each handshake has its own response headers.
+    // Create a separate `WebSocketServer` for each connection, because each handshake has its own response
+    // headers.
     const server = new WebSocketServer({
       noServer: true,
       clientTracking: false,

@@ -6,7 +6,10 @@ import { decodeHeader, encodeHeader, TO_HEADER } from '../http/wire.js';
 import type { LinkPeer } from './link.js';
 import { MessageSigner } from './message-signer.js';
 
-/** The sender's id. Browsers cannot set WebSocket headers, so a web page cannot act as a peer. */
+/**
+ * The header that carries the sender's node id. Browsers cannot set WebSocket headers, so a web page cannot
+ * act as a peer.
+ */
 const IP_HEADER = 'x-raftbeat-ip';
 const PROCESS_HEADER = 'x-raftbeat-process';
 /** The HTTP status of an accepted upgrade. The response's signature covers this status. */

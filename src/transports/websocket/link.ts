@@ -21,7 +21,10 @@ export const FRAME_BYTES = 128;
 const BATCH_SIZE = 250;
 /** How long shutdown waits for in-flight replies, and again for the closing handshake, in ms. */
 const GRACE_MS = 250;
-/** The dialer's first frame. It is empty, but its signature proves knowledge of the secret. */
+/**
+ * The first frame that the connecting side sends. It is empty, but its signature proves knowledge of the
+ * secret.
+ */
 const AUTH_FRAME: Frame = {};
 /** Close codes from RFC 6455, section 7.4.1. */
 const GOING_AWAY = 1001;
@@ -29,7 +32,7 @@ const PROTOCOL_ERROR = 1002;
 
 export interface LinkPeer {
   readonly ip: string;
-  /** The incarnation id: random for each start, so that peers can detect a restart. */
+  /** The incarnation id. This random id changes at each start, so that peers can detect a restart. */
   readonly process: string;
 }
 
@@ -52,18 +55,20 @@ export class Link extends RpcChannel {
   isAuthenticated: boolean;
   onEnd: () => void = () => {};
   /**
-   * Called on the first validly signed frame. The upgrade request is not enough, because it could
-   * be a replay.
+   * Called on the first validly signed frame. The upgrade request alone does not authenticate the peer,
+   * because it could be a replay.
    */
   onAuthenticated: () => void = () => {};
   readonly #socket: WebSocket;
   readonly #options: LinkOptions;
-  /** Liveness checks since the last message or pong. */
+  /** The number of liveness checks since the last message or pong. */
   #silentChecks = 0;
   #handledInBatch = 0;
-  /** Handlers deferred to a later event loop turn because the batch was full. */
+  /**
+   * The handlers that wait for a later event loop turn, because `BATCH_SIZE` was reached in the current turn.
+   */
   readonly #waiting: (() => void)[] = [];
-  /** Long messages that wait to be parsed. The first may be in progress. */
+  /** The long messages that are waiting to be parsed. Parsing of the first message may already have begun. */
   readonly #unparsed: string[] = [];
   #marks = 0;
 
@@ -111,7 +116,7 @@ export class Link extends RpcChannel {
     return super.ask(request, signal);
   }
 
-  /** Closes a superseded connection once its in-flight requests have finished. */
+  /** Closes a superseded connection after its in-flight requests have finished. */
   retire(): void {
     this.whenCaughtUp(() => this.#endWhenIdle());
   }
@@ -131,8 +136,8 @@ export class Link extends RpcChannel {
   }
 
   /**
-   * Drains in-flight requests for the grace period, then closes. Resolves once the socket is
-   * closed.
+   * Gives in-flight requests the grace period to finish, and then closes the connection. Resolves once the
+   * socket is closed.
    */
   async close(): Promise<void> {
     if (this.#socket.readyState === this.#socket.CLOSED) return;
@@ -176,7 +181,10 @@ export class Link extends RpcChannel {
     this.#socket.on('ping', onControlFrame).on('pong', onControlFrame);
   }
 
-  /** Runs `handle` now if the batch has room, and otherwise queues it in arrival order. */
+  /**
+   * Runs `handle` now, unless this event loop turn has reached `BATCH_SIZE`. In that case, queues `handle` in
+   * arrival order.
+   */
   #runInOrder(handle: () => void): void {
     if (this.#handledInBatch === BATCH_SIZE) {
       this.#waiting.push(handle);
@@ -200,7 +208,7 @@ export class Link extends RpcChannel {
   #resumeReading(): void {
     if (this.#unparsed.length > 0 || this.#handledInBatch === BATCH_SIZE) return;
     this.#socket.resume();
-    // A pending close may have been waiting for this backlog.
+    // A call to `close()` may have been waiting for the backlog to clear.
     this.onIdle?.();
   }
 
@@ -217,8 +225,8 @@ export class Link extends RpcChannel {
   }
 
   /**
-   * Queues a long message for incremental parsing. Nothing more is read from this connection until it is
-   * parsed.
+   * Queues a long message for incremental parsing. Nothing more is read from this connection until the
+   * message is parsed.
    */
   #enqueueLong(text: string): void {
     const { budget } = this.#options;

@@ -20,7 +20,7 @@ interface DialState {
   readonly waiting: Set<{ resolve(link: Link): void; reject(error: unknown): void }>;
   isDialed: boolean;
   failures: number;
-  /** The earliest `performance.now()` time to redial. Until then, requests fail with `cause`. */
+  /** The earliest `performance.now()` time at which to reconnect. Until then, requests fail with `cause`. */
   retryAt: number;
   cause: unknown;
 }
@@ -63,7 +63,8 @@ export class Links {
     const checkAll = (): void => {
       for (const each of this.#all) each.checkLiveness();
     };
-    // Handle pending I/O first, or a pause of this process would make healthy peers look dead.
+    // Handle pending I/O before each liveness check. Otherwise a pause of this process would make healthy
+    // peers look dead.
     this.#livenessTimer ??= setInterval(() => setImmediate(checkAll), this.#pingMs).unref();
     this.#all.add(link);
     link.onEnd = () => {
@@ -108,7 +109,7 @@ export class Links {
 
   /**
    * Whether `link` replaces `former`. Both ends must reach the same decision:
-   * - If both sides dialed, the connection dialed by the smaller id wins.
+   * - If both sides dialed, the connection dialed by the node with the smaller id wins.
    * - If one side dialed twice, that side has lost the older connection, so the newer connection wins.
    * - If two processes claim one id, the connection that this node dialed wins, because it reaches the
    *   process that listens at that id's address. If this rule does not decide, the newer connection wins.
@@ -140,7 +141,8 @@ export class Links {
       const link = await this.#dial(to, this.#stopped.signal);
       if (this.#stopped.signal.aborted) link.terminate();
       else this.add(link);
-      // A node dials its own id only to detect a duplicate, which needs a single reply.
+      // A node connects to its own id only to detect a duplicate node. That takes a single reply, so the
+      // connection is not kept.
       if (isSameNodeId(to, this.#local)) link.retire();
     } catch (error) {
       dialState.isDialed = false;
@@ -153,9 +155,10 @@ export class Links {
 }
 
 /**
- * Whether this node must close `other`, the superseded connection. If both connections join the same two
- * processes, the node that dialed `better` closes `other`, because that node can tell when both nodes have
- * switched to `better`. If the processes differ, the node that dialed `other` closes it.
+ * Whether this node must close `other`, the superseded connection. Normally both connections link the same
+ * two processes. The node that dialed `better` then closes `other`, because that node can tell when both
+ * nodes have switched to `better`. If the connections lead to different processes, the node that dialed
+ * `other` closes it.
  */
 function shouldClose(better: Link, other: Link): boolean {
   return better.peer.process === other.peer.process ? better.isDialed : other.isDialed;
@@ -165,7 +168,10 @@ function newDialState(): DialState {
   return { waiting: new Set(), isDialed: false, failures: 0, retryAt: 0, cause: null };
 }
 
-/** Exponential backoff with jitter, so that nodes do not all redial a failed peer at once. */
+/**
+ * Returns an exponential backoff. Jitter is added so that the nodes do not all reconnect to a failed peer at
+ * the same time.
+ */
 function backoffMs(failures: number): number {
   return Math.min(MIN_BACKOFF_MS * 2 ** failures, MAX_BACKOFF_MS) * (0.5 + Math.random() / 2);
 }

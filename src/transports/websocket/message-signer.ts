@@ -5,7 +5,8 @@ import { constantTimeEqual } from '../http/auth.js';
 const SIGNATURE_LENGTH = 43;
 
 /**
- * The dialing and the accepting end. These strings are signed, so they are part of the wire format.
+ * The end of a connection: `dialer` opened it, and `taker` accepted it. These strings are signed, so they are
+ * part of the wire format.
  */
 export type LinkEnd = 'dialer' | 'taker';
 

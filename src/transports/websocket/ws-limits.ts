@@ -14,7 +14,7 @@ const MAX_PACKETS = 16_384;
 const MIN_PACKET_BYTES = 256;
 
 /**
- * The limits that older versions of `ws` lack. `wsLimits` sets the first two, and leaves
+ * The names of the limit options that older versions of `ws` lack. `wsLimits` sets the first two, and leaves
  * `maxPendingAutoPongs` at its default.
  */
 const REQUIRED_LIMITS = ['maxFragments', 'maxBufferedChunks', 'maxPendingAutoPongs'];
@@ -39,8 +39,8 @@ export function wsLimits(maxMessageBytes: number): WsLimits {
 }
 
 /**
- * Warns if the installed `ws` lacks a limit. Checks its default options, because a bundle has no
- * `package.json` to read a version from.
+ * Warns if the installed `ws` lacks one of the required limit options. The check inspects the default options
+ * of `ws`, because a bundle has no `package.json` to read a version from.
  */
 export function warnIfWsIsOutdated(warn: (warning: RaftWarning) => void): void {
   const { options } = new WebSocketServer({ noServer: true });
