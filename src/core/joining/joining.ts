@@ -61,7 +61,7 @@ export function startJoining(core: Core): void {
     beginFounding(core, drawProcessId(core.timeouts.random), []);
 }
 
-/** Returns the time at which `tickJoining` must next run, or null if the election timers apply. */
+/** Returns the time at which `tickJoining` must next run, or null if the node has finished joining. */
 export function joiningDue(core: Core): number | null {
   return core.state.rejoin?.due ?? currentFounding(core)?.state.askDue ?? null;
 }

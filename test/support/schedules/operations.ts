@@ -50,7 +50,7 @@ export class Operations {
   readonly #faultyAt: number[] = [];
   /** The runs that an operator has requested with `runNow`. */
   readonly #requested: number[] = [];
-  /** The requested runs that a deletion of the state may have cancelled. */
+  /** The `runNow` requests that may have been cancelled when the schedule's state was deleted. */
   readonly #abandoned = new Set<number>();
   readonly #hung: (() => void)[] = [];
   #hasDeleted = false;
