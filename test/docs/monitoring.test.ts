@@ -19,7 +19,7 @@ function inSources(pattern: RegExp): readonly string[] {
   ].sort();
 }
 
-test('the manual lists exactly the exported metrics and their labels', async () => {
+test('the metrics and labels in the manual match the exported metrics', async () => {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const exported = (await registry.getMetricsAsJSON()).map(({ name, values }) => [
@@ -38,7 +38,7 @@ function quoted(text: string): readonly string[] {
   return [...text.matchAll(/`([^`]+)`/g)].map(([, word]) => word as string);
 }
 
-test('the manual lists exactly the debug namespaces in use', () => {
+test('the `DEBUG` namespaces in the manual match the namespaces in the source code', () => {
   const [, paragraph = ''] = /\n`DEBUG` accepts ([\s\S]*?)(?:\n\n|$)/.exec(monitoring) ?? [];
   expect(quoted(paragraph).toSorted()).toEqual(inSources(/createDebug\('([^']+)'\)/g));
 });

@@ -47,7 +47,7 @@ function fakeChildren(ips: readonly string[]): EventEmitter[] {
   return children;
 }
 
-test('the search of the documentation finds the four known transport classes', () => {
+test('all four example transport classes are extracted from the documentation for testing', () => {
   expect(transports.map(({ className }) => className)).toEqual(
     expect.arrayContaining(['BusTransport', 'UdpTransport', 'TcpTransport', 'IpcTransport']),
   );

@@ -9,7 +9,7 @@ const INSTANCE = fileURLToPath(new URL('instance.mjs', import.meta.url));
 
 const tokensOf = ({ stdout }: Run) => [...stdout.matchAll(/^job (\d+)$/gm)].map(([, token]) => Number(token));
 
-test('when the leader of three processes is killed, another process takes over the job', async () => {
+test('in a three-process cluster, another process takes over the job when the leader is killed', async () => {
   const [directory, remove] = await makeDirectory();
   cleanups.push(remove);
   const members = await freeAddresses(3);

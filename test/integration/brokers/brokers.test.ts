@@ -63,7 +63,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     return { a: await peer('a', cluster), b: await peer('b', cluster, receive), cluster };
   }
 
-  test('fails a request to a peer that is not subscribed, without waiting for the liveness timeout', async () => {
+  test('fails a request immediately if the recipient is not subscribed', async () => {
     const { a } = await pair();
     const slow = new Promise((resolve) => setTimeout(resolve, 500, 'silence'));
     const told = rejection(a.ask('nobody')).then(({ code }) => code);
@@ -168,7 +168,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
     expect(await a.ask('b')).toEqual(SNAPSHOT);
   });
 
-  describe('a cluster on this transport', () => {
+  describe('in a cluster', () => {
     const nodes: RaftNode[] = [];
     let overlaps = 0;
 
@@ -209,7 +209,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
         timeout: PATIENCE_MS,
       });
 
-    test('replaces a leader that is partitioned from the broker, and the old leader rejoins after the partition heals', async () => {
+    test('a leader that cannot reach the broker is replaced, and rejoins when the partition heals', async () => {
       const { proxies } = await cluster();
       const first = await leader();
       await first.publish('key', 'one');
@@ -227,7 +227,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
       expect(overlaps).toBe(0);
     });
 
-    test('recovers after a broker restart', async () => {
+    test('the nodes recover after a broker restart', async () => {
       await cluster();
       await (await leader()).publish('key', 'one');
       await broker.restart();

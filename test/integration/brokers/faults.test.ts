@@ -48,7 +48,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     expect(proxy.connections).toBe(2);
   });
 
-  test('starts while the subscriber is still in its handshake', async () => {
+  test('starts even if the `subscriber` client is still connecting', async () => {
     const { address } = await serverOf(REDIS);
     const subscriber = clientOf(address);
     await new Promise((resolve) => subscriber.once('connect', resolve));
@@ -56,7 +56,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     await expect(transport.start('a', answerPeer)).resolves.toBeUndefined();
   });
 
-  test('starts even if the event loop is blocked while the startup probe is in flight', async () => {
+  test('starts even if the event loop is blocked while the transport waits for its own test message', async () => {
     const { address } = await serverOf(REDIS);
     const client = clientOf(address);
     vi.spyOn(client, 'publish').mockImplementationOnce(async () => {
@@ -86,7 +86,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
   });
 
   test.each(['replica', 'cluster'])(
-    'replicates writes even though the result of PUBLISH omits the subscribers on other servers (Redis setup: %s)',
+    'replicates writes in a Redis %s setup, where PUBLISH does not count subscribers on other servers',
     async (kind) => {
       const { client, subscriber } = kind === 'cluster' ? await redisCluster() : await withReplica();
       const members = ['a', 'b', 'c'];

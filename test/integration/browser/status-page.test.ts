@@ -187,7 +187,7 @@ describe('The status page', () => {
     expect(faults).toEqual([]);
   });
 
-  test('passes the access token from its URL to the event stream', async () => {
+  test('passes the access token in the page URL on to the event stream', async () => {
     const ip = await serve(LEADER, { ui: { token: 'a token of + length' } });
     const { page, faults } = await openStatusPage(ip, `?token=${encodeURIComponent('a token of + length')}`);
     await until(page, '#leader', /^a:1$/);
@@ -214,7 +214,7 @@ describe('The status page', () => {
   });
 });
 
-test('the status page lists schedules with HTML escaped, and hides the list if there are no schedules', async () => {
+test('the status page shows an HTML-escaped list of schedules only when schedules exist', async () => {
   const { page, faults } = await openStatusPage(await serve(HOST));
   await page.locator('#scheduling').waitFor();
   const time = expect.stringMatching(/^2023-11-1\d \d\d:\d\d:\d\d$/);

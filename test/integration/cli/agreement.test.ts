@@ -10,7 +10,7 @@ function answer(ip: string, leader: string | null, term = 3, rejoining = false):
   };
 }
 
-describe('agreementOf', () => {
+describe('agreementOf(), which compares the status of all nodes,', () => {
   test('reports no problems when all nodes name the same leader and term', () => {
     expect(agreementOf([answer('a', 'a'), answer('b', 'a'), answer('c', 'a')])).toEqual({
       leader: { ip: 'a', term: 3 },
@@ -20,7 +20,7 @@ describe('agreementOf', () => {
   });
 });
 
-describe('agreementOf', () => {
+describe('agreementOf(), which compares the status of all nodes,', () => {
   test('reports an unreachable node as a problem, and still returns the leader', () => {
     const silent = { url: 'http://c', view: null, problem: 'connect ECONNREFUSED' };
     expect(agreementOf([answer('a', 'a'), answer('b', 'a'), silent])).toEqual({
@@ -41,25 +41,22 @@ describe('agreementOf', () => {
   test.each([
     ['no node claims', false],
     ['several nodes claim', true],
-  ])(
-    'when %s to be the leader, returns the health report from the node that has the newest data',
-    (_name, leads) => {
-      const holding = (ip: string, seq: number) => {
-        const { url, view } = answer(ip, leads ? ip : null);
-        return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
-      };
-      expect(agreementOf([holding('a', 2), holding('b', 11), holding('c', 11)]).health).toEqual({
-        text: 'b',
-      });
-    },
-  );
+  ])('uses the health report of the most up-to-date node when %s to be the leader', (_name, leads) => {
+    const holding = (ip: string, seq: number) => {
+      const { url, view } = answer(ip, leads ? ip : null);
+      return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
+    };
+    expect(agreementOf([holding('a', 2), holding('b', 11), holding('c', 11)]).health).toEqual({
+      text: 'b',
+    });
+  });
 
-  test('reports a problem for a node that knows no leader, and still returns the leader that the other nodes follow', () => {
+  test('reports a node that knows no leader, but still returns the leader', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);
   });
 
-  test("reports a node's own health text if the leader does not list that node as a member", () => {
+  test('quotes the health report of a node that is missing from the membership', () => {
     const { url, view } = answer('b', null);
     const outsider = { url, view: { ...view, health: { text: 'a has lost its store' } } } as Finding;
     expect(agreementOf([answer('a', 'a'), outsider]).problems).toEqual(['b: a has lost its store']);

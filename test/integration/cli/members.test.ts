@@ -7,7 +7,7 @@ import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
 const WITH_SECRET = { RAFTBEAT_SECRET: SECRET };
 
-test('`raftbeat members` adds, promotes and removes a node through any member', async () => {
+test('`raftbeat members` can contact any member to add, promote or remove a node', async () => {
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
   const [ip = ''] = await freeAddresses(1);
   const transport = new HttpTransport({ secret: SECRET });
@@ -64,7 +64,7 @@ test('`raftbeat members` waits for a leader until --timeout', async () => {
   expect(await done).toMatchObject({ code: 0 });
 });
 
-test('`raftbeat members` waits for both the new node and the contacted member to start', async () => {
+test('`raftbeat members --add` waits for a node that has not started yet', async () => {
   const { leader } = await cluster({ secret: SECRET }, { registry: true });
   const [ip = ''] = await freeAddresses(1);
   const joiner = new RaftNode({
@@ -82,7 +82,7 @@ test('`raftbeat members` waits for both the new node and the contacted member to
   expect(await done).toMatchObject({ code: 0 });
 });
 
-test('`raftbeat members` prints a warning after it removes the last voter that is eligible to be the leader', async () => {
+test('`raftbeat members --remove` warns if no remaining voter can become the leader', async () => {
   const ips = await freeAddresses(2);
   const members = ips.map((ip, index) => ({ ip, priority: 1 - index }));
   const nodes = ips.map(

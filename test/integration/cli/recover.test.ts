@@ -36,7 +36,7 @@ test('`raftbeat recover` prints the term and the number of surviving keys', asyn
   });
 });
 
-test('`raftbeat recover` changes only the term if there is no registry', async () => {
+test('on a store without registry data, `raftbeat recover` changes only the term', async () => {
   const path = await usedStore();
   const { stdout } = await raftbeat(['recover', 'a', path]);
   expect(stdout).toMatch(/^recovered a at term \d+\n$/);

@@ -62,14 +62,14 @@ test('`raftbeat resign` needs no secret if the nodes enable `remoteOrders`', asy
   expect(leader.isLeader()).toBe(false);
 });
 
-test('`raftbeat resign` fails when it is sent to a follower, and names the leader', async () => {
+test('when sent to a follower, `raftbeat resign` fails with an error that names the leader', async () => {
   const { leader, followers } = await cluster({ secret: SECRET });
   const { code, stderr } = await raftbeat(['resign', followers[0].ip], WITH_SECRET);
   expect(code).toBe(1);
   expect(stderr).toMatch(new RegExp(`${followers[0].ip} is not the leader.*${leader.ip}`));
 });
 
-test('`raftbeat resign` fails if the successor is not a member, and the leader is unchanged', async () => {
+test('if the requested successor is not a member, `raftbeat resign` fails and the leader stays in place', async () => {
   const { leader } = await cluster({ secret: SECRET });
   const { code, stderr } = await raftbeat(['resign', leader.ip, '--to', 'nobody:1'], WITH_SECRET);
   expect(code).toBe(1);

@@ -91,7 +91,7 @@ test.each([
   },
 );
 
-test('a malformed RAFTBEAT_SECRETS is a usage error that does not print the secrets', async () => {
+test('the CLI rejects a malformed RAFTBEAT_SECRETS without printing the secrets', async () => {
   const { code, stderr } = await raftbeat(['resign', ...(await freeAddresses(1))], {
     RAFTBEAT_SECRETS: `${OLD},${NEW}`,
   });

@@ -56,7 +56,7 @@ test('`raftbeat state` discovers all members from one URL, and exits with 0 when
   expect(rows[3]).toMatch(new RegExp(`^${leader.ip} is the leader.*3 of 3 .*tolerates 1 more`));
 });
 
-test('`raftbeat state` exits with 1 and reports an unreachable node with the cause', async () => {
+test('when a node is unreachable, `raftbeat state` prints the cause and exits with 1', async () => {
   const { leader, followers } = await cluster();
   await followers[0].stop();
   await expect.poll(() => leader.metrics().health.ok, { timeout: 60_000 }).toBe(false);
@@ -122,7 +122,7 @@ test('`raftbeat state --json` prints the report as JSON', async () => {
   });
 });
 
-test('`raftbeat state` uses the path in the URL', async () => {
+test('`raftbeat state` sends its request to the path given in the node URL', async () => {
   const ip = await single({ path: '/deep/raft' });
   expect(await raftbeat(['state', `http://${ip}/deep/raft/`])).toMatchObject({ code: 0 });
   expect(await raftbeat(['state', `http://${ip}`])).toMatchObject({ code: 1 });
@@ -179,7 +179,7 @@ test('`raftbeat state` explains that a RaftHost has no single leader', async () 
   expect([code, stderr]).toEqual([1, expect.stringContaining('RaftHost')]);
 });
 
-test('`raftbeat state` warns that an observer has outdated data after the only voter lost its store', async () => {
+test('after the only voter loses its store, `raftbeat state` warns that an observer holds outdated data', async () => {
   const [voter = '', observer = ''] = await freeAddresses(2);
   const members = [voter, { ip: observer, observer: true }];
   const start = async (ip: string) => {

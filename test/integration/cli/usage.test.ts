@@ -56,14 +56,14 @@ test.each([
   [['witness', 'a:1', '--members', 'a:1,b:1'], '--members'],
   [['witness', 'a:1', '--members', 'a:1,b:1,c:1'], '--data'],
   [['witness', 'a:1', '--members', 'a:1,b:1,c:1', '--data', 'x', '--preset', 'x'], '--preset'],
-])('the arguments %j cause exit code 2 and a message that says what is wrong', async (args, what) => {
+])('given the invalid arguments %j, the CLI explains the mistake and exits with 2', async (args, what) => {
   const { code, stdout, stderr } = await raftbeat(args);
   expect([code, stdout]).toEqual([2, '']);
   expect(stderr).toContain(what);
   expect(stderr).not.toContain('    at ');
 });
 
-test('a secret that is too short is rejected without being printed', async () => {
+test('the CLI rejects a secret that is too short, and does not print the secret', async () => {
   const { code, stderr } = await raftbeat(['resign', 'a:1'], { RAFTBEAT_SECRET: 'short' });
   expect(code).toBe(2);
   expect(stderr).toContain('at least 16 characters');

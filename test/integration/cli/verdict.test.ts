@@ -42,12 +42,12 @@ test.each<[string, number, Partial<Step>]>([
   ['after SIGTERM two jobs overlapped for 0.001 ms', 0, { end: 112.0005 }],
   ['after SIGSTOP the step completed', 4, { outcome: 'done' }],
   ['steps started without a lease: 1', 5, { begin: 850 }],
-])("the demo's final check reports the fault '%s'", (fault, at, changes) => {
+])("the demo's final check reports the violation '%s'", (fault, at, changes) => {
   const steps = STEPS.with(at, { ...(STEPS[at] as Step), ...changes });
   expect(judge({ ...GOOD, steps }).faults).toEqual([fault]);
 });
 
-test("the demo's final check fails if a paused leader still reports leadership after it resumes", () => {
+test("the demo's final check fails if the old leader still claims leadership after resuming from a pause", () => {
   expect(judge({ ...GOOD, wokeAsLeader: true }).faults).toEqual([expect.stringContaining('SIGCONT')]);
 });
 

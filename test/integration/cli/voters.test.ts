@@ -28,7 +28,7 @@ test.each([
   ['released', 'current'],
   ['current', 'released'],
 ])(
-  'after a voter loses its store, `state --voters` fails but plain `state` succeeds (version of the leader: %s, version of the voter: %s)',
+  'after a voter loses its store, `raftbeat state` fails only with --voters (leader version: %s, voter version: %s)',
   async (ofLeader, ofWiped) => {
     using previous = new Previous();
     const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
@@ -59,7 +59,7 @@ test.each([
   },
 );
 
-test('`state --voters` fails while a voter is stopped or in its startup wait, but ignores a stopped observer', async () => {
+test('`raftbeat state --voters` fails while a voter is down or too recently restarted to vote, but ignores observers', async () => {
   const [a = '', b = '', c = '', d = ''] = await freeAddresses(4);
   const members = [a, b, { ip: c, priority: 0 }, { ip: d, observer: true }];
   const store = new MemoryStore();
@@ -80,7 +80,7 @@ test('`state --voters` fails while a voter is stopped or in its startup wait, bu
   });
 });
 
-test('`state --voters` succeeds for a cluster of `RaftHost` instances, and fails when one host stops', async () => {
+test('`raftbeat state --voters` succeeds on a `RaftHost` cluster until one host stops', async () => {
   const members = await freeAddresses(3);
   const hosts = members.map(
     (ip) => new RaftHost({ ip, members, leaderTimeoutMs, transport: new HttpTransport() }),
@@ -93,7 +93,7 @@ test('`state --voters` succeeds for a cluster of `RaftHost` instances, and fails
   expect(await exitCode('--voters', `${members[0]}`)).toBe(1);
 });
 
-test('`members --list` needs no leader, registry or secret', async () => {
+test('`raftbeat members --list` needs no leader, registry or secret', async () => {
   const [a = '', b = '', c = ''] = await freeAddresses(3);
   const node = await start({ ip: a, members: [a, { ip: b, priority: 0 }, { ip: c, observer: true }] });
   const { stdout } = await raftbeat(['members', a, '--list']);
@@ -130,17 +130,17 @@ test.each<[string, readonly object[]]>([
       { ip: 'b', votes: true, peers: [{ ip: 'a' }, { ip: 'b' }] },
     ],
   ],
-])('voterProblems reports the problem "%s"', (problem, replies) => {
+])('voterProblems() reports the problem "%s"', (problem, replies) => {
   expect(voterProblems(replies.map(decodeVotingStatus))).toEqual([expect.stringContaining(problem)]);
 });
 
-test('`state --voters` fails for a node that does not know the members yet', async () => {
+test('`raftbeat state --voters` fails for a node that does not know the members yet', async () => {
   const [ip = ''] = await freeAddresses(1);
   await start({ ip, members: [], registry: true });
   expect(await exitCode('--voters', ip)).toBe(1);
 });
 
-test('an empty argument, such as an unset shell variable, is a usage error', async () => {
+test('the CLI reports a usage error for an empty argument, such as an unset shell variable', async () => {
   const [ip = ''] = await freeAddresses(1);
   await (await start({ ip, members: [ip] })).waitForLeader();
   expect(await exitCode(ip, '')).toBe(2);

@@ -195,7 +195,7 @@ function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, wh
 }
 
 describe('FileStore with registry data, after a crash', () => {
-  it('recovers the old or the new contents at every crash point', async () => {
+  it('holds either the old or the new contents, wherever the crash interrupted a save', async () => {
     const recorder = await record();
     let count = 0;
     for (const [image, noted, what] of crashes(recorder.steps)) {
@@ -214,7 +214,7 @@ describe('FileStore with registry data, after a crash', () => {
     expect(count).toBeGreaterThan(50);
   });
 
-  it('keeps acknowledged saves when an append is torn at any byte', async () => {
+  it('keeps acknowledged saves if the last write was cut short at any byte', async () => {
     const recorder = await record();
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -229,7 +229,7 @@ describe('FileStore with registry data, after a crash', () => {
     expect(count).toBeGreaterThan(300);
   });
 
-  it("keeps acknowledged saves when any subset of an append's sectors was written", async () => {
+  it('keeps acknowledged saves, whichever disk sectors of the interrupted write reached the disk', async () => {
     const recorder = await record('v'.repeat(2 * SECTOR));
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -275,7 +275,7 @@ describe('FileStore with registry data, after a crash', () => {
   });
 });
 
-it('a FileStore that loses its lock during open() does not overwrite the files of the new lock owner', async () => {
+it('if a FileStore loses its lock during open(), the files of the new lock owner stay intact', async () => {
   const store = new FileStore(join(directory, 'state'));
   await store.open(IP);
   await store.save(

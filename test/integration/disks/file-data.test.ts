@@ -92,7 +92,7 @@ describe("FileStore's data files", () => {
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(1);
   });
 
-  it('initially consist of one checksummed log, and the state file records that this log exists', async () => {
+  it('start out as a single log file with a checksum on every line', async () => {
     await saved({ append: [batch(1)] }, { cutFrom: 1, append: [batch(1), batch(2)] });
     expect(await files()).toEqual(['state', 'state.tail.1']);
     expect(JSON.parse(await readFile(path, 'utf8')).content.format).toBe(2);
@@ -103,7 +103,7 @@ describe("FileStore's data files", () => {
     );
   });
 
-  it('are written without touching the state file when only data changes', async () => {
+  it('are the only files written by a save that changes only registry data', async () => {
     const store = await saved({ append: [batch(1)] });
     await store.open(IP);
     await rm(path);
@@ -130,7 +130,7 @@ describe("FileStore's data files", () => {
     await store.close();
   });
 
-  it('are replaced by open(), so that a process that has lost the lock can no longer modify them', async () => {
+  it('are recreated by open(), so that the previous lock owner cannot modify the data', async () => {
     const store = await saved({ append: [batch(1)] });
     const former = await open(`${path}.tail.1`, 'r+');
     await store.open(IP);
@@ -164,7 +164,7 @@ describe("FileStore's data files", () => {
     expect((await read())?.data).toEqual({ base: base(9, 3), tail: [batch(10)] });
   });
 
-  it('are rejected with STORE_MISMATCH if they belong to another node', async () => {
+  it('cause STORE_MISMATCH if they belong to another node', async () => {
     await saved({ append: [batch(1)] });
     await rename(path, `${path}2`);
     await rename(`${path}.tail.1`, `${path}2.tail.1`);
@@ -177,13 +177,13 @@ describe("FileStore's data files", () => {
   });
 });
 
-describe('a save of registry data', () => {
+describe('saving registry data to a FileStore', () => {
   it.each([
     ['leaves a gap after the log', { append: [batch(4)] }],
     ['has a gap between its own batches', { append: [batch(3), batch(5)] }],
     ['truncates committed batches', { cutFrom: 1, append: [batch(1)] }],
     ['has batches that do not follow its snapshot', { base: base(9, 1), append: [batch(3)] }],
-  ])('fails with INTERNAL and changes nothing if it %s', async (_, changes) => {
+  ])('fails with INTERNAL and changes nothing if the save %s', async (_, changes) => {
     const store = await saved({ append: [batch(1), batch(2)] });
     await store.open(IP);
     store.fold(1);
@@ -194,7 +194,7 @@ describe('a save of registry data', () => {
     expect(await tailOf()).toEqual([2, 3]);
   });
 
-  it('creates no file if the first save of a store leaves a gap in the sequence numbers', async () => {
+  it('fails and creates no file if the very first save skips a sequence number', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     expect(await codeOf(store.save(STATE, { append: [batch(2)] }))).toBe('INTERNAL');
@@ -203,7 +203,7 @@ describe('a save of registry data', () => {
   });
 });
 
-describe('a compaction', () => {
+describe("FileStore's log compaction", () => {
   const isCompacted = (generation: number): boolean => !existsSync(`${path}.tail.${generation - 1}`);
 
   async function compacted(generation: number): Promise<void> {
@@ -254,7 +254,7 @@ describe('a compaction', () => {
     return store;
   }
 
-  it('does not block saves, and loses no batch that is committed meanwhile', async () => {
+  it('runs concurrently with saves, and preserves the batches committed in the meantime', async () => {
     const store = await grown();
     let during = 0;
     for (let seq = 11; seq === 11 || !isCompacted(3); seq += 1) {
@@ -280,7 +280,7 @@ describe('a compaction', () => {
     expect((await files()).filter((name) => name.endsWith('.tmp'))).toEqual([]);
   });
 
-  it('can be triggered by log entries that were written before the store was opened', async () => {
+  it('counts data from before the store was reopened toward `compactAfterBytes`', async () => {
     await saved({ append: [batch(1, 'k', `"${'v'.repeat(2_000)}"`)] });
     const store = new FileStore(path, { compactAfterBytes: 1_000 });
     await store.open(IP);
@@ -289,7 +289,7 @@ describe('a compaction', () => {
     await store.close();
   });
 
-  it('is not required by open(), so a store can be opened on a nearly full disk', async () => {
+  it('does not run during open(), so a store can be opened on a nearly full disk', async () => {
     await saved({ base: base(9, 100, 100) }, { append: [batch(10)] });
     const { ino } = await stat(`${path}.base.2`);
     await writeFile(`${path}.base.3.tmp`, 'what filled the disk');
@@ -298,7 +298,7 @@ describe('a compaction', () => {
     expect((await stat(`${path}.base.2`)).ino).toBe(ino);
   });
 
-  it('threshold (`compactAfterBytes`) must not be negative or NaN', () => {
+  it('rejects a negative or NaN `compactAfterBytes`', () => {
     for (const compactAfterBytes of [-1, Number.NaN]) {
       expect(() => new FileStore(path, { compactAfterBytes })).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION' }),
@@ -307,13 +307,13 @@ describe('a compaction', () => {
   });
 });
 
-describe('a torn last line in the log', () => {
+describe("a partially written last line in FileStore's log", () => {
   async function tornAt(length: number, zeros = 0): Promise<void> {
     const bytes = await readFile(`${path}.tail.1`);
     await writeFile(`${path}.tail.1`, Buffer.concat([bytes.subarray(0, length), Buffer.alloc(zeros)]));
   }
 
-  it('is truncated, and later saves succeed', async () => {
+  it('is discarded by open(), and later saves succeed', async () => {
     const store = await saved({ append: [batch(1)] }, { append: [batch(2)] });
     const { length } = await readFile(`${path}.tail.1`);
     await tornAt(length - 5);
@@ -323,7 +323,7 @@ describe('a torn last line in the log', () => {
     expect((await read())?.data?.tail).toEqual([batch(1), batch(2, 'other')]);
   });
 
-  it('is tolerated if it is all zeros or has an unwritten sector', async () => {
+  it('is tolerated if the line is all zeros or has an unwritten sector', async () => {
     await saved({ append: [batch(1)] });
     const { length } = await readFile(`${path}.tail.1`);
     await tornAt(length, 3_000);
@@ -352,7 +352,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toMatch(/^gave/);
   }
 
-  it.each(['state.base.2', 'state.tail.2'])('when a bit of any byte of %s is flipped', async (name) => {
+  it.each(['state.base.2', 'state.tail.2'])('when a bit is flipped anywhere in %s', async (name) => {
     await eachByte(name, (byte) => byte ^ (1 << (byte % 8)));
   });
 
@@ -399,7 +399,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a log is copied to another generation or over a snapshot', async () => {
+  it('when a log file is copied to the name of the next log file or of a snapshot', async () => {
     await saved(...saves);
     const tail = await readFile(`${path}.tail.2`);
     await writeFile(`${path}.tail.3`, tail);
@@ -417,7 +417,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await files()).toEqual(left);
   });
 
-  it('when the state file is an old copy from before any registry data was saved', async () => {
+  it('when the state file is restored from a backup that predates the registry data', async () => {
     const store = await saved();
     await store.open(IP);
     await store.save(STATE);
@@ -428,7 +428,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a truncated log is followed by a newer log that contains changes', async () => {
+  it('when an older log file is truncated although a newer log file contains changes', async () => {
     await saved({ append: [batch(1), batch(2)] });
     const tail = await readFile(`${path}.tail.1`);
     const header = (generation: number): string =>

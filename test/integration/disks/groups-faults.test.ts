@@ -134,7 +134,7 @@ describe('FileGroupStore after a crash', () => {
     expect(count).toBeGreaterThan(30);
   });
 
-  it('keeps acknowledged saves when an append is torn at any byte', async () => {
+  it('keeps acknowledged saves if the last write was cut short at any byte', async () => {
     const recorder = await record();
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -150,7 +150,7 @@ describe('FileGroupStore after a crash', () => {
     expect(count).toBeGreaterThan(300);
   });
 
-  it("keeps acknowledged saves when any subset of an append's sectors was written", async () => {
+  it('keeps acknowledged saves, whichever disk sectors of the interrupted write reached the disk', async () => {
     const recorder = await record('n'.repeat(200));
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -205,7 +205,7 @@ async function expectRefused(log: Buffer, what: string): Promise<void> {
 }
 
 describe("FileGroupStore's log", () => {
-  it('tolerates a truncated save but not a truncated snapshot', async () => {
+  it('is accepted if the last save is truncated, but rejected if the snapshot is truncated', async () => {
     const { log, live, points } = await written();
     for (let length = 0; length <= log.length; length += 1) {
       const cut = log.subarray(0, length);
@@ -285,7 +285,7 @@ async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
 }
 
 describe('a FileGroupStore save', () => {
-  it('is rejected after any I/O failure, and reopening the store recovers every acknowledged save', async () => {
+  it('fails after any I/O error, but every acknowledged save is recovered when the store is reopened', async () => {
     disk.bytesAtOnce = 100_000;
     const failed = new Set<unknown>();
     // Concurrent compaction reorders the disk operations, so repeat until each kind of operation has failed
@@ -296,7 +296,7 @@ describe('a FileGroupStore save', () => {
     }
   });
 
-  it('is rejected and discarded after a partial write', async () => {
+  it('fails if only some bytes reach the disk, and the reopened store has the previous state', async () => {
     const store = new FileGroupStore(directory);
     await store.open(IP);
     await store.save(statesOf(1));
@@ -312,7 +312,7 @@ describe('a FileGroupStore save', () => {
     await store.close();
   });
 
-  it('is not retried after an explicit sync fails', async () => {
+  it('fails without touching the disk once an earlier fsync has failed', async () => {
     vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
     const store = new FileGroupStore(directory);
     await store.open(IP);
@@ -328,7 +328,7 @@ describe('a FileGroupStore save', () => {
     await store.close();
   });
 
-  it('that triggers a compaction rewrites the log from memory, and so restores saves that had disappeared from the file', async () => {
+  it('restores data that has disappeared from the log file, if the save triggers a compaction', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const { length } = readFileSync(store.path);
@@ -342,8 +342,8 @@ describe('a FileGroupStore save', () => {
   });
 });
 
-describe('a log compaction', () => {
-  it('does not replace the log after another store has taken over the lock', async () => {
+describe("FileGroupStore's log compaction", () => {
+  it('leaves the log unchanged if another store has taken over the lock', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const steps: string[] = [];
@@ -364,7 +364,7 @@ describe('a log compaction', () => {
   });
 
   it.each(['open', 'sync', 'rename'])(
-    'that is interrupted by close() at the `%s` step writes nothing after close() resolves',
+    'writes nothing after close() resolves, if close() is called during the `%s` step',
     async (step) => {
       const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
       await store.open(IP);

@@ -102,7 +102,7 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
     return report;
   }
 
-  test('rejects a stale token and keeps the stored value', async () => {
+  test('the store rejects a stale token and keeps the current value', async () => {
     const report = await newReport();
     expect(await report.read()).toBeNull();
     expect(await report.write(3, 'a')).toBe(true);
@@ -113,7 +113,7 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
     expect(await report.read()).toEqual({ token: 4, value: 'c' });
   });
 
-  test('keeps the value with the highest fencing token when several clients write concurrently', async () => {
+  test('when several clients write concurrently, the write with the highest token wins', async () => {
     const reports = await Promise.all([newReport(), newReport(), newReport()]);
     const tokens = [10, 11, 12, 13, 14, 15];
     const writes = reports.flatMap((report, at) =>
@@ -123,7 +123,7 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
     expect(await reports[0].read()).toMatchObject({ token: 15, value: expect.stringMatching(/^15 by/) });
   });
 
-  test('resumes writing after a store outage', async () => {
+  test('the leader resumes writing after a store outage', async () => {
     const relay = await startRelay(store.url);
     const [ip = ''] = await freeAddresses(1);
     const run = runExample('fencing.ts', [ip, ip, relay.url]);
@@ -137,7 +137,7 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
     expect(Number(stored?.value.match(/^line (\d+)/)?.[1])).toBeGreaterThanOrEqual(Number(line));
   });
 
-  test('rejects the write of a leader that was paused during a failover', async () => {
+  test('the store rejects a write from an old leader that resumes after a failover', async () => {
     const ips = await freeAddresses(3);
     runs.push(...ips.map((ip) => runExample('fencing.ts', [ip, ips.join(), store.url])));
     const writer = (others: readonly Run[]): Promise<Run> =>

@@ -4,7 +4,7 @@ import { REDIS, Server } from '../../support/servers/server.js';
 import { instanceThatPrints, startInstances } from './instances.js';
 
 test.runIf(await isInstalled('redis-server'))(
-  'the BullMQ example produces jobs only on the leader, consumes them on every instance, and hands over leadership on SIGTERM',
+  'in the BullMQ example, only the current leader produces jobs, and every instance consumes jobs',
   async () => {
     const redis = await Server.start(REDIS);
     onTestFinished(() => redis.end());

@@ -14,7 +14,7 @@ afterEach(async () => {
   await rm(directory, { recursive: true, force: true });
 });
 
-test('the registry example kills and restarts each of its three services, and loses no acknowledged write', async () => {
+test('the registry example loses no acknowledged write when each of its three services is killed and restarted', async () => {
   await using run = runRegistry();
   expect(await run.ends(), run.output).toBe(0);
   const killed = [...run.output.matchAll(/s {2}(\S+) is killed, pid (\d+)/g)];
@@ -44,7 +44,7 @@ test('the registry example exits and cleans up on SIGINT', async () => {
   await expectNothingLeft(run);
 });
 
-test('the example fails and cleans up when a service dies unexpectedly', async () => {
+test('the registry example fails and cleans up when a service dies unexpectedly', async () => {
   await using run = runRegistry();
   const [, pid] = await run.says(/"pid":(\d+)/);
   process.kill(Number(pid), 'SIGKILL');

@@ -27,7 +27,7 @@ test('the Express example runs its job on one instance, and moves the job to ano
   for (const { run } of rest) expect(await run.ends(), run.output).toBe(0);
 });
 
-test('the Fastify example serves a route only on the leader, logs through pino, and hands over leadership on SIGTERM', async () => {
+test('in the Fastify example, a leader-only route moves to the new leader after SIGTERM', async () => {
   const instances = await startInstances('fastify.ts', 3);
   const post = ({ url }: Instance) => fetch(`${url}/jobs`, { method: 'POST' });
   const first = await agreedLeader(instances);

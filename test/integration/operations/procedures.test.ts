@@ -38,7 +38,7 @@ async function read(site: Site, key: string): Promise<unknown> {
 const KEPT = { datum: expect.objectContaining({ value: '"kept"' }) };
 
 describe.runIf(process.platform === 'linux')(
-  'in a cluster without a registry, following the runbook',
+  'in a cluster without a registry, the runbook procedure',
   LONG_TIMEOUT,
   () => {
     test('recovers from a lost disk and a corrupt store', async () => {
@@ -116,7 +116,7 @@ describe.runIf(process.platform === 'linux')(
 );
 
 describe.runIf(process.platform === 'linux')(
-  'in a cluster with a registry, following the runbook',
+  'in a cluster with a registry, the runbook procedure',
   LONG_TIMEOUT,
   () => {
     test("recovers from a lost disk and restores the node's vote", async () => {

@@ -10,7 +10,7 @@ const OWN_MACHINE = ['--net', '--mount', 'sh', '-c'];
 const mayUnshare = spawnSync('unshare', [...OWN_MACHINE, 'ip link set lo up']).status === 0;
 
 test.skipIf(!mayUnshare)(
-  'DNS discovery follows the current system configuration and search domains, and ignores failed queries',
+  'DNS discovery picks up changes to resolv.conf, including search domains',
   async () => {
     const folder = mkdtempSync(join(tmpdir(), 'raftbeat-dns-'));
     try {

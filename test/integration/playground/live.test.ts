@@ -26,7 +26,7 @@ async function leadersUntil(live: Live, end: number): Promise<string[]> {
 }
 
 describe('a playground run', () => {
-  test('produces the same events regardless of the playback step size, and after a rewind', async () => {
+  test('produces the same events with any playback step size, even after a rewind', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     await live.goTo(live.now + 900);
@@ -52,7 +52,7 @@ describe('a playground run', () => {
     expect(otherwise.cluster.fingerprint).not.toBe(fingerprint);
   });
 
-  test('keeps showing the current state until a backward seek completes', async () => {
+  test('keeps showing the current state until a rewind completes', async () => {
     const { live } = await led();
     await live.goTo(900);
     const { peers } = live.picture;
@@ -62,7 +62,7 @@ describe('a playground run', () => {
     expect(live.now).toBe(450);
   });
 
-  test('discards its future actions when the user applies a new action at an earlier time', async () => {
+  test('discards later actions when the user rewinds and performs a new action', async () => {
     const live = new Live({ ...NEW_RUN, actions: [{ at: 900, verb: 'kill', target: 'a' }], until: 2_000 });
     await live.goTo(500);
     await live.act('kill', 'b');
@@ -85,7 +85,7 @@ describe('a playground run', () => {
   });
 });
 
-describe('in the playground,', () => {
+describe('in the playground', () => {
   test("a paused leader's lease expires before a new leader is elected", async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
@@ -98,7 +98,7 @@ describe('in the playground,', () => {
     expect(live.cluster.sim.state.violations).toEqual([]);
   });
 
-  test('until the lease expires, a quorum of nodes is shown as having promised not to elect another leader', async () => {
+  test('while a leader holds a lease, a quorum is shown as refusing to vote for other nodes', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     for (let looks = 0; looks < 300; looks++) {
@@ -143,7 +143,7 @@ describe('in the playground,', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test('during a leadership transfer, a node stops showing its commitment to the old leader as soon as it enters the new term', async () => {
+  test('after the leader resigns, nodes in the new term are no longer shown as supporting the old leader', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');
@@ -176,7 +176,7 @@ describe('in the playground,', () => {
     expect([...candidateVotes]).toEqual([1, 2]);
   });
 
-  test('overlapping faults are cleared independently', async () => {
+  test('clearing one injected fault leaves overlapping faults active', async () => {
     const { live, leader } = await led();
     const follower = leader === 'a' ? 'b' : 'a';
     const link = `${leader}_${follower}`;
@@ -223,7 +223,7 @@ describe('in the playground,', () => {
     expect(slowest(other)).toBeLessThan(21);
   });
 
-  test('a dropped message never arrives, and a delayed one arrives 100 ms later', async () => {
+  test('a dropped message never arrives, and a delayed message arrives 100 ms late', async () => {
     const { live, leader } = await led();
     const underWay = (): number[] =>
       live.picture.messages

@@ -109,7 +109,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     expect(await page.locator('#checks').innerText()).toMatch(/^Checked continuously/);
   });
 
-  test('keeps the paused former leader selected after a failover, until Esc selects the new leader', async () => {
+  test('keeps the old leader selected after a failover, until the user presses Esc', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     const first = (await page.locator('#leader').innerText()).charAt(0);
@@ -149,7 +149,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => candidate.allTextContents(), PATIENT).toContain('candidate, 1 of 3 votes');
   });
 
-  test('opens a shared link paused at its saved time, with the target of the last action selected', async () => {
+  test('opens a shared link with playback paused at the saved time and the last affected node selected', async () => {
     const { page } = await open('#seed=1&actions=900:stop:b,950:cut:a-c&until=60000');
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe('60.000 s');
     expect(await page.locator('#play-text').innerText()).toBe('Play');
@@ -170,7 +170,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe(`${(now - 0.0001).toFixed(3)} s`);
   });
 
-  test('gives buttons accessible names, and keeps toggles and legend colors distinct in forced-colors mode', async () => {
+  test('supports screen readers with named buttons, and stays legible in forced-colors mode', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     for (const name of ['Kill', 'Pause node', 'New seed', 'Copy'])

@@ -13,8 +13,8 @@ const RUN: Run = {
   until: 3_000,
 };
 
-describe('the URL fragment', () => {
-  test.each([NEW_RUN, RUN, { ...RUN, until: null }])('round-trips a run', (run) => {
+describe("the playground's URL fragment", () => {
+  test.each([NEW_RUN, RUN, { ...RUN, until: null }])('encodes a run and decodes to the same run', (run) => {
     expect(fromHash(toHash(run))).toEqual(run);
   });
 

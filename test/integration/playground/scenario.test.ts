@@ -9,8 +9,8 @@ function textOf(name: string): string {
   return readFileSync(new URL(name, CASES), 'utf8');
 }
 
-describe('the scenario player', () => {
-  test.each(names)('produces the expected output when it steps through %s', async (name) => {
+describe("the playground's scenario player", () => {
+  test.each(names)('produces the expected output for %s', async (name) => {
     const show = new ScenarioShow(textOf(name));
     while (!show.isAtEnd) {
       await show.step();

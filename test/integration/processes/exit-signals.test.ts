@@ -54,14 +54,14 @@ test.each([
   ['sends it again at once', 'before', 'SIGUSR2'],
   ['signal-exit', 'after', 'SIGUSR2'],
 ])(
-  'another signal handler can finish its cleanup before the process exits (kind of handler: "%s", registered %s start())',
+  'an application signal handler finishes its cleanup before the process exits (handler: "%s", registered %s start())',
   async (other, when, end) => {
     expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
   },
 );
 
 test.each(['process 1', 'signal-exit that waits for another version'])(
-  'if the signal cannot terminate the process, the process exits with code 128 + the signal number (case: "%s")',
+  'if re-raising a shutdown signal does not end the process, raftbeat exits with 128 + the signal number (%s)',
   async (other) => {
     expect(await endOf(other)).toEqual({ end: 128 + 12, lines: STOPPED });
   },

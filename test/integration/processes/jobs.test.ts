@@ -10,11 +10,11 @@ async function exit(when: 'during-handover' | 'after-stop') {
   return { stdout, warned: stderr.match(/\w+(?=: EXIT_DURING_HANDOVER)/g) };
 }
 
-test('exiting while a handover waits for a job prints one warning per node or host', async () => {
+test('if the process exits while a handover is waiting for a job, each node or host prints one warning', async () => {
   expect((await exit('during-handover')).warned).toEqual(['node', 'host']);
 });
 
-test('after jobs finish, no memory is leaked, no exit listener remains, and async hooks no longer track promises', async () => {
+test('finished jobs do not leak memory, exit listeners or async hooks', async () => {
   const { stdout, warned } = await exit('after-stop');
   const { bytesPerCall, ...rest } = JSON.parse(stdout);
   expect({ ...rest, warned }).toEqual({ tracksPromises: false, listeners: 0, warned: null });

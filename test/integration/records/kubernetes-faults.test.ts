@@ -57,7 +57,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     expect(await holderOf(name)).toBe('');
   });
 
-  test('the leader keeps its term and preserves the labels when the Lease is relabeled or reapplied', async () => {
+  test('after `kubectl label` or `kubectl apply` on the Lease, the leader is unchanged and the labels are preserved', async () => {
     const name = newName();
     await cluster().kubectl('apply -f -', bareLease(name));
     await expectSameTerm(replicaOn(name), async () => {
@@ -69,7 +69,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     expect(await cluster().kubectl(`get lease ${name} --show-labels`)).toContain('edit=9');
   });
 
-  test('the leader keeps its term while its service account token is rotated and the old token is revoked', async () => {
+  test('the leader keeps leadership when its service account token is rotated and the old token is revoked', async () => {
     const own = await cluster().account();
     const revoke = await cluster().rotateToken(own);
     const old = readFileSync(join(own.directory, 'token'), 'utf8');
@@ -82,7 +82,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     });
   });
 
-  test('the leader keeps its term when its connection stops responding', async () => {
+  test('the leader keeps leadership when its connection hangs', async () => {
     using proxy = await FaultyProxy.start(cluster().port);
     const leader = replicaOn(
       newName(),
@@ -94,7 +94,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     await leader.stop();
   });
 
-  test('the leader keeps its term while the API server replies with HTTP 429 for 2 s', async () => {
+  test('the leader keeps leadership while the API server replies with HTTP 429 for 2 s', async () => {
     const own = await cluster().account();
     const type = { apiVersion: 'flowcontrol.apiserver.k8s.io/v1', metadata: { name: own.name } };
     const limited = {
@@ -138,7 +138,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     ['update', ['get', 'create']],
     ['create', ['get', 'update']],
   ])(
-    'if the service account lacks permissions (missing: %s), start() fails with an error that contains a Role that grants them',
+    'if the service account lacks permissions (%s), the error from start() includes a Role manifest that fixes the problem',
     async (missing, verbs) => {
       const name = newName();
       if (missing !== 'create') await replicaOn(name).elect();
@@ -214,7 +214,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     expect(nowMs() - killedAt).toBeGreaterThan(5_000);
   });
 
-  test('a Lease can store the state of 200 schedules, and exceeding its size limit causes a clear error', async () => {
+  test('the state of 200 schedules fits in a Lease, and oversized state causes a clear error', async () => {
     const replica = replicaOn(newName(), account().url, LONG_TIMEOUT);
     const record = connected(account().url).open(newName());
     const [errors, ran] = [[] as string[], new Set<string>()];

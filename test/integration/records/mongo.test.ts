@@ -51,7 +51,7 @@ describe.skipIf(bin === null)('with a record in a MongoDB replica set,', () => {
     await expect(Promise.all(cases.map(({ run }) => run()))).resolves.toHaveLength(cases.length);
   });
 
-  test('start() fails in a collection that holds other data', async () => {
+  test('start() fails if the collection holds unrelated documents', async () => {
     const users = client.db().collection<{ _id: string }>('users');
     await users.createIndex({ email: 1 }, { unique: true });
     await users.insertOne({ _id: 'taken' });
@@ -71,14 +71,14 @@ describe.skipIf(bin === null)('with a record in a MongoDB replica set,', () => {
     },
   );
 
-  test('the health text advises calling connect() if the client has given up on its first connection', async () => {
+  test('the health report advises calling `client.connect()` after the initial connection attempt has timed out', async () => {
     const url = `mongodb://${await freeAddress()}/test?serverSelectionTimeoutMS=100`;
     const replica = newReplica(connected(url).open('billing'));
     await replica.start();
     await expect.poll(() => replica.metrics().health.text).toContain('await client.connect()');
   });
 
-  test('the leader closes a connection that stops responding, and keeps its term', async () => {
+  test('when a connection hangs, the leader closes the connection and stays leader in the same term', async () => {
     using proxy = await FaultyProxy.start((await set.primary()).port);
     const own = new MongoClient(`mongodb://127.0.0.1:${proxy.port}/test?directConnection=true&maxPoolSize=1`);
     const leader = newReplica(inMongo(own.db().collection('raftbeat'), 'silent'), 5_000);

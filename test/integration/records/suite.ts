@@ -55,10 +55,10 @@ export function recordSuite(
 ): void {
   const open = (name: string) => connected(url()).open(toName(name));
   const cases = recordContract({ open, openSeparately: open, remove: (name) => remove(toName(name)) });
-  test.each(cases)('contract: $name', ({ run }) => expectToPass(run));
+  test.each(cases)('record contract: $name', ({ run }) => expectToPass(run));
 
   describe('with real processes', () => {
-    test('exactly one new leader is elected after each fault (kill -9, a pause, SIGTERM, deletion of the record), despite skewed clocks', async () => {
+    test('exactly one new leader is elected after each kill -9, pause, SIGTERM or deletion of the lease record', async () => {
       await using fleet = new Fleet(url());
       for (const wallOffsetMs of [-3_600_000, 0, 3_600_000, 0])
         await fleet.start(1, { wallOffsetMs, cleanupMs: 300 });
@@ -99,7 +99,7 @@ export function recordSuite(
     });
 
     test.each([1, 2])(
-      'every scheduled run either completes or is reported, under a random sequence of operations (seed %d)',
+      'during random operations, no scheduled run is dropped without a report (seed %d)',
       (seed) => {
         const records = connected(url());
         return new Operations('replicas', seed, () => onVirtualTime(records)).check();

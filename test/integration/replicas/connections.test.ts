@@ -31,10 +31,10 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
 
   describe.each(KINDS)('for %s', (_name, open) => {
     describe.each(['SELECT FROM raftbeat_records FOR UPDATE', 'LOCK raftbeat_records'])(
-      'while another session holds a lock through `%s`',
+      'while `%s` holds a lock',
       (lock) => {
         test.each(hasPooler ? ['PostgreSQL', 'PgBouncer'] : ['PostgreSQL'])(
-          'calls time out and leave no backend waiting for the lock (connected to %s)',
+          'writes sent to %s time out and leave no blocked session behind',
           async (kind) => {
             const port =
               kind === 'PgBouncer' ? await startPgBouncer(server, 'default_pool_size = 20') : server.port;
@@ -63,7 +63,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       ['an async function', async (client) => void (await client.query('SELECT 1'))],
       ['a callback that throws', (client) => client.query('SELECT 1', (error) => ifError(error))],
     ])(
-      "calls time out without crashing the process when the pool's `connect` listener uses %s",
+      "a call that times out does not crash the process if the pool's `connect` listener uses %s",
       async (_kind, listener) => {
         const port = await startPgBouncer(server);
         const control = poolOn(port, { database: 'pgbouncer' });
@@ -90,7 +90,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       expect(pool.totalCount).toBe(pool.idleCount);
     });
 
-    test('calls succeed again after several logins hang, and at most one client remains in the pool', async () => {
+    test('after several logins hang, calls succeed again and no connections leak', async () => {
       const proxy = await proxyTo(server.port);
       const pool = poolOn(proxy.port);
       const record = open(pool, 'row');
@@ -103,7 +103,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     });
   });
 
-  test('if the password function throws, at most two connections stay open, even when many records retry', async () => {
+  test("if the pool's `password` function keeps throwing, repeated reads leave at most two sockets open", async () => {
     const sockets: Socket[] = [];
     const stream = () => sockets[sockets.push(new Socket()) - 1];
     cleanups.push(() => sockets.map((socket) => socket.destroy()));
@@ -120,7 +120,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     expect(await readAll()).toMatchObject(Array(12).fill({ value: null }));
   });
 
-  test('records open at most two connections outside the pool after they time out waiting for a full pool', async () => {
+  test('when the pool is exhausted, concurrent reads fall back to at most two extra connections', async () => {
     let [open, most] = [0, 0];
     const pool = newPool({ max: 1, connectionTimeoutMillis: 1_000 });
     const held = await pool.connect();
@@ -137,13 +137,13 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     held.release();
   });
 
-  test('a record that uses the pool rejects calls after pool.end()', async () => {
+  test('after pool.end(), a read through the pool fails', async () => {
     const pool = new pg.Pool({ host: '127.0.0.1', port: server.port, user: 'postgres' });
     await pool.end();
     await expect(inPostgres(pool, 'row').read(call())).rejects.toThrow('after calling end');
   });
 
-  test('a `connect` listener on the pool still gets the errors of its own statements', async () => {
+  test('when a pool `connect` listener runs a failing query, the listener receives the error', async () => {
     const codes: string[] = [];
     const pool = newPool().on('connect', (client) =>
       client.query('SELECT 1 / 0').catch(({ code }) => codes.push(code)),
@@ -152,13 +152,13 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     expect(codes).toEqual(['22012']);
   });
 
-  test('a replica is elected even if its login takes longer than the time limit of a call', async () => {
+  test('a replica becomes the leader even if logging in takes longer than the query timeout', async () => {
     const password = () => delay(1_200, 'right');
     const replica = newReplica(newPool({ user: 'app', password }), 'lease', 2_000);
     await expect(replica.elect()).resolves.toHaveProperty('fencingToken');
   });
 
-  test("a leader replaces its connection after the pool's maxLifetimeSeconds without losing its lease", async () => {
+  test("the leader keeps its lease when the pool's `maxLifetimeSeconds` forces a reconnect", async () => {
     const [admin, pool] = [newPool(), newPool({ application_name: 'lease', maxLifetimeSeconds: 0.2 })];
     const clients = new Set<unknown>();
     pool.on('connect', (client) => clients.add(client)).on('remove', (client) => clients.delete(client));
@@ -175,7 +175,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     await expect.poll(() => clients.size).toBe(0);
   });
 
-  test('a leader keeps its lease while a password change prevents it from reconnecting, and emits a single warning', async () => {
+  test('when reconnecting fails after a password change, the leader keeps its lease and warns once', async () => {
     const [admin, pool] = [newPool(), newPool({ user: 'app', password: 'right', maxLifetimeSeconds: 0.2 })];
     const replica = newReplica(pool, 'lease', 3_000);
     const { signal } = await replica.elect();
@@ -205,15 +205,21 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       ['an unknown role', { user: 'nobody' }, 'trust'],
       ['a database that PgBouncer does not know', { database: 'unknown' }, 'scram-sha-256'],
       ['a database that PostgreSQL does not know', { database: 'dropped' }, 'scram-sha-256'],
-    ])('rejects %s behind PgBouncer (pool config: %j, auth_type: %s)', async (_name, config, method) => {
-      const replica = await startThrough(config, `auth_type = ${method}`);
-      await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
-    });
+    ])(
+      'fails through PgBouncer when given %s (pool config: %j, auth_type: %s)',
+      async (_name, config, method) => {
+        const replica = await startThrough(config, `auth_type = ${method}`);
+        await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+      },
+    );
 
-    test.each([undefined, ''])('rejects the password %j on a direct connection', async (password) => {
-      const replica = newReplica(newPool({ user: 'app', password }), 'lease', 60_000);
-      await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
-    });
+    test.each([undefined, ''])(
+      'fails if the password is %j and the pool connects directly to PostgreSQL',
+      async (password) => {
+        const replica = newReplica(newPool({ user: 'app', password }), 'lease', 60_000);
+        await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+      },
+    );
 
     test('resolves with a warning if the password function throws', async () => {
       const replica = await startThrough({

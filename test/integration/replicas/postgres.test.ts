@@ -11,7 +11,7 @@ import { backends, call, dedicated, newReplica, poolOn } from './support.js';
 const hasServer = await hasPostgres();
 const hasPooler = await hasPgBouncer();
 
-describe.skipIf(!hasServer)('inPostgres', () => {
+describe.skipIf(!hasServer)('inPostgres()', () => {
   let postgres: Postgres;
   beforeAll(async () => {
     postgres = await startPostgres('synchronous_commit=off', 'wal_writer_delay=10s');
@@ -29,7 +29,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     test.each(recordContract({ open }))('$name', ({ run }) => expectToPass(run));
   });
 
-  test('batches the queries of schedules that use separate record objects with the same name', async () => {
+  test('batches the queries of schedules that store their state in the same row', async () => {
     const pool = newPool();
     const query = vi.spyOn(pool, 'connect');
     const replica = newReplica(pool, 'batching');
@@ -57,7 +57,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     });
   });
 
-  test('survives the loss of an idle connection in a pool without an error listener', async () => {
+  test('survives the loss of an idle connection, even if the pool has no error listener', async () => {
     const pool = newPool({ application_name: 'idle' }).removeAllListeners('error');
     const record = inPostgres(pool, 'idle');
     await record.swap(null, 'kept', call());
@@ -108,7 +108,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
     }
   });
 
-  test('start() rejects a wrong password, and reports a missing privilege with SQL that fixes the problem', async () => {
+  test('start() fails on a wrong password or a missing privilege, and suggests SQL that grants the privilege', async () => {
     const admin = newPool();
     await admin.query(`DROP TABLE IF EXISTS raftbeat_records; CREATE ROLE app LOGIN PASSWORD 'right';
       REVOKE CREATE ON SCHEMA public FROM PUBLIC`);
@@ -123,7 +123,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
   });
 
   test.each(['listener', 'option'])(
-    "the dedicated connection runs the pool's connect hook (registered as a pool %s)",
+    "the pool's connect hook (set as a pool %s) also runs on the connection that raftbeat opens outside the pool",
     async (schema) => {
       const onConnect = async (client: pg.ClientBase) =>
         void (await client.query(`SET search_path = ${schema}`));
@@ -136,7 +136,7 @@ describe.skipIf(!hasServer)('inPostgres', () => {
   );
 
   test.each(['on', 'off'])(
-    'stores any text unchanged with standard_conforming_strings %s',
+    'stores quotes and backslashes unchanged when `standard_conforming_strings` is %s',
     async (setting) => {
       const pool = newPool({ options: `-c standard_conforming_strings=${setting}` });
       const text = `${setting} \\'; DROP TABLE raftbeat_records; -- $1 $& \\x41 \n 名 😀 \\`;

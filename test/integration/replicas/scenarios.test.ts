@@ -29,7 +29,7 @@ function expectHandovers(fleet: Fleet): void {
   }
 }
 
-describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on PostgreSQL', () => {
+describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', () => {
   let postgres: Postgres;
   beforeAll(async () => {
     postgres = await startPostgres();
@@ -73,7 +73,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     expectHandovers(fleet);
   });
 
-  describe.concurrent('fault and deploy scenarios', () => {
+  describe.concurrent('during faults and deploys', () => {
     test('there is no leader during a database outage, and a leader is elected after the database recovers', async ({
       expect,
       onTestFinished,
@@ -94,7 +94,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       await expectFailover(fleet, crashedAt);
     });
 
-    test('the replicas tolerate a slow link, and database calls that hang, arrive late or get no reply', async ({
+    test('the replicas keep or regain a leader when database calls are slow, hang or get no reply', async ({
       expect,
     }) => {
       using proxy = await FaultyProxy.start(postgres.port);
@@ -147,7 +147,9 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       },
     );
 
-    test('the handover waits for a job that needs 2.5 election timeouts to end', async ({ expect }) => {
+    test('the handover waits even if the old leader needs 2.5 election timeouts to stop its job', async ({
+      expect,
+    }) => {
       await using fleet = new Fleet(postgres.url, expect);
       await fleet.start(2, { cleanupMs: 2.5 * TIMEOUT });
       const { pid, at } = await fleet.nextLeader();
@@ -177,7 +179,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       },
     );
 
-    test('a new replica becomes the leader when the old replicas keep running but cannot reach the database', async ({
+    test('when the old replicas cannot reach the database, a new replica becomes the leader', async ({
       expect,
     }) => {
       using proxy = await FaultyProxy.start(postgres.port);
@@ -194,7 +196,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
     });
 
     test.for([{ wallOffsetMs: -25_000 }, { leaderTimeoutMs: TIMEOUT / 3 }])(
-      'a new replica waits for the old lease to expire and gets a higher fencing token, even if its settings differ (%o)',
+      'a replica with different settings (%o) still waits for the old lease to expire before taking over',
       async (settings, { expect }) => {
         using proxy = await FaultyProxy.start(postgres.port);
         await using fleet = new Fleet(postgres.url, expect);
@@ -216,7 +218,7 @@ describe.skipIf(!(await hasPostgres()))('a fleet of replica processes on Postgre
       expect(fleet.entries('jobStart', 'jobEnd')).toEqual([first]);
     });
 
-    test('after the record is deleted, the replicas emit a warning and elect a leader without split brain', async ({
+    test('after the lease row is deleted, the replicas warn and elect a leader without split brain', async ({
       expect,
     }) => {
       await using fleet = new Fleet(postgres.url, expect);

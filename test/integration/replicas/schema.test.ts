@@ -7,7 +7,7 @@ import { call, dedicated, messages, newReplica, poolOn, schemas, sharedServer } 
 
 const hasPooler = await hasPgBouncer();
 
-describe.skipIf(!(await hasPostgres()))('schema selection', () => {
+describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
   const server = sharedServer();
   const newPool = (config?: pg.PoolConfig) => poolOn(server.port, config);
 
@@ -18,22 +18,19 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     test.skipIf(!hasPooler).each([
       ['while the table exists', '', 'a'],
       ['when the table is dropped', 'DROP TABLE public.raftbeat_records', null],
-    ])(
-      'a search path that leaks from another session through PgBouncer is ignored %s',
-      async (_when, change, value) => {
-        const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
-        const record = open(pool, 'row');
-        await record.swap(null, 'a', call());
-        await pool.query(`CREATE SCHEMA tenant; SET search_path = tenant; ${change}`);
-        expect(await record.read(call())).toBe(value);
-        expect(await schemas(pool)).toEqual(['public']);
-      },
-    );
+    ])('%s, a `search_path` leaked by another PgBouncer client is ignored', async (_when, change, value) => {
+      const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
+      const record = open(pool, 'row');
+      await record.swap(null, 'a', call());
+      await pool.query(`CREATE SCHEMA tenant; SET search_path = tenant; ${change}`);
+      expect(await record.read(call())).toBe(value);
+      expect(await schemas(pool)).toEqual(['public']);
+    });
 
     test.each([
       'CREATE SCHEMA moved; ALTER TABLE raftbeat_records SET SCHEMA moved',
       'ALTER SCHEMA public RENAME TO moved',
-    ])('the table is still found after it is moved with `%s`', async (move) => {
+    ])('the table is still found after `%s`', async (move) => {
       const admin = newPool();
       const record = open(newPool({ user: 'app', password: 'right' }), 'row');
       await record.swap(null, 'a', call());
@@ -44,14 +41,14 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
       expect(await schemas(admin)).toEqual(['moved']);
     });
 
-    test('an existing table is used even if its schema is not the first in the search path', async () => {
+    test('an existing table is found in a later schema of the search path', async () => {
       await open(newPool(), 'row').swap(null, 'a', call());
       const pool = newPool({ options: '-c search_path=first,public' });
       await pool.query('CREATE SCHEMA first');
       expect(await open(pool, 'row').read(call())).toBe('a');
     });
 
-    test('the schema is not chosen until the `connect` listener of the pool has run all of its queries', async () => {
+    test('a `search_path` set by an async `connect` listener is respected', async () => {
       await newPool().query('CREATE SCHEMA tenant');
       const pool = newPool().on('connect', async (client) => {
         await client.query('SELECT 1');
@@ -77,7 +74,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     );
   });
 
-  test('a record that uses the pool is stored in the same table as the lease, even if the application has changed the search path', async () => {
+  test('after the application changes `search_path`, schedule state is still stored in the same table as the lease', async () => {
     const pool = newPool({ max: 1 });
     await dedicated(pool, 'lease').read(call());
     await pool.query('CREATE SCHEMA tenant; SET search_path = tenant');
@@ -86,7 +83,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
   });
 
   test.each(['an acquire listener', 'a verify hook'])(
-    'when %s selects a different schema, a record that uses the pool is stored in that schema, but the lease does not move',
+    'when %s selects another schema, schedule state is stored there, but an existing lease stays in place',
     async (hook) => {
       await newPool().query('CREATE SCHEMA tenant');
       await dedicated(newPool(), 'lease').swap(null, 'a', call());
@@ -105,7 +102,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     const verifying = (sql: string, config?: pg.PoolConfig) =>
       newPool({ ...config, verify: (client, done) => client.query(sql, (error) => done(error)) });
 
-    test('each environment elects a leader in its own schema, even if the default schema has a table with other rows', async () => {
+    test('staging and production each elect a leader in the schema that their hook selects', async () => {
       await dedicated(newPool(), 'other').swap(null, 'a', call());
       await newPool().query('CREATE SCHEMA staging; CREATE SCHEMA production');
       const replicas = ['staging', 'production'].map((schema) =>
@@ -117,7 +114,7 @@ describe.skipIf(!(await hasPostgres()))('schema selection', () => {
     });
 
     test.each(['SET search_path = tenant', 'SET ROLE owner'])(
-      'if the hook runs `%s`, the replica emits a warning and leaves an existing lease in its original schema',
+      'if the hook runs `%s`, an existing lease stays in the original schema and the replica warns',
       async (sql) => {
         const app = { user: 'app', password: 'right' };
         await newPool().query('CREATE SCHEMA tenant AUTHORIZATION app');

@@ -8,13 +8,13 @@ forbidUnhandledRejections();
 const SEEDS = Array.from({ length: Number(process.env['SCHEDULE_SEEDS'] ?? 30) }, (_, at) => 1 + at);
 
 test.each([371, 389, 742])(
-  'a run that is lost when the schedule state is deleted is still reported if an older attempt ends afterwards (seed %d)',
+  'when deleting the schedule state loses a run, the loss is reported even if an older attempt finishes later (seed %d)',
   (seed) => new Operations('nodes', seed).check(),
 );
 
 describe.each(KINDS)('on %s,', (kind) => {
   test.each(SEEDS)(
-    'every due run completes or is reported during random deploys and faults (seed %d)',
+    'during random deploys and faults, no scheduled run is dropped without a report (seed %d)',
     (seed) => new Operations(kind, seed).check(),
   );
 });
