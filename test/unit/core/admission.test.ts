@@ -3,7 +3,7 @@ import { A, B, C, type CoreNode, IN_USE, L, peer } from '../../support/core/clus
 import { candidate, leaderOf, startNode, thrownBy } from '../../support/core/helpers.js';
 
 // These tests cover rule D6 of the protocol specification.
-describe("the core's check of a message's sender", () => {
+describe('when RaftCore checks the sender of a message,', () => {
   const stranger = 'x:1';
 
   test.each([
@@ -12,7 +12,7 @@ describe("the core's check of a message's sender", () => {
     ['transfer', (node: CoreNode) => node.core.receivedTransfer({ peer: leaderOf(stranger, 5) }, L)],
     ['makeLeader', (node: CoreNode) => node.core.peers.makeLeader(leaderOf(stranger, 9))],
     ['update', (node: CoreNode) => node.core.peers.update(leaderOf(stranger, 9))],
-  ])('rejects an unknown peer and changes no state (input: %s)', (_name, call) => {
+  ])('an unknown peer is rejected and no state changes (input: %s)', (_name, call) => {
     const node = startNode();
     expect(thrownBy(() => call(node))).toMatchObject({
       code: 'UNKNOWN_PEER',
@@ -24,7 +24,7 @@ describe("the core's check of a message's sender", () => {
     expect(node.core.peers.majorityCount()).toBe(2);
   });
 
-  test('ignores replies from unknown peers', () => {
+  test('replies from unknown peers are ignored', () => {
     const node = startNode();
     node.core.receivedVoteReply(stranger, { ...peer(stranger, { term: 9 }), granted: true }, 1);
     node.core.receivedBeatReply(stranger, { ...peer(stranger, { term: 9 }), requestTerm: 5 }, 1);
@@ -33,7 +33,7 @@ describe("the core's check of a message's sender", () => {
     expect(node.core.peers.contains(stranger)).toBe(false);
   });
 
-  test('attributes a reply to the peer that was asked, even if the reply names another id', () => {
+  test('a reply is attributed to the peer that was asked, even if the reply names another id', () => {
     const node = startNode();
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
@@ -44,7 +44,7 @@ describe("the core's check of a message's sender", () => {
     expect(node.core.isLeader(1)).toBe(true);
   });
 
-  test("rejects and reports a sender that uses the receiver's own node id", () => {
+  test("a sender that uses the receiver's node id is rejected with DUPLICATE_PEER", () => {
     const node = startNode();
     expect(thrownBy(() => node.core.receivedVote({ peer: candidate(A, 9) }, L)).code).toBe('DUPLICATE_PEER');
     expect(thrownBy(() => node.core.receivedBeat({ peer: leaderOf(A, 9), datums: [] }, L)).code).toBe(

@@ -6,13 +6,16 @@ import { beat, leaderOf, startNode, thrownBy } from '../../support/core/helpers.
 const MISSING = undefined as never;
 const newPeers = (): RaftPeerSet => new RaftPeerSet({ local: A, members: [A, B, C] });
 
-test.each(['random', 'peers'])('the RaftCore constructor names the missing option %s', (name) => {
-  const options: RaftCoreOptions = { peers: newPeers(), random: Math.random, [name]: MISSING };
-  const error = thrownBy(() => new RaftCore(options));
-  expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringContaining(name) });
-});
+test.each(['random', 'peers'])(
+  'when the option %s is missing, the RaftCore constructor throws an error that names the option',
+  (name) => {
+    const options: RaftCoreOptions = { peers: newPeers(), random: Math.random, [name]: MISSING };
+    const error = thrownBy(() => new RaftCore(options));
+    expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringContaining(name) });
+  },
+);
 
-test('an input without `now` throws an error that says what to pass, and leaves the core usable', () => {
+test('calling tick() or receivedBeat() without `now` throws an error that says what to pass', () => {
   const { core } = startNode();
   for (const input of [() => core.tick(MISSING), () => core.receivedBeat(beat(B, 5), MISSING)])
     expect(input).toThrow(/now .*performance\.now\(\).*undefined/);
@@ -46,7 +49,7 @@ test('RaftPeerSet calls each listener with the context it was registered with', 
   expect(calls).toEqual(['on', 'once', 'removed', 'on']);
 });
 
-test('a core with default options accepts a minimal heartbeat and queues a save', () => {
+test('a RaftCore with default options accepts a heartbeat that has only the required fields', () => {
   const core = new RaftCore({
     peers: new RaftPeerSet({ local: A, members: [A, B, C] }),
     random: Math.random,

@@ -35,7 +35,7 @@ describe('vote counting', () => {
     expect(self.state).toBe('LEADER');
   });
 
-  test('a repeated reply counts once', () => {
+  test('a duplicate vote from the same voter counts only once', () => {
     const { core, self } = candidateOfFive();
     for (let i = 0; i < 5; i++) core.receivedVoteReply(B, grant(B), 2_000);
     expect(self.state).toBe('CANDIDATE');
@@ -90,7 +90,7 @@ describe('one vote and one leader per term', () => {
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test('a follower that has not voted records the sender of a heartbeat as its vote', () => {
+  test("a follower that has not voted treats a heartbeat's sender as the candidate it voted for", () => {
     const { core, self } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self.voteFor).toBe(B);
@@ -110,7 +110,7 @@ describe('one vote and one leader per term', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('a second leader in the same term is rejected by the first leader, and even by a follower that no longer hears from the first leader', () => {
+  test('a second leader in the same term is rejected even after the follower has lost contact with the first', () => {
     const { core } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.tick(1 + L);
@@ -138,8 +138,8 @@ describe('one vote and one leader per term', () => {
 });
 
 // These tests cover rule D10 of the protocol specification.
-describe('a node with an intermittent connection', () => {
-  test('does not disrupt the leader or raise the term when it can send messages but misses heartbeats', () => {
+describe('when a follower can send messages but misses heartbeats,', () => {
+  test('the leader and the term stay the same', () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.elect();
     const [deaf, other] = cluster.ips.filter((ip) => ip !== leader) as [string, string];
@@ -159,8 +159,8 @@ describe('a node with an intermittent connection', () => {
 });
 
 // These tests cover rule D18 of the protocol specification.
-describe('a quorum of one', () => {
-  test('a single node elects itself with an unlimited lease', () => {
+describe('in a cluster with a single voter,', () => {
+  test('the node elects itself and remains the leader indefinitely', () => {
     const cluster = new CoreCluster([A]);
     cluster.run(100 * L);
     expect(cluster.leaders).toEqual([A]);

@@ -16,7 +16,7 @@ function emitter(): { readonly it: Emitter<Events>; readonly errors: RaftError[]
 }
 
 describe('an emitter', () => {
-  test('returns from `emit` whether the event had any listeners', () => {
+  test('returns true from emit() only if the event has listeners', () => {
     const { it } = emitter();
     expect(it.emit('told')).toBe(false);
     it.on('told', () => {});
@@ -54,7 +54,7 @@ describe('an emitter', () => {
     },
   );
 
-  test('reports a listener that throws or rejects, with the event name and the cause', async () => {
+  test('emits LISTENER_FAILED when a listener throws or rejects', async () => {
     const { it, errors } = emitter();
     const cause = new Error('oh');
     it.on('told', () => {
@@ -70,7 +70,7 @@ describe('an emitter', () => {
     expect(errors[0]?.message).toContain('told');
   });
 
-  test('ignores a failure in an error listener', async () => {
+  test('ignores exceptions from an `error` listener', async () => {
     const { it, errors } = emitter();
     it.on('error', () => {
       throw new Error('again');

@@ -23,7 +23,7 @@ describe('errors', () => {
     expect(textOf(Object.create(null))).toBe('an unprintable value');
   });
 
-  test('assert throws INTERNAL only for a false condition', () => {
+  test('assert() throws an INTERNAL error only if its condition is false', () => {
     assert(true, 'one is one');
     expect(thrownBy(() => assert(false, 'one is two'))).toMatchObject({
       code: 'INTERNAL',
@@ -38,15 +38,12 @@ describe('errors', () => {
     ['undefined', undefined, 'undefined'],
     ['a value that is not JSON-serializable', 10n, '10'],
     ['a function', () => {}, 'a function'],
-  ])(
-    'the error from checkOption names the option and shows the invalid value, truncated if necessary (value: %s)',
-    (_, came, shown) => {
-      const { code, message } = thrownBy(() => checkOption('L', false, 'a number', came));
-      expect(code).toBe('BAD_OPTION');
-      expect(message).toMatch(/^L\b.* a number/);
-      expect(message.slice(-shown.length - 1)).toBe(` ${shown}`);
-    },
-  );
+  ])('checkOption() reports the option name and the invalid value (value: %s)', (_, came, shown) => {
+    const { code, message } = thrownBy(() => checkOption('L', false, 'a number', came));
+    expect(code).toBe('BAD_OPTION');
+    expect(message).toMatch(/^L\b.* a number/);
+    expect(message.slice(-shown.length - 1)).toBe(` ${shown}`);
+  });
 
   test('checkOption can leave a secret value out of its error message', () => {
     expect(thrownBy(() => checkOption('secret', false, 'a text')).message).toMatch(/^secret\b.* a text$/);

@@ -28,7 +28,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(node.core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('the request is repeated at the next heartbeat if that peer still claims to be the leader', () => {
+  test('the node asks again at the next heartbeat if the former leader still claims to lead', () => {
     const node = changedLeader();
     fetches(node);
     node.core.receivedPeer(B, leaderOf(B, 5), 3);
@@ -36,7 +36,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a reply with a higher term still completes the request, so the node can query that peer again later', () => {
+  test('a reply with a higher term does not block later requests to that peer', () => {
     const node = changedLeader();
     node.core.receivedPeer(B, leaderOf(B, 9), 3);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
@@ -47,7 +47,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a failed request makes the node record that peer as FOLLOWER and stop querying it', () => {
+  test('the node assumes that peer is a follower if the request fails', () => {
     const node = changedLeader();
     fetches(node);
     const error = thrownBy(() => node.core.peers.makeLeader(leaderOf('x:1', 1)));

@@ -12,12 +12,12 @@ import { MAX_MS } from '../../../src/core/timing.js';
 import { A, B, C, CoreNode, H, IN_USE, L, LEASE, peer, TIMING } from '../../support/core/cluster.js';
 import { ack, beat, candidate, requests, startNode, thrownBy, winner } from '../../support/core/helpers.js';
 
-describe('input handling', () => {
+describe('RaftCore', () => {
   test.each([Number.NaN, Number.POSITIVE_INFINITY])('rejects an invalid current time (%s)', (now) => {
     expect(thrownBy(() => startNode().core.tick(now)).code).toBe('INTERNAL');
   });
 
-  test('rejects a negative argument to wallClockGained', () => {
+  test('rejects a negative clock jump in wallClockGained()', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     expect(thrownBy(() => node.core.wallClockGained(-1)).code).toBe('INTERNAL');
@@ -35,14 +35,14 @@ describe('input handling', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 1.5 * L).granted).toBe(true);
   });
 
-  test('clamps remaining times to the range that messages allow', () => {
+  test('reports the time left on its timers as at least 0 and at most MAX_MS', () => {
     const late = startNode();
     expect(late.core.getPeer(100 * L)).toMatchObject({ leaderDueMs: 0, heartbeatDueMs: 0 });
     const far = startNode({ timing: { ...TIMING, leaderTimeoutMs: MAX_MS } });
     expect(far.core.receivedBeat(beat(B, 5), 2 * MAX_MS)).toMatchObject({ leaderDueMs: MAX_MS });
   });
 
-  test('rounds remaining times to the nearest millisecond', () => {
+  test('rounds the time left on its election timer to the nearest millisecond', () => {
     const { core } = startNode();
     const due = core.getPeer(0).leaderDueMs;
     expect(Number.isInteger(due)).toBe(true);
@@ -50,7 +50,7 @@ describe('input handling', () => {
     expect(core.getPeer(1.25).leaderDueMs).toBe(due - 1);
   });
 
-  test('pre-vote round numbers and recovery ids are integers', () => {
+  test('generates integers as pre-vote round numbers and recovery ids', () => {
     const random = () => 0.123456789;
     const asking = startNode({ random });
     asking.core.tick(2 * L);
@@ -60,20 +60,20 @@ describe('input handling', () => {
     expect(empty.core.getPeer(0).rejoinId).toBe(Math.floor(random() * 2 ** 48));
   });
 
-  test('getPeer reports `promisedMs` as the stored value or the election timeout, whichever is greater', () => {
+  test('reports the stored `promisedMs` in getPeer(), but never less than the election timeout', () => {
     expect(startNode().core.getPeer(1).promisedMs).toBe(L);
     expect(startNode({}, { ...IN_USE, promisedMs: 4 * L }).core.getPeer(1).promisedMs).toBe(4 * L);
     expect(startNode({}, { ...IN_USE, promisedMs: L / 4 }).core.getPeer(1).promisedMs).toBe(L);
   });
 
-  test('getPeer echoes the request id, and omits rejoinId when the node is not recovering', () => {
+  test('echoes the request id in a getPeer() reply', () => {
     const settled = startNode().core.getPeer(1);
     expect(settled).not.toHaveProperty('id');
     expect(settled).not.toHaveProperty('rejoinId');
     expect(startNode().core.getPeer(1, 7)).toMatchObject({ id: 7, empty: false });
   });
 
-  test('a pending save is not queued a second time by an input that needs no reply', () => {
+  test('does not queue a pending save again on a tick or an incoming reply', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), L);
     expect(node.core.takeOutputs()).toMatchObject([{ type: 'save' }]);
@@ -94,7 +94,7 @@ describe('RaftCore', () => {
     expect(reported).toEqual(['CONFLICTING_LEADER']);
   });
 
-  test('explains why there is no eligible successor when resign fails', () => {
+  test('explains the reason when resign() finds no eligible successor', () => {
     const node = winner(2 * L);
     expect(thrownBy(() => node.core.resign(2 * L, 'x:1')).message).toMatch(/x:1 is not .*voter/);
     const alone = startNode({}, IN_USE, [A]);
@@ -110,7 +110,7 @@ describe('RaftCore', () => {
     expect('learner' in startNode().core.getPeer(0, 7)).toBe(false);
   });
 
-  test('keeps sendBeatOnly true without a registry, even if it is set to false', () => {
+  test('ignores `sendBeatOnly = false` when the registry is disabled', () => {
     const { core } = startNode();
     core.sendBeatOnly = false;
     expect(core.sendBeatOnly).toBe(true);
@@ -120,7 +120,7 @@ describe('RaftCore', () => {
     expect(thrownBy(() => startNode({ rules: 'nacos', registry: {} })).code).toBe('BAD_OPTION');
   });
 
-  test('requires the `nacosDatums` option under the Nacos rules, and rejects that option under the raftbeat rules', () => {
+  test('requires the `nacosDatums` option under the Nacos rules, and rejects the option otherwise', () => {
     const nacosDatums = (host: NacosHost): NacosDatums => new NacosDatums(host);
     const start = (rules: RulesName, options: Partial<RaftCoreOptions>): RaftCore =>
       new RaftCore({

@@ -5,7 +5,7 @@ import { leaderOf, startNode } from '../../support/core/helpers.js';
 
 // These tests cover rule D8 of the protocol specification.
 describe('the makeLeader event', () => {
-  test('is not emitted on the winner of an election until the winner gains its first lease', () => {
+  test("fires on an election's winner only after the winner has gained a lease", () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.drops = (_from, _to, request) => request.type === 'beat';
     cluster.runUntil(() => cluster.ips.some((ip) => cluster.node(ip).self.state === 'LEADER'));
@@ -51,7 +51,7 @@ describe('the makeLeader event', () => {
 
 // These tests cover rule D9 of the protocol specification.
 describe('the leaderLost event', () => {
-  test("is emitted exactly once when a follower's promise to withhold votes expires", () => {
+  test('is emitted exactly once when a follower has received no heartbeat for an election timeout', () => {
     const { core, events } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 10);
     expect(core.nextDeadline()).toBe(10 + L);

@@ -21,7 +21,7 @@ import {
 import { ack, candidate, leaderOf, requests, startNode, winner } from '../../support/core/helpers.js';
 
 describe('leases', () => {
-  test('a lease starts when the heartbeat is sent, and lasts for the election timeout minus a margin for clock drift', () => {
+  test("a lease lasts one election timeout from the heartbeat's send time, minus a clock drift margin", () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L + 300);
     expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
@@ -50,7 +50,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('the send time in a heartbeat includes wall-clock jumps, even jumps from before the election', () => {
+  test("a heartbeat's `sentAt` includes wall-clock jumps from before the election", () => {
     const node = startNode();
     node.core.wallClockGained(70);
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
@@ -68,7 +68,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
   });
 
-  test('an acknowledgement is ignored if it has another term, or if its `sentAt` is missing or in the future', () => {
+  test('a heartbeat acknowledgement is ignored if its term is wrong, or its `sentAt` is missing or in the future', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, { ...ack(2 * L, 5), term: 6 }, 2 * L);
     node.core.receivedBeatReply(B, ack(2 * L + 50), 2 * L);
@@ -78,7 +78,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L)).toBe(true);
   });
 
-  test('acknowledgements from an earlier leadership are ignored', () => {
+  test('a re-elected leader ignores heartbeat acknowledgements from its previous term', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.receivedPeer(C, peer(C, { term: 8 }), 2 * L + 1);
@@ -112,7 +112,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L)).toBe(false);
   });
 
-  test("a peer's acknowledgements and disconnects are ignored if they happened before it became a member", () => {
+  test("a peer's acknowledgements and disconnects count only from the time the peer becomes a member", () => {
     const lease = new Lease(resolveTiming(TIMING));
     lease.begin(0, [B], [B], 1);
     lease.acknowledged(C, 5, 5);
@@ -123,7 +123,7 @@ describe('leases', () => {
     expect(lease.tryAcquire(10)).toBe(true);
   });
 
-  test('an expired lease cannot be regained in the same term, so the leader steps down on its next input', () => {
+  test('a leader whose lease has expired steps down, even if an acknowledgement arrives afterwards', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     expect(node.core.isLeader(3 * L)).toBe(false);
@@ -191,7 +191,7 @@ describe('leases', () => {
     expect(node.core.nextDeadline()).toBeCloseTo(2 * L + H / 2, 9);
   });
 
-  test('an acknowledgement that is older than the lease duration grants no lease', () => {
+  test('an acknowledgement grants no lease if it arrives a full lease duration after the heartbeat', () => {
     const late = winner(2 * L);
     late.core.receivedBeatReply(B, ack(2 * L), 2 * L + LEASE);
     expect(late.events).toEqual(['leaderElectFinished 6']);
@@ -200,7 +200,7 @@ describe('leases', () => {
     expect(timely.events).toEqual(['leaderElectFinished 6', 'makeLeader a:1 6']);
   });
 
-  test('a leader that steps down backs off for two election timeouts only if it never gained a lease', () => {
+  test('a leader that steps down without ever gaining a lease waits two election timeouts before campaigning', () => {
     const heard = winner(2 * L);
     heard.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     heard.core.tick(3 * L);
@@ -254,7 +254,7 @@ describe('leases', () => {
     ]);
   });
 
-  test('a leader that stepped down cannot win the same term again', () => {
+  test('a late vote cannot re-elect a leader that has stepped down in the same term', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     node.core.tick(3 * L);
@@ -264,7 +264,7 @@ describe('leases', () => {
   });
 });
 
-describe('promisedForMs', () => {
+describe('promisedForMs()', () => {
   /**
    * Returns how much longer, at time `now`, a node must withhold its vote from `ip`. The node's promise to
    * leader B lasts until time 10.
@@ -276,18 +276,18 @@ describe('promisedForMs', () => {
     return promisedForMs(core, ip, transfer);
   }
 
-  test('a promise to withhold votes expires exactly at its deadline', () => {
+  test("returns 0 from the exact moment a follower's promise to withhold votes expires", () => {
     expect(refusedFor(C, 9)).toBe(1);
     expect(refusedFor(C, 10)).toBe(0);
     expect(refusedFor(C, 11)).toBe(0);
   });
 
-  test("a follower's promise to its leader still allows a vote for that leader, or a vote in a leadership transfer", () => {
+  test('lets a follower vote immediately for its current leader, or in a leadership transfer', () => {
     expect(refusedFor(B, 9)).toBe(0);
     expect(refusedFor(C, 9, true)).toBe(0);
   });
 
-  test('a leader with a valid lease withholds its vote from every candidate', () => {
+  test('makes a leader withhold its vote from every candidate until the lease ends', () => {
     const { core } = winner(2 * L);
     core.state.promise.holder = B;
     expect(promisedForMs(core, B, false)).toBe(0);

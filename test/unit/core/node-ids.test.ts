@@ -7,8 +7,8 @@ import { RegistryFixture } from '../../support/core/registry.js';
 
 const upper = (ip: string): string => ip.toUpperCase();
 
-describe('another spelling of a node id', () => {
-  test('does not count as a second vote', () => {
+describe('when a node id is written in a different letter case,', () => {
+  test("that node's vote still counts only once", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C, D, 'e:1'] });
     peers.campaign();
     const vote = (ip: string) => peers.decideLeader(peer(ip, { term: 1, voteFor: upper(A) }));
@@ -16,7 +16,7 @@ describe('another spelling of a node id', () => {
     expect(vote(upper(C))?.ip).toBe(A);
   });
 
-  test('does not count as a new leader', () => {
+  test('the same leader is not announced a second time', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const leaders: string[] = [];
     peers.on('makeLeader', ({ leader }) => leaders.push(leader.ip));
@@ -25,27 +25,27 @@ describe('another spelling of a node id', () => {
     expect(peers.isLeader(upper(B))).toBe(true);
   });
 
-  test('is accepted in a heartbeat acknowledgement and as a transfer target', () => {
+  test('the id is accepted in a heartbeat acknowledgement and as a transfer target', () => {
     const { core } = winner(2 * L);
     core.receivedBeatReply(upper(B), ack(2 * L), 2 * L);
     expect(core.isLeader(2 * L)).toBe(true);
     expect(core.resign(2 * L, upper(C))).toBe(C);
   });
 
-  test("is recognized in a disconnect notification, which releases the follower's promise to that leader", () => {
+  test('a follower still recognizes a disconnect from its leader', () => {
     const { core } = startNode({ releaseOnDisconnect: true });
     core.receivedBeat(beat(B, 5), 2 * L);
     core.disconnected(upper(B), 2 * L);
     expect(core.peers.leader).toBeNull();
   });
 
-  test('is recognized as the same candidate in a stored vote', () => {
+  test('a stored vote still matches the same candidate', () => {
     const { core } = startNode({}, { ...IN_USE, term: 5, voteFor: upper(B) });
     const granted = [C, B].map((ip) => core.receivedVote({ peer: candidate(ip, 5) }, 2 * L).granted);
     expect(granted).toEqual([false, true]);
   });
 
-  test('is accepted in a request to promote an observer', () => {
+  test('a request to promote that observer still succeeds', () => {
     const fixture = new RegistryFixture({ members: [A, B, C] });
     const { core } = fixture.node;
     fixture.lead();
@@ -59,7 +59,7 @@ describe('another spelling of a node id', () => {
     expect(core.peers.isVoter(D)).toBe(true);
   });
 
-  test('does not look like a conflicting leader when a joining node receives its first member list', () => {
+  test('a joining node does not mistake its leader for a second leader', () => {
     const { core } = startNode({}, { ...IN_USE, term: 5 }, [{ ip: A, observer: true }]);
     core.peers.admit(upper(B));
     core.receivedBeat(beat(upper(B), 5), 2 * L);

@@ -17,7 +17,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('changePeers keeps the state of the remaining members, and forgets the leader if it was removed', () => {
+  test('changePeers() keeps the state of the remaining members, and forgets a removed leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const lost: string[] = [];
     peers.on('leaderLost', ({ leader }) => lost.push(leader.ip));
@@ -132,7 +132,7 @@ describe('RaftPeerSet', () => {
     expect(peers.ips).toEqual([A, B, C]);
   });
 
-  test('a member that is removed and added again starts with fresh state, and its state can be fetched again', () => {
+  test('a member that is removed and re-added starts with fresh state', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.makeLeader(leaderOf(B, 1));
     peers.makeLeader(leaderOf(C, 2));
@@ -145,7 +145,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([C, B].map((from) => ({ type: 'fetchPeer', from })));
   });
 
-  test('records the state in a vote reply, and applies later updates from the same term', () => {
+  test("records a peer's state from its vote reply, and accepts later updates in the same term", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.campaign();
     peers.decideLeader(peer(B, { term: 1, voteFor: A, leaderDueMs: 7 }));
@@ -154,7 +154,7 @@ describe('RaftPeerSet', () => {
     expect(peers.get(B)).toMatchObject({ leaderDueMs: 3 });
   });
 
-  test('update() ignores the local node, and throws an error that names an unknown peer', () => {
+  test('update() ignores the local node and throws for an unknown peer', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     expect(peers.update(peer(A, { term: 9, state: 'LEADER' }))).toMatchObject({ term: 0, state: 'FOLLOWER' });
     expect(thrownBy(() => peers.update(peer('x:1', { term: 9 })))).toMatchObject({
@@ -171,7 +171,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a former leader does not fetch its own state', () => {
+  test("a node that loses leadership does not send itself a request for the former leader's state", () => {
     const peers = new RaftPeerSet({ local: A, members: [A] });
     peers.campaign();
     peers.decideLeader(peers.self);
@@ -180,7 +180,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('admitting a known peer again preserves its state', () => {
+  test('admit() keeps the state of a peer that is already known', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     for (const ip of [B, C]) {
       peers.admit(ip);
@@ -190,7 +190,7 @@ describe('RaftPeerSet', () => {
     }
   });
 
-  test('admits at most 1,000 unlisted peers', () => {
+  test('admit() accepts at most 1,000 peers that are not in the member list', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     for (let count = 0; count < 1_001; count++) peers.admit(`stranger:${count}`);
     expect([999, 1_000].map((count) => peers.contains(`stranger:${count}`))).toEqual([true, false]);
@@ -220,7 +220,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([]);
   });
 
-  test('emits stateChange only when the role changes, with the old role, the new role and the term', () => {
+  test('emits stateChange with the old role, the new role and the term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     const seen: unknown[] = [];
     peers.on('stateChange', ({ from, to, term }) => seen.push([from, to, term]));
@@ -269,7 +269,7 @@ describe('RaftPeerSet', () => {
     expect(core.getPeer(0)).toMatchObject({ ip: A, term: 0, state: 'FOLLOWER' });
   });
 
-  test('listeners see consistent state, and an event that a listener causes is emitted after the current event', () => {
+  test('an event triggered inside a listener is emitted after the current event has finished', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const seen: string[] = [];
     peers.on('makeLeader', ({ leader }) => {
@@ -298,7 +298,7 @@ describe('RaftPeerSet', () => {
     expect(peers.local().equals(peer(B))).toBe(false);
   });
 
-  test('noteLeaderTerm always updates `leader.term`, but updates the term that get() reports only until the next heartbeat', () => {
+  test("after a leader's second heartbeat, noteLeaderTerm() updates `leader.term` but not the term that get() returns", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     expect([peers.noteLeaderTerm(5), peers.freshLeader]).toEqual([false, null]);
     peers.makeLeader(leaderOf(B, 1));
@@ -312,21 +312,21 @@ describe('RaftPeerSet', () => {
     expect([peers.leader?.term, peers.get(B)?.term]).toEqual([8, 6]);
   });
 
-  test('noteLeaderTerm changes nothing and freshLeader is null if the local node is the leader', () => {
+  test('noteLeaderTerm() changes nothing when the local node is the leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A], rules: 'nacos' });
     peers.campaign();
     peers.decideLeader(peers.self);
     expect([peers.noteLeaderTerm(9), peers.leader?.term, peers.freshLeader]).toEqual([true, 1, null]);
   });
 
-  test('makeLeader accepts the local node', () => {
+  test('makeLeader() can make the local node the leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B] });
     peers.makeLeader(leaderOf(A, 1));
     expect([peers.leader, peers.freshLeader]).toEqual([peers.self, null]);
     expect(peers.leader).toBe(peers.self);
   });
 
-  test('until a member reports its timer values, they come from the `freshDues` option or default to 0', () => {
+  test("a member's initial timer values come from the `freshDues` option, or default to 0", () => {
     expect(new RaftPeerSet({ local: A, members: [A, B] }).get(B)).toMatchObject({
       leaderDueMs: 0,
       heartbeatDueMs: 0,
@@ -336,7 +336,7 @@ describe('RaftPeerSet', () => {
     expect(peers.get(B)).toMatchObject({ leaderDueMs: 7, heartbeatDueMs: 3 });
   });
 
-  test('ignores the fetch result for a removed peer', () => {
+  test('ignores a failed state request to a peer that has since been removed', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     peers.makeLeader(leaderOf(B, 1));
     peers.makeLeader(leaderOf(C, 2));

@@ -32,7 +32,7 @@ describe('saving before sending', () => {
     expect(self.state).toBe('LEADER');
   });
 
-  test('a restarted peer remembers its vote', () => {
+  test('a restarted node remembers its vote', () => {
     const { core } = startNode({}, { term: 9, voteFor: C, promisedMs: 0 });
     expect(core.receivedVote({ peer: candidate(B, 9) }, L)).toMatchObject({
       granted: false,
@@ -50,12 +50,12 @@ describe('while a save is pending,', () => {
 
   test.each<[string, (core: RaftCore) => unknown]>([
     ['a repeated vote request', (core) => core.receivedVote(vote, L)],
-    ['a rejected vote', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
+    ['a denied vote request', (core) => core.receivedVote({ peer: candidate(C, 6) }, L)],
     ['a pre-vote', (core) => core.receivedVote({ peer: candidate(C, 7), preVote: true, round: 1 }, L)],
     ['a rejected heartbeat', (core) => thrownBy(() => core.receivedBeat(beat(C, 5), L))],
     ['a rejected transfer', (core) => thrownBy(() => core.receivedTransfer({ peer: leaderOf(B, 5) }, L))],
     ['a getPeer request', (core) => core.getPeer(L)],
-  ])('the reply to %s waits for an extra save', (_what, reply) => {
+  ])('the reply to %s is held back until the state is on disk', (_what, reply) => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [save] = core.takeOutputs();
@@ -64,7 +64,7 @@ describe('while a save is pending,', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('even the reply to a routine heartbeat waits for an extra save', () => {
+  test('even a heartbeat reply is held back until the state is on disk', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 3 * L }), L);
     const [save] = core.takeOutputs();
@@ -73,7 +73,7 @@ describe('while a save is pending,', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('replies are delayed only until all saves are confirmed', () => {
+  test('replies are held back only until all queued saves have completed', () => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [first] = core.takeOutputs() as readonly SaveOutput[];
@@ -95,7 +95,7 @@ describe('RaftCore', () => {
     expect(thrownBy(() => core.tick(1)).code).toBe('INTERNAL');
   });
 
-  test("asserts that a leader's term is durable", () => {
+  test("asserts that a leader's term has been saved to disk", () => {
     const { core } = winner(2 * L);
     expect(thrownBy(() => core.saved({ term: 5, voteFor: B, promisedMs: 0 }, 2 * L)).code).toBe('INTERNAL');
   });

@@ -22,8 +22,8 @@ import {
   winner,
 } from '../../support/core/helpers.js';
 
-describe('promises to withhold votes', () => {
-  test('a heartbeat blocks votes for other nodes for one election timeout', () => {
+describe("a node's promise to its leader to withhold votes", () => {
+  test('blocks votes for other candidates for one election timeout after a heartbeat', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L - 1)).toMatchObject({
@@ -41,7 +41,7 @@ describe('promises to withhold votes', () => {
     expect(core.receivedVote({ peer: candidate(B, 9) }, 3 * L - 1).granted).toBe(true);
   });
 
-  test("a promise lasts for the longer of the leader's and the follower's election timeouts", () => {
+  test("lasts for the leader's or the follower's election timeout, whichever is longer", () => {
     for (const [theirs, lasts] of [
       [4 * L, 4 * L],
       [L / 4, L],
@@ -53,19 +53,19 @@ describe('promises to withhold votes', () => {
     }
   });
 
-  test('granting a vote does not create a promise', () => {
+  test('is not created by granting a vote', () => {
     const { core } = startNode();
     expect(core.receivedVote({ peer: candidate(B, 6) }, L).granted).toBe(true);
     expect(core.receivedVote({ peer: candidate(C, 7) }, L).granted).toBe(true);
   });
 
-  test('a rejected heartbeat does not create a promise', () => {
+  test('is not created by a rejected heartbeat', () => {
     const { core } = startNode();
     thrownBy(() => core.receivedBeat(beat(B, 4), L));
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('a new promise replaces the previous one', () => {
+  test('moves to the new leader after a leader change', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
@@ -73,7 +73,7 @@ describe('promises to withhold votes', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 2).granted).toBe(true);
   });
 
-  test('a promise prevents the follower itself from campaigning', () => {
+  test('also prevents the node itself from campaigning', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 2 * L);
     node.core.tick(3 * L - 0.5);
@@ -82,7 +82,7 @@ describe('promises to withhold votes', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true }]);
   });
 
-  test('a follower does not campaign before its promise ends, even if granting a vote has reset its election timer', () => {
+  test('prevents a campaign even after a granted vote has reset the election timer', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2 * L);
     node.core.receivedVote({ peer: candidate(B, 6) }, 2 * L + 1);
@@ -90,7 +90,7 @@ describe('promises to withhold votes', () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('a promise stays in force when the node adopts a term, loses its leader or steps down', () => {
+  test('stays in force when the node adopts a higher term or steps down', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedPeer(C, peer(C, { term: 9 }), 2 * L + 1);
@@ -109,7 +109,7 @@ describe('promises to withhold votes', () => {
     expect(leader.core.receivedVote({ peer: candidate(C, 10) }, 3 * L - 1).granted).toBe(false);
   });
 
-  test('a promise stays in force when the node wins an election and then resigns', () => {
+  test('stays in force when the node wins an election and then resigns', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L + 1);
@@ -121,7 +121,7 @@ describe('promises to withhold votes', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L).granted).toBe(true);
   });
 
-  test('a leader with a lease keeps its term and denies all votes, even for a transfer', () => {
+  test('also binds the leader, which denies all votes while it holds a lease', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     for (const more of [{}, { transfer: true }, { preVote: true, round: 1 }]) {
@@ -131,20 +131,20 @@ describe('promises to withhold votes', () => {
     expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
   });
 
-  test('a leader without a lease can grant a vote', () => {
+  test('does not bind a leader that has no lease yet', () => {
     const node = winner(2 * L);
     expect(node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1).granted).toBe(true);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
-  test('the startup wait blocks votes for every node, even the previous leader', () => {
+  test('covers all candidates during the startup wait, even the previous leader', () => {
     const { core } = startNode();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])
       expect(core.receivedVote({ peer: candidate(ip, 6), preVote: true, round: 1 }, L).granted).toBe(true);
   });
 
-  test('the startup wait is measured from the first input', () => {
+  test('is assumed for one election timeout after the first tick', () => {
     const node = new CoreNode(A, [A, B, C], IN_USE, {});
     expect(node.core.nextDeadline()).toBe(Number.NEGATIVE_INFINITY);
     node.core.tick(1e9);
@@ -152,7 +152,7 @@ describe('promises to withhold votes', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
-  test('a follower saves the duration of its longest promise before it acknowledges the heartbeat that asks for that promise', () => {
+  test('is saved to disk as `promisedMs` whenever a heartbeat asks for a longer duration', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([
@@ -170,7 +170,7 @@ describe('promises to withhold votes', () => {
     });
   });
 
-  test('a jump of the wall clock does not end a promise', () => {
+  test('is not shortened by a jump of the wall clock', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.wallClockGained(100 * L);
@@ -182,8 +182,8 @@ describe('promises to withhold votes', () => {
 });
 
 // These tests cover rule D15 of the protocol specification.
-describe('the start-up wait', () => {
-  test('no node campaigns or votes within one election timeout of starting', () => {
+describe('the startup wait', () => {
+  test('prevents a node from campaigning or voting for one election timeout', () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.run(L - 1);
     expect(cluster.sent.filter(({ request }) => request.type === 'vote')).toEqual([]);
@@ -196,19 +196,19 @@ describe('the start-up wait', () => {
     ).toMatchObject({ granted: false, promiseMs: 1 });
   });
 
-  test("after a restart, the wait is as long as the node's longest promise to withhold votes", () => {
+  test('lasts as long as the `promisedMs` that the node saved before restarting', () => {
     const node = startNode({}, { term: 5, voteFor: null, promisedMs: 3 * L });
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L - 1).granted).toBe(false);
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 3 * L).granted).toBe(true);
   });
 
-  test('a single-node cluster skips the wait', () => {
+  test('is skipped in a single-node cluster', () => {
     const cluster = new CoreCluster([A]);
     cluster.run(0);
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('heartbeats are accepted during the startup wait', () => {
+  test('does not prevent a node from accepting heartbeats', () => {
     const { core } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(core.peers.leader?.ip).toBe(B);

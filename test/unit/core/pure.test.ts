@@ -49,7 +49,7 @@ describe('purity', () => {
     expect(errors.map(({ length }) => length)).toEqual([...IMPURE.map(() => 1), 0]);
   });
 
-  test('the core uses no impure JavaScript built-ins', () => {
+  test('the core source does not use Date, Math.random, async functions or globalThis', () => {
     for (const file of readdirSync(`${source}core`, { recursive: true, encoding: 'utf8' }).filter((name) =>
       name.endsWith('.ts'),
     )) {
@@ -82,7 +82,7 @@ describe('purity', () => {
     expect(run()).toEqual(run());
   });
 
-  test('the core and the node can be bundled for a browser without any Node modules', async () => {
+  test('RaftCore and RaftNode can be bundled for a browser without Node.js modules', async () => {
     const result = await build({
       stdin: { contents: "export * from './index.ts';", resolveDir: source },
       bundle: true,
@@ -99,7 +99,7 @@ describe('purity', () => {
     expect(inputs.every((input) => /node_modules\/(eventemitter3|debug|ms)\//.test(input))).toBe(true);
   });
 
-  test('the bundle elects a leader with only browser globals', async () => {
+  test('a cluster built from the browser bundle elects a leader without Node.js globals', async () => {
     const { outputFiles } = await build({
       stdin: { contents: "export * from './index.ts';", resolveDir: source },
       bundle: true,

@@ -18,14 +18,14 @@ import {
 } from '../../support/core/cluster.js';
 import { beat, requests, startNode } from '../../support/core/helpers.js';
 
-describe('election timeouts ordered by rank', () => {
+describe('the order in which nodes campaign', () => {
   const voters = [A, B, C, D, E].map((ip) => ({ ip, priority: 1 }));
   const order = (lastLeader: string | null, term: number, of = voters) =>
     [...of]
       .sort((a, b) => rankOf(a.ip, of, lastLeader, term) - rankOf(b.ip, of, lastLeader, term))
       .map(({ ip }) => ip);
 
-  test('ranks are a permutation of 0 to n - 1, with the previous leader last', () => {
+  test('gives every voter a distinct rank, with the previous leader last', () => {
     for (let term = 0; term < 50; term++) {
       for (const lastLeader of [A, C, E]) {
         const places = voters.map(({ ip }) => rankOf(ip, voters, lastLeader, term));
@@ -35,22 +35,22 @@ describe('election timeouts ordered by rank', () => {
     }
   });
 
-  test('the order is stable across releases, for mixed-version clusters', () => {
+  test('stays the same across releases, so that mixed-version clusters agree', () => {
     expect(order(null, 1)).toEqual([D, B, C, A, E]);
     expect(order(null, 2)).toEqual([A, E, D, C, B]);
     expect(order(null, 12_345)).toEqual([D, B, A, E, C]);
   });
 
-  test('node ids break hash ties', () => {
+  test('is decided by node id when two nodes have the same hash', () => {
     const equal = ['azpvj6', '1f3y59v'].map((ip) => ({ ip, priority: 1 }));
     for (const of of [equal, equal.toReversed()]) expect(order(null, 1, of)).toEqual(['1f3y59v', 'azpvj6']);
   });
 
-  test('a non-voter has rank 0', () => {
+  test('gives rank 0 to a node that is not a voter', () => {
     expect(rankOf('x:1', voters, A, 1)).toBe(0);
   });
 
-  test('the previous leader ranks last, whatever its priority', () => {
+  test('puts the previous leader last, even if it has the highest priority', () => {
     const ranked = [
       { ip: A, priority: 9 },
       { ip: B, priority: 1 },
@@ -59,7 +59,7 @@ describe('election timeouts ordered by rank', () => {
     expect(order(A, 1, ranked)).toEqual([C, B, A]);
   });
 
-  test('recomputes the rank when the leader or term changes', () => {
+  test('is recomputed when the leader or the term changes', () => {
     const node = startNode({}, { ...IN_USE, term: 5 }, [A, B, C, D, E]);
     const places = ([leader, term]: readonly [string, number]): number => {
       node.core.receivedPeer(B, peer(B, { term }), L);
@@ -70,7 +70,7 @@ describe('election timeouts ordered by rank', () => {
     expect(leaders.map(places)).toEqual(leaders.map(([ip, term]) => rankOf(A, voters, ip, term)));
   });
 
-  test('recomputes the rank when priorities change within a term', () => {
+  test('is recomputed when priorities change within a term', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming(TIMING), () => 0);
     const placeWith = (own: number, others: number): number => {
@@ -80,7 +80,7 @@ describe('election timeouts ordered by rank', () => {
     expect([placeWith(9, 1), placeWith(1, 9)]).toEqual([0, 2]);
   });
 
-  test('the retry delay grows exponentially to at most half the election timeout, and is reset when a leader is known', () => {
+  test('includes a retry backoff that grows exponentially and resets once there is a leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming({ ...TIMING, randomMs: 150 }), () => 1);
     const lasts = Array.from({ length: 8 }, () => timeouts.retryAfter(0));
@@ -89,12 +89,12 @@ describe('election timeouts ordered by rank', () => {
     expect(lasts).toEqual([250, 250, 250, 250, 2 * 200, 2 * 400, L, L, 250]);
   });
 
-  test('every node ranks first in some terms', () => {
+  test('varies by term, so that every node is sometimes first', () => {
     const firsts = Array.from({ length: 200 }, (_, term) => order(null, term)[0]);
     for (const { ip } of voters) expect(firsts.filter((first) => first === ip).length).toBeGreaterThan(20);
   });
 
-  test('nodes with a higher priority rank first, and a node with priority 0 takes up no rank', () => {
+  test('puts higher priorities first, and skips nodes with priority 0', () => {
     const ranked = [
       { ip: A, priority: 1 },
       { ip: B, priority: 3 },
@@ -112,7 +112,7 @@ describe('election timeouts ordered by rank', () => {
     expect(rankOf(A, ranked, A, 1)).toBe(2);
   });
 
-  test('jitter is less than a quarter of staggerMs', () => {
+  test('adds less than a quarter of `staggerMs` as jitter', () => {
     const dues = [0, 0.4, 0.8].map((draw) => {
       const node = startNode({ random: () => draw });
       node.core.receivedBeat(beat(B, 5), L);
@@ -122,12 +122,12 @@ describe('election timeouts ordered by rank', () => {
     expect(dues).toEqual([first, first + 0.1 * STAGGER, first + 0.2 * STAGGER]);
   });
 
-  test('a sole voter campaigns without delay or jitter', () => {
+  test('imposes no delay or jitter on a sole voter', () => {
     const alone = startNode({ random: () => 0.9 }, { ...IN_USE, term: 5 }, [A]);
     expect(alone.self).toMatchObject({ state: 'CANDIDATE', term: 6 });
   });
 
-  test('a node with priority 0 votes but never campaigns', () => {
+  test('excludes a node with priority 0, although that node still votes', () => {
     const cluster = new CoreCluster([{ ip: A, priority: 0 }, B, C]);
     expect(cluster.elect()).not.toBe(A);
     cluster.kill(cluster.leaders[0] as string);
@@ -138,7 +138,7 @@ describe('election timeouts ordered by rank', () => {
     expect(alone.core.nextDeadline()).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('the node with the highest priority is elected first', () => {
+  test('lets the node with the highest priority win the first election', () => {
     for (const first of [A, B, C]) {
       const cluster = new CoreCluster([A, B, C].map((ip) => ({ ip, priority: ip === first ? 2 : 1 })));
       expect(cluster.elect()).toBe(first);
@@ -148,7 +148,7 @@ describe('election timeouts ordered by rank', () => {
 
 // These tests cover rule D16 of the protocol specification.
 describe('campaign order in a cluster', () => {
-  test('followers campaign staggerMs apart', () => {
+  test('followers start their campaigns at intervals of `staggerMs`', () => {
     const cluster = new CoreCluster([A, B, C, D, E]);
     const leader = cluster.elect();
     cluster.run(L);

@@ -35,8 +35,8 @@ function disconnect(cluster: CoreCluster, ip: string, from: string): void {
   cluster.runOutputs(ip);
 }
 
-describe('with releaseOnDisconnect, a disconnect that a follower detects', () => {
-  test('causes a failover within a few round trips if the other followers detect it too', () => {
+describe('`releaseOnDisconnect`', () => {
+  test('completes a failover within a few round trips when all followers lose their connection to the leader', () => {
     const { cluster, leader, followers } = led();
     cluster.kill(leader);
     for (const ip of followers) disconnect(cluster, ip, leader);
@@ -44,7 +44,7 @@ describe('with releaseOnDisconnect, a disconnect that a follower detects', () =>
     expect(followers).toContain(cluster.leaders[0]);
   });
 
-  test('emits leaderLost immediately', () => {
+  test('makes a follower emit leaderLost as soon as its connection to the leader closes', () => {
     const { cluster, leader, followers } = led();
     const node = cluster.node(followers[0]);
     disconnect(cluster, node.ip, leader);
@@ -52,7 +52,7 @@ describe('with releaseOnDisconnect, a disconnect that a follower detects', () =>
     expect(node.leader).toBeNull();
   });
 
-  test("ends only that follower's promise to withhold votes, so the term does not rise", () => {
+  test("starts no new term while only one of two followers has noticed the leader's crash", () => {
     const { cluster, leader, followers } = led();
     const [first, second] = followers;
     const { term } = cluster.node(second).self;
@@ -65,7 +65,7 @@ describe('with releaseOnDisconnect, a disconnect that a follower detects', () =>
     expect(cluster.runUntil(() => cluster.leaders.length === 1)).toBeLessThan(L);
   });
 
-  test('does not depose a live leader if the other followers stay connected', () => {
+  test('does not depose a live leader when only one follower disconnects', () => {
     const { cluster, leader, followers } = led();
     disconnect(cluster, followers[0], leader);
     disconnect(cluster, leader, followers[0]);
@@ -74,7 +74,7 @@ describe('with releaseOnDisconnect, a disconnect that a follower detects', () =>
     expect(cluster.node(followers[0]).leader).toBe(leader);
   });
 
-  test('is ignored unless the lost connection is to the leader', () => {
+  test('ignores a lost connection between two followers', () => {
     const { cluster, followers } = led();
     const [first, second] = followers;
     const { core } = cluster.node(first);
@@ -84,7 +84,7 @@ describe('with releaseOnDisconnect, a disconnect that a follower detects', () =>
     expect(cluster.node(first).leader).not.toBeNull();
   });
 
-  test('has no effect if the option is set to false', () => {
+  test('must be enabled for a disconnect to affect the leader or its followers', () => {
     const { cluster, leader, followers } = led({});
     for (const ip of followers) {
       const due = cluster.core(ip).nextDeadline();
@@ -95,14 +95,14 @@ describe('with releaseOnDisconnect, a disconnect that a follower detects', () =>
     expect(cluster.leaders).toEqual([leader]);
   });
 
-  test('does not end the start-up wait', () => {
+  test("does not end a node's startup wait when a peer disconnects", () => {
     const node = startNode(RELEASE);
     node.core.disconnected(B, 1);
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(L);
   });
 
   test.each([L, 3 * L])(
-    'does not revive an expired promise to the leader (time since the heartbeat: %s ms)',
+    'ignores a disconnect from a leader that has already timed out (%s ms after the last heartbeat)',
     (ms) => {
       const node = startNode(RELEASE, { ...IN_USE, term: 5 }, [A, B, { ip: C, priority: 2 }]);
       node.core.receivedBeat(beat(B, 5), 1);
@@ -112,7 +112,7 @@ describe('with releaseOnDisconnect, a disconnect that a follower detects', () =>
     },
   );
 
-  test('makes the followers campaign in rank order', () => {
+  test('makes the followers campaign `staggerMs` apart after the leader disconnects', () => {
     const { cluster, leader, followers } = led();
     const dues = followers.map((ip) => {
       disconnect(cluster, ip, leader);
@@ -165,7 +165,7 @@ describe('a leader that loses the connection to a follower', () => {
     expect(node.core.isLeader(2 * L + 3 * H + LEASE - 0.01)).toBe(true);
   });
 
-  test('remembers the disconnect across a membership change', () => {
+  test("ignores that follower's earlier acknowledgements, even after a membership change", () => {
     const lease = new Lease(resolveTiming(TIMING));
     lease.begin(0, [B, C], [B, C], 1);
     lease.disconnected(B, 10);
@@ -214,7 +214,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(fixture.outcome(id)).toBe('read null');
   });
 
-  test('shares the next heartbeat round with all other reads that arrive during the current round', () => {
+  test('shares one heartbeat round with other reads that are waiting', () => {
     const fixture = leading();
     fixture.clearSent();
     const first = fixture.read('k');
@@ -229,7 +229,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(later.map((id) => fixture.outcome(id))).toEqual(['read null', 'read null']);
   });
 
-  test('is not confirmed by a heartbeat sent at the same instant as the read, and waits for the next heartbeat', () => {
+  test('waits for the next heartbeat if the latest one was sent at the same instant as the read', () => {
     const fixture = leading();
     fixture.read('k');
     fixture.ack(B);
@@ -258,18 +258,15 @@ describe('a linearizable read with releaseOnDisconnect', () => {
         return 77;
       },
     ],
-  ])(
-    'waits for a quorum to confirm leadership, as does a call that changes nothing (call: %s)',
-    (_what, outcome, ask) => {
-      const fixture = leading();
-      const before = newest(fixture);
-      const id = ask(fixture);
-      fixture.ack(B, undefined, { sentAt: before });
-      expect(fixture.outcome(id)).toBe('open');
-      fixture.ack(B);
-      expect(fixture.outcome(id)).toBe(outcome);
-    },
-  );
+  ])('waits for a quorum to confirm leadership, and so does %s', (_what, outcome, ask) => {
+    const fixture = leading();
+    const before = newest(fixture);
+    const id = ask(fixture);
+    fixture.ack(B, undefined, { sentAt: before });
+    expect(fixture.outcome(id)).toBe('open');
+    fixture.ack(B);
+    expect(fixture.outcome(id)).toBe(outcome);
+  });
 
   test('completes immediately on a sole voter', () => {
     const fixture = new RegistryFixture({

@@ -10,7 +10,7 @@ function following() {
   return node;
 }
 
-test("a routine heartbeat renews the follower's promise to withhold votes and resets its timers, without any output", () => {
+test("a heartbeat from the current leader resets the follower's timers without causing a save or a request", () => {
   const { core } = following();
   const reply = core.receivedBeat(beat(B, 5, { sentAt: 7, leaderTimeoutMs: L }), 2.5 * L);
   expect(reply).toMatchObject({ ip: A, state: 'FOLLOWER', term: 5, voteFor: B, requestTerm: 5, sentAt: 7 });
@@ -19,7 +19,7 @@ test("a routine heartbeat renews the follower's promise to withhold votes and re
   expect(core.takeOutputs()).toEqual([]);
 });
 
-test('a follower reports its leader as lost as soon as its promise to that leader expires, whatever its campaign rank', () => {
+test("a follower's next deadline is one election timeout after a heartbeat, even if it will campaign later", () => {
   const dues = [5, 6, 7, 8].map((term) => {
     const { core } = startNode();
     const { leaderDueMs } = core.receivedBeat(beat(B, term), 2 * L);
@@ -36,7 +36,7 @@ test("a heartbeat does not extend the follower's deadlines if the clock went bac
   expect(() => core.receivedBeat(beat(B, 5), Number.NaN)).toThrow(/^now must be .*NaN/);
 });
 
-test("every heartbeat updates the leader's recorded state", () => {
+test("a follower updates its record of the leader's state on every heartbeat", () => {
   const { core } = following();
   core.receivedBeat({ ...beat(B, 5), peer: { ...leaderOf(B, 5), leaderDueMs: 321 } }, 2.5 * L);
   expect(core.peers.get(B)?.leaderDueMs).toBe(321);
@@ -48,7 +48,7 @@ test('a heartbeat triggers a save if it raises the stored `promisedMs`', () => {
   expect(core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 3 * L } }]);
 });
 
-test('a routine heartbeat makes the follower fetch the state of any other peer that it has recorded as LEADER', () => {
+test('on a heartbeat, a follower fetches the state of any other peer that is still recorded as LEADER', () => {
   const { core } = following();
   core.peers.update(leaderOf(C, 5));
   core.receivedBeat(beat(B, 5), 2.5 * L);
@@ -74,13 +74,13 @@ test('a heartbeat from the same leader with a higher term counts as a leader cha
   expect(core.peers.leader).toMatchObject({ ip: B, term: 6 });
 });
 
-test('if the leader was set through makeLeader, its first heartbeat still makes the follower record a vote for it', () => {
+test('a follower records a vote for the leader on the first heartbeat, even if makeLeader() was called earlier', () => {
   const { core } = startNode();
   core.peers.makeLeader(leaderOf(B, 5));
   expect(core.receivedBeat(beat(B, 5), 2 * L)).toMatchObject({ voteFor: B });
 });
 
-test('a leader does not treat a heartbeat with its own id as routine', () => {
+test("a leader rejects a heartbeat that carries the leader's own node id with DUPLICATE_PEER", () => {
   const { core } = winner(2 * L);
   core.receivedBeatReply(B, ack(2 * L), 2 * L + 1);
   core.peers.update(leaderOf(C, 6));
@@ -88,7 +88,7 @@ test('a leader does not treat a heartbeat with its own id as routine', () => {
   expect(error.code).toBe('DUPLICATE_PEER');
 });
 
-test("the core of a group schedules no periodic heartbeats, because the group's host sends them", () => {
+test('a RaftCore with the `group` option schedules no periodic heartbeats of its own', () => {
   const { core } = winner(2 * L, [A, B, C], { group: 'g' });
   expect(core.getPeer(2 * L).heartbeatDueMs).toBe(2 ** 31 - 1);
 });

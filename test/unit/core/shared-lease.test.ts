@@ -25,7 +25,7 @@ function elected(acknowledgedBy: readonly string[] = [B, C]) {
   return { core, shared, quorumAt };
 }
 
-test('extendLease results in the same lease as if the core had received each acknowledgement directly', () => {
+test('extendLease() with a shared lease gives the same expiry as passing each acknowledgement to RaftCore', () => {
   const reply = fc.record({
     from: fc.constantFrom(B, C, D, OBSERVER),
     afterMs: fc.nat(L / 4),
@@ -55,7 +55,7 @@ test.each([
   [-1, true],
   [0, false],
 ])(
-  'acknowledgements extend the lease only if they arrive before it expires (offset from expiry: %d ms, extended: %s)',
+  'only acknowledgements that arrive before expiry extend a shared lease (offset from expiry: %d ms, extended: %s)',
   (offsetMs, isExtended) => {
     const { core, shared, quorumAt } = elected();
     quorumAt(shared.expiresAt + offsetMs);
@@ -72,7 +72,7 @@ test('extendLease does not revive a lease after isLeader has reported it as expi
   expect(core.isLeader(ELECTED + L)).toBe(false);
 });
 
-test('extendLease never grants a first lease', () => {
+test('extendLease() has no effect on a leader that has not yet gained a lease', () => {
   const { core, shared, quorumAt } = elected([]);
   quorumAt(ELECTED);
   core.extendLease(shared);
@@ -80,7 +80,7 @@ test('extendLease never grants a first lease', () => {
   expect(core.isLeader(ELECTED)).toBe(false);
 });
 
-test('a system suspend shortens the shared lease', () => {
+test('time spent in system suspend is deducted from a shared lease', () => {
   const { shared } = elected();
   shared.wallClockGained(100);
   expect(shared.expiresAt).toBeCloseTo(ELECTED + LEASE - 100);

@@ -17,7 +17,7 @@ describe('a node that sees a higher term', () => {
   });
 
   test.each(['vote', 'beat', 'peer'] as const)(
-    'steps down as the leader when that term arrives in the reply to a %s request',
+    'gives up leadership if the term arrives in the reply to a `%s` request',
     (kind) => {
       const cluster = new CoreCluster([A, B, C]);
       const leader = cluster.node(cluster.elect());
@@ -32,7 +32,7 @@ describe('a node that sees a higher term', () => {
     },
   );
 
-  test("adopts the term from a member's rejection, but not from an unknown peer's", () => {
+  test('adopts the term from an error reply only if the sender is a member', () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.node(cluster.elect());
     const other = cluster.ips.find((ip) => ip !== leader.ip) as string;

@@ -4,12 +4,12 @@ import { leaseMs, MAX_MS, resolveTiming, type Timing } from '../../../src/core/t
 import { A } from '../../support/core/cluster.js';
 import { thrownBy } from '../../support/core/helpers.js';
 
-describe('timing', () => {
-  test('accepts the defaults for a fractional election timeout', () => {
+describe('resolveTiming()', () => {
+  test('derives valid defaults from a fractional election timeout', () => {
     expect(resolveTiming({ leaderTimeoutMs: 2_500 / 3 }).requestTimeoutMs).toBeCloseTo(83.33);
   });
 
-  test('returns an already resolved timing unchanged', () => {
+  test('returns the same object when given its own result', () => {
     const timing = resolveTiming({ leaderTimeoutMs: 1_000 });
     expect(resolveTiming(timing)).toBe(timing);
   });
@@ -79,14 +79,14 @@ describe('timing', () => {
     expect(message).toContain(rule);
   });
 
-  test('the election timeout must be at least ten round trips', () => {
+  test('requires an election timeout of at least ten times `requestTimeoutMs`', () => {
     expect(resolveTiming({ leaderTimeoutMs: 1_000, requestTimeoutMs: 100 }).requestTimeoutMs).toBe(100);
     const { code, message } = thrownBy(() => resolveTiming({ leaderTimeoutMs: 999, requestTimeoutMs: 100 }));
     expect(code).toBe('BAD_OPTION');
     expect(message).toContain('a tenth of leaderTimeoutMs (999), got 100');
   });
 
-  test('two heartbeats and a round trip must fit into the lease', () => {
+  test('requires the lease to be longer than two heartbeat intervals plus `requestTimeoutMs`', () => {
     const fits = { leaderTimeoutMs: 1_000, clockDrift: 0, requestTimeoutMs: 100, heartbeatMs: 449.9 };
     expect(resolveTiming(fits)).toMatchObject(fits);
     const { code, message } = thrownBy(() => resolveTiming({ ...fits, heartbeatMs: 450 }));
@@ -94,7 +94,7 @@ describe('timing', () => {
     expect(message).toContain('heartbeatMs: expected less than 450');
   });
 
-  test('shortens the lease by the drift of both clocks', () => {
+  test('yields a lease that allows for clock drift on both the leader and the follower', () => {
     expect(leaseMs(resolveTiming({ leaderTimeoutMs: 1_050, clockDrift: 0.05 }))).toBeCloseTo(950, 9);
     expect(leaseMs(resolveTiming({ leaderTimeoutMs: 1_000, clockDrift: 0 }))).toBe(1_000);
   });
@@ -109,7 +109,7 @@ describe('RaftCore', () => {
     ['a drift that leaves no lease', { clockDrift: 0.5 }],
     ['negative jitter', { randomMs: -1 }],
     ['an infinite staggerMs', { staggerMs: Number.POSITIVE_INFINITY }],
-  ])('rejects timing with %s', (_name, timing) => {
+  ])('rejects timing options with %s', (_name, timing) => {
     const peers = new RaftPeerSet({ local: A, members: [A] });
     expect(() => new RaftCore({ peers, random: Math.random, timing })).toThrow(
       expect.objectContaining({

@@ -22,7 +22,7 @@ import {
   winner,
 } from '../../support/core/helpers.js';
 
-describe('transfer and resign', () => {
+describe('leadership transfer', () => {
   function ledCluster(members: ConstructorParameters<typeof CoreCluster>[0] = [A, B, C]) {
     const cluster = new CoreCluster(members);
     const leader = cluster.elect();
@@ -30,7 +30,7 @@ describe('transfer and resign', () => {
     return { cluster, leader, core: cluster.core(leader), others: cluster.ips.filter((ip) => ip !== leader) };
   }
 
-  test('a handover takes about two round trips', () => {
+  test('the target becomes the leader within three round trips', () => {
     const { cluster, leader, core } = ledCluster();
     const target = core.resign(cluster.now);
     expect(core.isLeader(cluster.now)).toBe(false);
@@ -40,7 +40,7 @@ describe('transfer and resign', () => {
     expect(cluster.node(target).self.term).toBe(2);
   });
 
-  test('steps down and emits leaderLost before sending the transfer', () => {
+  test('the leader steps down and emits leaderLost before sending the transfer request', () => {
     const { cluster, leader, core, others } = ledCluster();
     core.takeOutputs();
     core.resign(cluster.now, others[1]);
@@ -94,7 +94,7 @@ describe('transfer and resign', () => {
     expect(thrownBy(() => cluster.core(others[0] as string).resign(cluster.now)).code).toBe('NOT_LEADER');
   });
 
-  test('the target campaigns immediately despite its promise and its startup wait, and skips the pre-vote for that election only', () => {
+  test('the target campaigns immediately without a pre-vote, even during its startup wait', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 1);
     node.core.takeOutputs();
@@ -117,7 +117,7 @@ describe('transfer and resign', () => {
     expect(later[0]).not.toHaveProperty('transfer');
   });
 
-  test('the target sets the transfer flag on its vote requests only in its first election', () => {
+  test("only the target's first election uses the `transfer` flag in vote requests", () => {
     const { cluster, leader, core, others } = ledCluster();
     cluster.drops = (from, _to, request) => from === others[0] && request.type === 'vote';
     core.resign(cluster.now, others[0]);
@@ -133,7 +133,7 @@ describe('transfer and resign', () => {
     expect(votes.filter(({ peer }) => peer.term !== 2).length).toBeGreaterThan(0);
   });
 
-  test('voters grant a vote request with the transfer flag despite their promises to the leader', () => {
+  test('a follower grants a vote request with the `transfer` flag, even right after a heartbeat', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 2 * L);
     expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2 * L + 1).granted).toBe(false);
@@ -189,7 +189,7 @@ describe('transfer and resign', () => {
   });
 });
 
-describe('standBack', () => {
+describe('standBack()', () => {
   test('transfers leadership and rejects incoming transfers until the backoff ends', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
@@ -202,7 +202,7 @@ describe('standBack', () => {
     expect(ordered(7 * L + 1).state).toBe('CANDIDATE');
   });
 
-  test("also delays a follower's campaign", () => {
+  test("delays a follower's campaign until the backoff ends", () => {
     const node = startNode();
     node.core.standBack(9 * L, L);
     node.core.takeOutputs();

@@ -38,14 +38,14 @@ describe('pre-vote', () => {
     round,
   });
 
-  test('a quorum of grants in the current round starts an election in the next term', () => {
+  test('a node starts an election in the next term once a quorum grants its pre-vote', () => {
     const { node, round, now } = asking();
     node.core.receivedVoteReply(B, granted(B, round), now);
     expect(node.self).toMatchObject({ state: 'CANDIDATE', term: 6, voteFor: A });
     expect(requests(node)).toEqual([expect.not.objectContaining({ transfer: true })]);
   });
 
-  test('ignores denials and replies from other rounds', () => {
+  test('denials, and grants from other rounds, do not count toward a quorum', () => {
     const { node, round, now } = asking();
     node.core.receivedVoteReply(B, { ...granted(B, round), granted: false }, now);
     node.core.receivedVoteReply(C, granted(C, round - 1), now);
@@ -53,7 +53,7 @@ describe('pre-vote', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 5 });
   });
 
-  test('rounds start at a random number', () => {
+  test('the first round number is random', () => {
     expect(asking().round).not.toBe(asking({ random: () => 0.5 }).round);
   });
 
@@ -61,7 +61,7 @@ describe('pre-vote', () => {
     ['accepting a heartbeat', (node, now) => node.core.receivedBeat(beat(C, 5), now)],
     ['granting a vote', (node, now) => node.core.receivedVote({ peer: candidate(C, 5) }, now)],
     ['changing the term', (node, now) => node.core.receivedPeer(C, peer(C, { term: 6 }), now)],
-    ['a new round', (node, now) => node.core.tick(now + TIMING.requestTimeoutMs)],
+    ['starting a new round', (node, now) => node.core.tick(now + TIMING.requestTimeoutMs)],
   ])('%s ends the round, so a late quorum of grants does not count', (_name, close) => {
     const { node, round, now } = asking();
     close(node, now);
@@ -69,13 +69,13 @@ describe('pre-vote', () => {
     expect(node.self.state).toBe('FOLLOWER');
   });
 
-  test('adopts a higher term from a reply', () => {
+  test("a node adopts a higher term from a voter's reply", () => {
     const { node, round, now } = asking();
     node.core.receivedVoteReply(B, { ...granted(B, round), granted: false, term: 9 }, now);
     expect(node.self).toMatchObject({ term: 9, voteFor: null });
   });
 
-  test('the voter replies with its term and the round number, and neither saves anything nor resets a timer', () => {
+  test('granting a pre-vote causes no save and resets no timer', () => {
     const node = startNode();
     const due = node.core.nextDeadline();
     const reply = node.core.receivedVote({ peer: candidate(B, 6), preVote: true, round: 77 }, L);
@@ -84,7 +84,7 @@ describe('pre-vote', () => {
     expect(node.core.takeOutputs()).toEqual([]);
   });
 
-  test("is denied if the proposed term is not higher than the voter's term, or if the candidate's data is older", () => {
+  test('a voter grants a pre-vote only for a higher term and a candidate with up-to-date data', () => {
     const node = startNode({ revision: { term: 3, seq: 7 } });
     const ask = (term: number, revision: { term: number; seq: number }) =>
       node.core.receivedVote({ peer: candidate(B, term), preVote: true, round: 1, revision }, L).granted;
@@ -115,7 +115,7 @@ describe('voting', () => {
     );
   });
 
-  test('a voter keeps its term when it denies a vote because of its promise to a leader', () => {
+  test('a follower with a live leader does not adopt the higher term of a vote request', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), 2 * L);
     node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1);
@@ -143,7 +143,7 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBe(due);
   });
 
-  test('a node retries a failed election with a pre-vote after a round trip plus jitter', () => {
+  test('when a pre-vote gets no replies, the node retries after `requestTimeoutMs` plus jitter', () => {
     const node = startNode({ random: () => 0.5 });
     const now = L + 3 * TIMING.staggerMs;
     node.core.tick(now);
@@ -153,7 +153,7 @@ describe('voting', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true, peer: { term: 6 } }]);
   });
 
-  test('if a voter denies a pre-vote because of a promise that expires soon, the node retries as soon as that promise expires', () => {
+  test('when a voter denies a pre-vote with a short `promiseMs`, the node retries after that delay', () => {
     const node = startNode();
     const now = L + 3 * TIMING.staggerMs;
     node.core.tick(now);
@@ -168,7 +168,7 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBe(now + 7);
   });
 
-  test("a candidate retries when a voter's promise expires, unless the candidate has since voted for another node", () => {
+  test("a denied candidate retries after the voter's `promiseMs`, unless the candidate has since voted for another node", () => {
     const node = startNode();
     const refused = { ...peer(B, { term: 6 }), granted: false, promiseMs: 7 };
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, L);
@@ -179,13 +179,13 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(2 * L);
   });
 
-  test('a node that adopts a term schedules its campaign from the current time, not from the end of an expired promise', () => {
+  test('after adopting a higher term, a node measures its campaign delay from the current time', () => {
     const node = startNode({}, { ...IN_USE, term: 5 }, [A, { ip: B, priority: 2 }, C]);
     node.core.receivedPeer(B, peer(B, { term: 6 }), 5 * L);
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(5 * L + TIMING.staggerMs);
   });
 
-  test('a node never campaigns at the maximum term', () => {
+  test('a node never campaigns once its term has reached Number.MAX_SAFE_INTEGER', () => {
     const node = startNode({}, { ...IN_USE, term: Number.MAX_SAFE_INTEGER });
     expect(node.core.nextDeadline()).toBe(Number.POSITIVE_INFINITY);
     node.core.tick(100 * L);
@@ -226,7 +226,7 @@ describe('a vote request in the current term', () => {
     expect(core.takeOutputs()).toHaveLength(1);
   });
 
-  test("changes nothing when denied, and the reply reports the voter's term and vote", () => {
+  test("leaves the voter's term and vote unchanged if it is denied", () => {
     const node = startNode();
     const { core, self } = node;
     expect(core.receivedVote({ peer: candidate(B, 4) }, L)).toMatchObject({

@@ -16,8 +16,8 @@ import {
 } from '../../../support/core/cluster.js';
 import { beat, candidate, leaderOf, startNode, thrownBy } from '../../../support/core/helpers.js';
 
-describe('recovery from an empty store', () => {
-  test('a recovering node rejects protocol requests', () => {
+describe('when a node starts with an empty store,', () => {
+  test('it rejects vote requests, heartbeats and transfers until it has recovered', () => {
     const node = startNode({}, null);
     const calls = [
       () => node.core.receivedVote({ peer: candidate(B, 9) }, 5 * L),
@@ -42,7 +42,7 @@ describe('recovery from an empty store', () => {
   }
   const five = [A, B, C, D, E];
 
-  test('finishes when the peers that have reported a non-empty store overlap every quorum', () => {
+  test('recovery finishes once every possible quorum includes a peer that has reported a non-empty store', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
@@ -59,7 +59,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 10) }, L)).toMatchObject({ granted: true });
   });
 
-  test('a node does not query its peers during the startup wait, because their replies could overtake a vote request in flight', () => {
+  test('it does not query its peers until the startup wait is over', () => {
     const node = startNode({}, null);
     node.core.tick(L - 1);
     expect(node.core.takeOutputs()).toEqual([]);
@@ -69,7 +69,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
   });
 
-  test('does not count replies from observers, or replies meant for an earlier process', () => {
+  test('it ignores replies from observers and replies to queries from before its restart', () => {
     const node = startNode({}, null, [...five, { ip: 'f:1', observer: true }]);
     const id = idOf(node);
     for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -80,7 +80,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.rejoining).toBe(true);
   });
 
-  test('finishes after all peers have replied, even if their stores are empty', () => {
+  test('recovery finishes once all peers have replied, even if most of their stores are empty', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
@@ -90,7 +90,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.rejoining).toBe(false);
   });
 
-  test('waits for a reply from every other voter if `rejoin` is "strict"', () => {
+  test('`rejoin: "strict"` makes it wait for a reply from every other voter', () => {
     const node = startNode({ rejoin: 'strict' }, null, five);
     const id = idOf(node);
     for (const ip of [B, C, D]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -105,7 +105,7 @@ describe('recovery from an empty store', () => {
    */
   const ASKED = L + TIMING.requestTimeoutMs;
 
-  test('finishes after a grace period if `bootstrap` is set and a quorum of nodes have empty stores', () => {
+  test('`bootstrap` ends recovery after a grace period if a quorum of stores are empty', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
@@ -126,7 +126,7 @@ describe('recovery from an empty store', () => {
     expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('every peer that reports an empty store within the grace period counts as a founding member of the new cluster', () => {
+  test('peers that report empty stores during the `bootstrap` grace period count as co-founders of the cluster', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
@@ -135,7 +135,7 @@ describe('recovery from an empty store', () => {
     expect([0, 1, 2].map((founder) => node.core.getPeer(ASKED, founder).founder)).toEqual([true, true, true]);
   });
 
-  test('`bootstrap` stops applying when a peer reports data, even if a quorum has already reported empty stores', () => {
+  test('`bootstrap` has no effect once any peer reports a non-empty store', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: true }, L);
@@ -147,7 +147,7 @@ describe('recovery from an empty store', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test('until the first election, a founding member of a new cluster keeps reporting an empty store to the other founding members', () => {
+  test("it keeps reporting an empty store to the cluster's co-founders until the first election", () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
@@ -162,7 +162,7 @@ describe('recovery from an empty store', () => {
     expect(node.core.getPeer(L, 7)).not.toHaveProperty('founder');
   });
 
-  test('all nodes of a new cluster finish recovery, even if they start at different times', () => {
+  test('it can form a new cluster with peers that start later', () => {
     const cluster = new CoreCluster(five, { bootstrap: true }, null);
     for (const ip of [B, C, D, E]) cluster.kill(ip);
     for (const ip of [B, C]) {
@@ -173,7 +173,7 @@ describe('recovery from an empty store', () => {
     expect([A, B, C].map((ip) => cluster.core(ip).rejoining)).toEqual([false, false, false]);
   });
 
-  test('even with `bootstrap` set, a wiped node cannot form a second quorum with a peer that missed the election', () => {
+  test('`bootstrap` does not let it form a second quorum with a peer that missed the election', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
     cluster.cut(B, C);
     cluster.cut(C, B);
@@ -186,7 +186,7 @@ describe('recovery from an empty store', () => {
     expect(cluster.core(A).rejoining).toBe(true);
   });
 
-  test('a new cluster waits for all of its nodes, or only for a quorum if `bootstrap` is set', () => {
+  test('it waits for all peers before forming a cluster, or only for a quorum with `bootstrap`', () => {
     const waiting = new CoreCluster(five, {}, null);
     for (const ip of [D, E]) waiting.kill(ip);
     waiting.run(10 * L);
@@ -207,7 +207,7 @@ describe('recovery from an empty store', () => {
     ]);
   });
 
-  test('a wiped node recovers its term without disrupting the leader', () => {
+  test('it recovers the current term without disrupting the leader', () => {
     const cluster = new CoreCluster([A, B, C]);
     const leader = cluster.elect();
     cluster.run(L);
@@ -219,13 +219,13 @@ describe('recovery from an empty store', () => {
     expect(cluster.node(wiped)).toMatchObject({ leader, disk: { term: 1, voteFor: wiped } });
   });
 
-  test('an empty single-node cluster starts immediately', () => {
+  test('it becomes the leader immediately in a single-node cluster', () => {
     const cluster = new CoreCluster([A], {}, null);
     cluster.run(0);
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('a node keeps querying each peer until that peer reports a non-empty store', () => {
+  test('it keeps querying each peer until that peer reports a non-empty store', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: false }, L);
@@ -269,7 +269,7 @@ describe('recovery from an empty store', () => {
       false,
     ],
   ])(
-    'a node that has two replies from a peer queries the peer again only if both report an empty store (replies: %s)',
+    'it stops querying a peer if either of two replies reports a non-empty store (replies: %s)',
     (_name, first, second, again) => {
       const node = startNode({}, null, five);
       const id = idOf(node);
@@ -281,7 +281,7 @@ describe('recovery from an empty store', () => {
     },
   );
 
-  test('a recovering node reports the highest term that it has seen in a request, except in pre-votes and requests from unknown peers', () => {
+  test('it reports the highest term seen in requests from members, ignoring pre-votes', () => {
     const { core } = startNode({}, null);
     const termAfter = (request: () => unknown): number => {
       expect(request).toThrow();
@@ -296,7 +296,7 @@ describe('recovery from an empty store', () => {
     expect(termAfter(() => core.receivedBeat(from(E, 9), 1))).toBe(5);
   });
 
-  test('a reordered reply does not hide a higher term', () => {
+  test('it adopts the highest reported term, even if replies arrive out of order', () => {
     const node = startNode({}, null);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
@@ -306,7 +306,7 @@ describe('recovery from an empty store', () => {
     expect(node.self.term).toBe(7);
   });
 
-  test('waits out the longest promise to withhold votes (`promisedMs`) that any peer reports', () => {
+  test('recovery lasts at least as long as the longest `promisedMs` that a peer reports', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 2 }, C]);
     cluster.start(A, IN_USE, { timing: { ...TIMING, leaderTimeoutMs: 10 * L } });
     expect(cluster.elect()).toBe(B);

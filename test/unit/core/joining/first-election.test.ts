@@ -28,7 +28,7 @@ function start(options: Partial<RaftCoreOptions>, members = [A, B, C]) {
 const EMPTY = { empty: true, rejoinId: 5 };
 
 describe('a node that is founding a new cluster', () => {
-  test('queries each voter twice per round trip until that voter has saved its store', () => {
+  test('keeps querying each voter until that voter has saved its initial state', () => {
     const { core, reply, queries } = start({ stored: FOUNDER });
     expect([queries(TRIP / 2 - 1), queries(TRIP / 2)]).toEqual([[], [B, C]]);
     reply(B, TRIP / 2);
@@ -40,13 +40,13 @@ describe('a node that is founding a new cluster', () => {
     expect(joinPhase(core)).toBe('member');
   });
 
-  test('grants a vote while it is still waiting for the other voters, and stops waiting when it enters the new term', () => {
+  test('can grant a vote before the other voters have saved their initial state', () => {
     const { core, queries } = start({ stored: FOUNDER });
     expect(core.receivedVote({ peer: candidate(B, 1) }, L).granted).toBe(true);
     expect([joinPhase(core), queries(L + TRIP)]).toEqual(['member', []]);
   });
 
-  test('adopts the term that peers with empty stores report, and stops waiting for other voters when that term has a leader', () => {
+  test("stops waiting for the other voters when a leader's heartbeat arrives", () => {
     const { core, reply } = start({ stored: null });
     for (const ip of [B, C]) reply(ip, L, { ...EMPTY, term: 4 });
     expect([joinPhase(core), core.self.term]).toEqual(['founding', 4]);
@@ -54,7 +54,7 @@ describe('a node that is founding a new cluster', () => {
     expect(joinPhase(core)).toBe('member');
   });
 
-  test('with `bootstrap`, waits at most one election timeout plus three round trips for a responsive voter to save its store', () => {
+  test('waits only a limited time for a slow voter if `bootstrap` is set', () => {
     const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true }, [A, B, C, D, E]);
     for (const ip of [D, E]) reply(ip, 0);
     for (let now = TRIP / 2; now < L + 3 * TRIP; now += TRIP / 2) {
@@ -64,7 +64,7 @@ describe('a node that is founding a new cluster', () => {
     expect([queries(L + 3 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
   });
 
-  test('keeps querying every voter until a quorum of voters have saved their stores, even if `bootstrap` is set', () => {
+  test('keeps querying the voters until a quorum has saved its initial state, even with `bootstrap`', () => {
     const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true });
     expect(queries(100 * L)).toEqual([B, C]);
     reply(C, 100 * L, EMPTY);
@@ -73,7 +73,7 @@ describe('a node that is founding a new cluster', () => {
     expect([queries(100 * L + 2 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
   });
 
-  test('denies pre-votes for term 1 only, as long as a running voter still has to save its store', () => {
+  test('denies pre-votes for term 1 until every reachable voter has saved its initial state', () => {
     const { core, reply } = start({ stored: FOUNDER });
     const preVote = (term: number, now: number) =>
       core.receivedVote({ peer: candidate(B, term), preVote: true }, now);
@@ -91,12 +91,12 @@ describe('a node that is founding a new cluster', () => {
   });
 });
 
-describe('a node does not wait for other voters to save their stores', () => {
-  test('after a restart in a later term', () => {
+describe('a node does not wait for the other voters to save their initial state', () => {
+  test('when it restarts with a term above 0', () => {
     expect(joinPhase(start({ stored: { ...FOUNDER, term: 1 } }).core)).toBe('member');
   });
 
-  test('when it recovers in an existing cluster', () => {
+  test('when it rejoins an existing cluster with an empty store', () => {
     const { core, reply } = start({ stored: null });
     reply(B, L, EMPTY);
     reply(C, L, { term: 4 });
@@ -111,7 +111,7 @@ describe('a node does not wait for other voters to save their stores', () => {
 });
 
 describe("when a node's store is empty,", () => {
-  test('`awaitedVoters` lists the unresponsive voters only as long as the cluster could be a new one', () => {
+  test('`awaitedVoters` lists the unresponsive voters until a reply shows that the cluster already exists', () => {
     const { core, reply } = start({ stored: null }, [A, B, C, D, E]);
     reply(B, L, EMPTY);
     reply(C, L, { voteFor: C });
@@ -124,7 +124,7 @@ describe("when a node's store is empty,", () => {
     ['may hold data', { term: 1 }, 'learner'],
     ['holds no data', { term: 1, blank: true }, 'empty'],
     ['runs an older version at term 0', {}, 'empty'],
-    ['is empty and remembers a term', { ...EMPTY, term: 1 }, 'empty'],
+    ['has an empty store but knows a term', { ...EMPTY, term: 1 }, 'empty'],
     ['founded the cluster together with the node', { term: 1, founder: true }, 'empty'],
     [
       'claims to be a co-founder but omits the node from its member list',
@@ -132,7 +132,7 @@ describe("when a node's store is empty,", () => {
       'learner',
     ],
   ])(
-    'a reply from a peer that %s (%j) leaves a node with a registry in the join phase `%s`',
+    'and the registry is enabled, a reply from a peer that %s (%j) results in the join phase `%s`',
     (_name, fields, phase) => {
       const { core, reply } = start({ stored: null, registry });
       reply(B, L, fields);
@@ -140,7 +140,7 @@ describe("when a node's store is empty,", () => {
     },
   );
 
-  test('a node with a registry joins without hearing from every peer if enough peers confirm that it co-founded the cluster', () => {
+  test('the node joins once enough peers confirm that it co-founded the cluster', () => {
     const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
     for (const ip of [B, C, D]) reply(ip, L, { term: 1, founder: true });
     expect(joinPhase(core)).toBe('member');
@@ -148,13 +148,13 @@ describe("when a node's store is empty,", () => {
 });
 
 test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
-  ['a restarted founder', { stored: FOUNDER, registry }, { blank: true, founder: true }],
+  ['a restarted founding member', { stored: FOUNDER, registry }, { blank: true, founder: true }],
   ['a voter in a later term', { stored: { ...FOUNDER, term: 1 }, registry }, { blank: true }],
   ['a learner', { stored: { ...FOUNDER, term: 1, learner: 7 }, registry }, {}],
-  ['an empty node', { stored: null, registry }, {}],
-  ['a founder without a registry', { stored: FOUNDER }, {}],
+  ['a recovering node', { stored: null, registry }, {}],
+  ['a founding member with the registry disabled', { stored: FOUNDER }, {}],
 ])(
-  'a node without data sets the `blank` and `founder` flags correctly when it replies to a peer with an empty store (the node is %s)',
+  'a node without data sends the right `blank` and `founder` flags to a recovering peer (the node is %s)',
   (_name, options, expected) => {
     const { core } = start(options);
     const { blank, founder } = core.getPeer(0, 9, B);

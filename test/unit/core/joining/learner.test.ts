@@ -48,7 +48,7 @@ function learner(): RaftCore {
 const saved = (core: RaftCore): readonly StoredState[] =>
   core.takeOutputs().flatMap((output) => (output.type === 'save' ? [output.state] : []));
 
-describe('a node with an empty store in a cluster with a registry', () => {
+describe('when the registry is enabled, a node with an empty store', () => {
   test('queries the sender of a heartbeat, which may be its only live peer', () => {
     const core = start();
     expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
@@ -57,7 +57,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('does not query the sender of a heartbeat during the startup wait if the registry is turned off', () => {
+  test("queries a heartbeat's sender during the startup wait, unlike a node without the registry", () => {
     const core = start(null, false);
     expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([]);
@@ -69,19 +69,19 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect(saved(core)).toEqual([{ term: 7, voteFor: A, promisedMs: 0, learner: ID }]);
   });
 
-  test('keeps recovering after a peer reports that its store is empty too', () => {
+  test('keeps recovering if only one of its two peers has reported an empty store', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
   });
 
-  test('does not conclude that it has lost data when a peer confirms that they founded the cluster together', () => {
+  test('does not become a learner if a peer confirms that the two founded the cluster together', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: false, founder: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
   });
 
-  test('adopts no term from replies while recovering', () => {
+  test('ignores the terms in vote replies and heartbeat replies', () => {
     const core = start();
     core.receivedVoteReply(B, { ...peer(B, { term: 9 }), granted: false }, 10);
     core.receivedBeatReply(B, { ...peer(B, { term: 9 }), requestTerm: 1 }, 10);
@@ -101,7 +101,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect([joining.rejoining, joining.isLearner]).toEqual([false, true]);
   });
 
-  test('treats every forwarded write as a possible duplicate after becoming a learner', () => {
+  test('fails a forwarded write with OUTCOME_UNKNOWN after becoming a learner', () => {
     const core = learner();
     core.write([{ id: 3, key: 'k', value: '1', forward: { process: 1, number: 1, term: 7 } }], 20);
     const answers = core.takeOutputs().flatMap((output) => (output.type === 'answer' ? [output] : []));
@@ -115,7 +115,7 @@ describe('a node with an empty store in a cluster with a registry', () => {
     expect(saved(core)).toEqual([{ term: 0, voteFor: A, promisedMs: 0 }]);
   });
 
-  test('keeps reporting an empty store to the other founding members until the first election', () => {
+  test("keeps reporting that store as empty to the cluster's co-founders until the first election", () => {
     const core = start();
     for (const [ip, rejoinId] of [
       [B, 5],
@@ -154,7 +154,7 @@ describe('a learner', () => {
     );
   });
 
-  test('does not campaign while its removal is uncommitted', () => {
+  test('does not campaign while its removal from the cluster is uncommitted', () => {
     const core = learner();
     const list = (seq: number, members: readonly StoredMember[]) => ({
       revision: rev(`7/${seq}`),
@@ -173,7 +173,7 @@ describe('a learner', () => {
     expect([core.rejoining, core.isLearner]).toEqual([false, true]);
   });
 
-  test('votes again after being removed and re-added with its store id', () => {
+  test("becomes a voter once the member list records the id of the learner's store", () => {
     const core = learner();
     core.takeOutputs();
     const added = [voter(B), voter(C), { ...voter(A), learner: ID }];
@@ -184,7 +184,7 @@ describe('a learner', () => {
   });
 
   test.each([undefined, 3])(
-    'remains a learner if the member list does not record the id of its store (recorded id: %s)',
+    'remains a learner if the member list has a different store id for it, or none (recorded id: %s)',
     (drawn) => {
       const core = learner();
       const added = [voter(B), voter(C), { ...voter(A), ...(drawn === undefined ? {} : { learner: drawn }) }];

@@ -21,7 +21,7 @@ test.each([
   ['observer', { senderRole: 'observer' }, true],
   ['observer', { senderRole: 'unlisted' }, false],
 ] as const)(
-  "a recovering %s counts a peer's reply only if the peer's member list gives it that role (reply: %j, counted: %s)",
+  'a recovering %s ignores a reply from a peer that lists it in another role or not at all (reply: %j, counted: %s)',
   (role, reply, counts) => {
     const { rejoin, answer } = recovering({}, role === 'observer');
     answer(B);
@@ -30,7 +30,7 @@ test.each([
   },
 );
 
-test('a recovering node uses only the latest reply from each peer to decide whether that peer lists it as a member', () => {
+test("when a peer's replies disagree on whether a recovering node is a member, the latest reply wins", () => {
   const { rejoin, answer } = recovering();
   answer(B);
   for (const from of [B, C, C]) answer(from, { senderRole: 'unlisted' });
@@ -49,13 +49,13 @@ test("`bootstrap` has no effect while a peer's member list omits the recovering 
   expect(rejoin.canFinish(L)).toBe(false);
 });
 
-test('bootstrap has no effect with rejoin: "strict"', () => {
+test('the `bootstrap` option has no effect if `rejoin` is "strict"', () => {
   const { rejoin, answer } = recovering({ bootstrap: true, rejoin: 'strict' });
   answer(B);
   expect(rejoin.canFinish(L)).toBe(false);
 });
 
-test('a delayed reply does not lower the `promisedMs` that a newer reply reported', () => {
+test("a recovering node keeps the highest `promisedMs` from a peer's replies, even if they arrive out of order", () => {
   const { rejoin, answer } = recovering();
   answer(B, { empty: false, term: 1, promisedMs: L });
   answer(B, { empty: false, term: 2, promisedMs: 3 * L });

@@ -72,7 +72,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
     ],
   ],
 )(
-  'node a:1 uses the founder id in a message to tell whether the sender belongs to its cluster (case: %s)',
+  "node a:1 detects a sender from another cluster by the message's `founder` id (case: %s)",
   (_name, members, id, ...expected) => {
     const { founder } = listing(members);
     const named = { ip: A, id };
@@ -84,7 +84,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
   },
 );
 
-test("a node does not treat a heartbeat as coming from a second cluster while the founding node's removal is uncommitted, or before it has a member list", () => {
+test("while the founding node's removal is uncommitted, its heartbeats are not mistaken for those of another cluster", () => {
   const { datums, founder } = listing([voter(B, 7), voter(A), voter(C)]);
   datums.fold(datums.last.seq);
   datums.appendMembers([voter(A), voter(C)], 1);
@@ -93,14 +93,14 @@ test("a node does not treat a heartbeat as coming from a second cluster while th
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test('when the node that founded a cluster yields to another leader, it sets `supersededBy` only on its own member list entry', () => {
+test("when a cluster's founding node yields to another leader, only that node is marked `supersededBy` in the member list", () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);
   expect([founder.supersededBy, new SoleFounder(datums, B).supersededBy]).toEqual([C, undefined]);
 });
 
-test('a learner keeps following its leader while it replays an old member list in which it is the only voter', () => {
+test('a learner keeps following the leader even if an old member list names the learner as the only voter', () => {
   const log = listing([voter(A, 7)]).datums.after(0, Infinity);
   const fixture = new RegistryFixture({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
   const data = { prev: rev('1/1'), batches: [], committed: rev('1/1'), membersRevision: rev('1/9') };
@@ -110,7 +110,7 @@ test('a learner keeps following its leader while it replays an old member list i
   expect(fixture.node.core.receivedBeat(heartbeat, fixture.cluster.now).data?.ok).toBe(true);
 });
 
-test('a member rejects the leader of a second cluster with an error that says "another cluster"', () => {
+test('a node rejects a heartbeat from another cluster\'s leader, and the error says "another cluster"', () => {
   const fixture = new RegistryFixture({
     stored: disk(1, listing([voter(B, 7), voter(A)]).datums.after(0, Infinity)),
   });

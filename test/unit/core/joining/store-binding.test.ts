@@ -28,7 +28,7 @@ describe('when a quorum is counted,', () => {
       { store: ORIGINAL_STORE },
       false,
     ],
-    ['a reply from an older version, which sends no store id, counts', { learner: 7 }, {}, true],
+    ['a reply from an older raftbeat version counts, although it has no store id', { learner: 7 }, {}, true],
     [
       "a reply from a member's old store does not count while that member is being readmitted",
       { learner: 7, readmit: 8 },
@@ -36,7 +36,7 @@ describe('when a quorum is counted,', () => {
       false,
     ],
     [
-      'a reply from an older version does not count while its sender is being readmitted',
+      'a reply from an older raftbeat version does not count while its sender is being readmitted',
       { readmit: 8 },
       {},
       false,
@@ -48,14 +48,14 @@ describe('when a quorum is counted,', () => {
 
 test.each([
   ['is being readmitted', { readmit: 8 }],
-  ['is bound to another store', { learner: 8 }],
+  ['has a different store id', { learner: 8 }],
 ])('a voter becomes a learner when the member list says that the voter %s', (_name, entry) => {
   const { datums, binding } = bindingOfA(voter(A), voter(B));
   datums.appendMembers([voter(A, entry), voter(B)], 1);
   expect(binding.onMembersChanged(undefined)).toBe(ORIGINAL_STORE);
 });
 
-test('a node reports its store id unless the member list omits the node', () => {
+test('a node stops reporting its store id when it is missing from the member list', () => {
   expect(bindingOfA().binding.identity(undefined)).toEqual({ store: ORIGINAL_STORE });
   expect(bindingOfA(voter(A, { learner: 7 })).binding.identity(undefined)).toEqual({ store: 7 });
   expect(bindingOfA(voter(B)).binding.identity(undefined)).toEqual({});

@@ -32,7 +32,7 @@ function leader(members: readonly string[] = [A, B, C]): CoreNode {
 const types = (outputs: readonly Output[]): readonly string[] =>
   outputs.map((output) => (output.type === 'send' ? output.request.type : output.type));
 
-test('a follower fetches a key that earlier heartbeats did not list', () => {
+test('under the Nacos rules, a follower fetches a key when a heartbeat first lists it', () => {
   const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: 5, voteFor: B });
   const beatAt = (now: number, datums: readonly { key: string; timestamp: number }[]): readonly string[] => {
     node.core.receivedBeat({ peer: leaderOf(B, 5), datums }, now);
@@ -44,7 +44,7 @@ test('a follower fetches a key that earlier heartbeats did not list', () => {
 });
 
 describe('a publish under the Nacos rules', () => {
-  test('saves the value and a term that is 100 higher before it replicates the value', () => {
+  test('raises the term by 100, and saves the term and the value before replicating', () => {
     const node = leader();
     expect(datumsOf(node).publish(KEY, value, ELECTED)).toEqual({ write: 106 });
     const outputs = node.core.takeOutputs();
@@ -68,7 +68,7 @@ describe('a publish under the Nacos rules', () => {
     expect(node.core.takeOutputs()).toEqual([]);
   });
 
-  test('fails after 5 s without a quorum, leaving the value applied', () => {
+  test('fails after 5 s without a quorum, but the leader keeps the value', () => {
     const node = leader();
     datumsOf(node).publish(KEY, value, ELECTED);
     node.core.takeOutputs();
@@ -91,7 +91,7 @@ describe('a publish under the Nacos rules', () => {
     expect(datumsOf(node).get(KEY)?.timestamp).toBe(2);
   });
 
-  test('gives a key the timestamp 1 again after the key was removed', () => {
+  test("restarts a key's timestamp at 1 after the key has been removed", () => {
     const node = leader([A]);
     datumsOf(node).publish(KEY, value, ELECTED);
     datumsOf(node).remove(KEY, ELECTED);
@@ -99,7 +99,7 @@ describe('a publish under the Nacos rules', () => {
     expect(datumsOf(node).get(KEY)?.timestamp).toBe(1);
   });
 
-  test("fails only after 5 s even if every peer rejects it, and reports the peers' error as the cause", () => {
+  test('waits the full 5 s before failing, even if every peer has rejected the write', () => {
     const node = leader();
     datumsOf(node).publish(KEY, value, ELECTED);
     const [commit] = requests(node) as [RaftRequest];
@@ -121,7 +121,7 @@ describe('a publish under the Nacos rules', () => {
     expect(types(node.core.takeOutputs())).toEqual(['nacosDatum', 'save', 'nacosWritten']);
   });
 
-  test('is redirected by a follower to the leader, or fails with NO_LEADER if there is no leader', () => {
+  test('is forwarded from a follower to the leader, or fails with NO_LEADER if there is none', () => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 });
     expect(thrownBy(() => datumsOf(node).publish(KEY, value, 1)).code).toBe('NO_LEADER');
     expect(thrownBy(() => datumsOf(node).remove(KEY, 1)).code).toBe('NO_LEADER');
@@ -132,7 +132,7 @@ describe('a publish under the Nacos rules', () => {
   });
 
   test.each([
-    ['a key of no known kind', 'k'.repeat(1_000), value, 'kkk'],
+    ['a key with an unknown prefix', 'k'.repeat(1_000), value, 'kkk'],
     ['a key that Nacos would split', `${KEY},`.padEnd(3_000, 'a'), value, KEY],
     ['a key that Nacos would decode', `${KEY}%41`, value, KEY],
     ['a key that Nacos could not remove', `${KEY}+`, value, KEY],
@@ -219,7 +219,7 @@ describe('a publish under the Nacos rules', () => {
     expect(datumsOf(node).get(key)?.value).toEqual(given);
   });
 
-  test('sets the next deadline if it is the oldest pending write, and does not delay a removal', () => {
+  test('does not delay a later removal while waiting for a quorum', () => {
     const node = leader();
     const datums = datumsOf(node);
     datums.publish(KEY, value, ELECTED);
@@ -234,7 +234,7 @@ describe('a publish under the Nacos rules', () => {
     ]);
   });
 
-  test("resets the leader's election timer, as removals and their acknowledgements also do", () => {
+  test("resets the leader's election timer, and so does a removal", () => {
     const node = leader();
     const dueAfter = (act: () => unknown, now: number) => {
       act();
@@ -273,7 +273,7 @@ describe('under the Nacos rules, a follower', () => {
     return node;
   };
 
-  test("advances its term by 100 per commit, up to the leader's term", () => {
+  test("raises its term by 100 for each replicated write, up to the leader's term", () => {
     const node = follower();
     const terms = (term: number) => {
       datumsOf(node).receivedCommit(commit(term), 2);
@@ -292,7 +292,7 @@ describe('under the Nacos rules, a follower', () => {
     ['a lower term', commit(4), 'OUT_OF_DATE'],
     ['no value', { ...commit(5), datum: { key: KEY, timestamp: 1, value: null as never } }, 'BAD_REQUEST'],
     ['a string', { ...commit(5), datum: { key: KEY, timestamp: 1, value: 'a' as never } }, 'BAD_REQUEST'],
-  ])('rejects an invalid commit and changes no state (problem: %s)', (_, given, code) => {
+  ])('rejects an invalid replicated write and changes no state (problem: %s)', (_, given, code) => {
     const node = follower();
     const due = node.core.nextDeadline();
     expect(thrownBy(() => datumsOf(node).receivedCommit(given, 2)).code).toBe(code);
@@ -300,7 +300,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(node.core.nextDeadline()).toBe(due);
   });
 
-  test('applies a removal, and advances its term only for service metadata', () => {
+  test('raises its term when service metadata is removed, but not when an instance list is removed', () => {
     const node = follower();
     for (const key of [KEY, LIST]) datumsOf(node).receivedCommit(commit(5, key), 2);
     datumsOf(node).receivedDelete({ key: LIST, source: leaderOf(B, 50) }, 3);
@@ -310,7 +310,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(datumsOf(node).keys()).toEqual([]);
   });
 
-  test('fetches the keys that a heartbeat lists in batches of 50, and deletes the keys that it omits', () => {
+  test('fetches missing keys in batches of 50, and deletes keys that the heartbeat does not list', () => {
     const node = follower();
     datumsOf(node).receivedCommit(commit(5), 2);
     node.core.takeOutputs();
@@ -351,7 +351,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
-  test("does not fetch the last, partial batch of keys if the heartbeat's key list ends with an unknown key, as in Nacos", () => {
+  test("skips the last partial batch of keys if a heartbeat's final key has an unknown prefix", () => {
     const asked = (count: number, ...last: readonly string[]): number => {
       const node = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
@@ -362,7 +362,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(asked(1, '?', 'meta.a')).toBe(2);
   });
 
-  test('resets its election timer and advances its term only if a fetched datum is newer than its own copy', () => {
+  test('resets its election timer and raises its term only when a fetch returns newer data', () => {
     const node = follower();
     const taken = (timestamp: number, now: number): readonly number[] => {
       datumsOf(node).receivedDatums(5_000, { datums: [{ key: KEY, value, timestamp }] }, now);
@@ -383,7 +383,7 @@ describe('under the Nacos rules, a follower', () => {
     expect([node.core.takeOutputs(), datumsOf(node).keys()]).toEqual([[], [KEY]]);
   });
 
-  test('keeps a key that the heartbeat omits if the key cannot be URL-decoded', () => {
+  test('keeps a key with invalid URL encoding, even if the leader no longer lists the key', () => {
     const node = follower();
     for (const key of [`${KEY}%`, KEY]) datumsOf(node).receivedCommit(commit(5, key), 2);
     node.core.receivedBeat(beat(B, 5), 3);
@@ -395,7 +395,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(thrownBy(() => datumsOf(follower()).receivedDelete(given, 2)).code).toBe('BAD_REQUEST');
   });
 
-  test('includes its own term in a rejection', () => {
+  test('reports its own term when it rejects a replicated write', () => {
     const node = follower();
     for (const given of [{ ...commit(5), source: leaderOf(C, 5) }, commit(4)])
       expect(thrownBy(() => datumsOf(node).receivedCommit(given, 2)).term).toBe(5);
@@ -409,7 +409,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(datumsOf(node).get(KEY)).toMatchObject({ value });
   });
 
-  test('does not raise its term if the reply to a fetch arrives after the leader is lost', () => {
+  test('keeps its term if fetched data arrives while there is no leader', () => {
     const node = follower();
     node.core.tick(10 * ELECTED);
     expect([node.self.term, node.core.peers.leader]).toEqual([6, null]);
@@ -418,7 +418,7 @@ describe('under the Nacos rules, a follower', () => {
   });
 });
 
-describe('a node with missing datums', () => {
+describe('under the Nacos rules, a node that is missing data', () => {
   const NAMED = [{ key: 'meta.public##G@@a', timestamp: 2 }];
   const DATUM = { key: KEY, value, timestamp: 2 };
   const TERM = 105;
@@ -440,7 +440,7 @@ describe('a node with missing datums', () => {
   };
 
   test.each(['beat', 'refused beat'] as const)(
-    'fetches a missing datum before it campaigns (the datum was listed in a %s)',
+    'fetches the data before it campaigns (data announced by: %s)',
     (by) => {
       const [node, at] = behind(by);
       const asked = { type: 'nacosGet', keys: [KEY] } as const;
@@ -452,7 +452,7 @@ describe('a node with missing datums', () => {
     },
   );
 
-  test('campaigns if a quorum also lacks the datum', () => {
+  test('campaigns anyway if a quorum is missing the same data', () => {
     const [node, at] = behind('beat');
     due(node, at);
     const isAsking = () =>
@@ -470,7 +470,7 @@ describe('a node with missing datums', () => {
     return node.self.state === 'CANDIDATE';
   };
 
-  test('still remembers which peers lack a datum after it rejects another heartbeat', () => {
+  test('remembers which peers also lack the data, even after rejecting a heartbeat', () => {
     const [node, at] = behind('refused beat', [A, B, C, 'd:1', 'e:1']);
     const absentAt = (ip: string): void =>
       datumsOf(node).receivedSought(ip, { keys: [KEY] }, { datums: [null] }, at);
@@ -483,41 +483,38 @@ describe('a node with missing datums', () => {
 
   test.each<[string, boolean, (node: CoreNode, at: number) => unknown]>([
     [
-      'it receives only an older version',
+      'only an older version arrives',
       false,
       (node, at) =>
         datumsOf(node).receivedSought(C, { keys: [] }, { datums: [{ ...DATUM, timestamp: 1 }] }, at),
     ],
     [
-      'its leader removes the datum',
+      'the leader removes the key',
       true,
       (node, at) => datumsOf(node).receivedDelete({ key: KEY, source: leaderOf(B, TERM) }, at),
     ],
-    ['its leader no longer lists the datum', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
+    ['the leader no longer lists the key', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
     ['all other members have left', true, (node) => node.core.peers.changePeers([A])],
-  ])(
-    'does not campaign until it has every datum that it still needs (situation: %s, campaigns: %s)',
-    (_, may, happens) => {
-      const [node] = behind('beat');
-      happens(node, 2);
-      expect(campaigns(node)).toBe(may);
-    },
-  );
+  ])('campaigns only when it no longer needs the data (situation: %s, campaigns: %s)', (_, may, happens) => {
+    const [node] = behind('beat');
+    happens(node, 2);
+    expect(campaigns(node)).toBe(may);
+  });
 
   test.each<[string, boolean, (node: CoreNode) => unknown]>([
     [
-      'lists only known datums',
+      'the leader lists nothing new',
       true,
       (node) => node.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, 1),
     ],
     [
-      'that is a member but not the known leader sends a commit',
+      'another member sends a write as leader',
       false,
       (node) =>
         datumsOf(node).receivedCommit({ datum: { ...DATUM, timestamp: 3 }, source: leaderOf(C, TERM) }, 1),
     ],
     [
-      'that is not a member sends a commit',
+      'a non-member sends a write',
       true,
       (node) =>
         datumsOf(node).receivedCommit(
@@ -526,7 +523,7 @@ describe('a node with missing datums', () => {
         ),
     ],
     [
-      'lists new data as a FOLLOWER',
+      'a follower lists new data',
       true,
       (node) =>
         node.core.receivedBeat(
@@ -535,7 +532,7 @@ describe('a node with missing datums', () => {
         ),
     ],
   ])(
-    'delays its campaign only if a member that claims to lead reveals newer data (a peer %s, campaigns: %s)',
+    'postpones its campaign only if a member claiming leadership announces the data (%s; campaigns: %s)',
     (_, may, happens) => {
       const node = startNode(
         { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
@@ -548,7 +545,7 @@ describe('a node with missing datums', () => {
     },
   );
 
-  test('emits a single warning if a datum is still missing after three more heartbeats', () => {
+  test('warns once if the data is still missing after three more heartbeats', () => {
     const node = startNode({ rules: 'nacos', random: () => 0.5 }, { ...IN_USE, term: TERM });
     const warned = (at: number): readonly Output[] => {
       node.core.receivedBeat({ ...beat(B, TERM), datums: NAMED }, at);
@@ -570,7 +567,7 @@ describe('a node with missing datums', () => {
     expect(terms).toEqual([5, 5_000]);
   });
 
-  test('retries a rejected fetch as two halves, but does not retry a fetch that timed out', () => {
+  test('splits a fetch in two after TOO_LARGE, but does not retry after TIMEOUT', () => {
     const [node] = behind('beat');
     const failed = (code: 'TOO_LARGE' | 'TIMEOUT', keys: readonly string[]) => {
       node.core.requestFailed(B, { type: 'nacosGet', keys }, new RaftError(code, ''), 2);
@@ -582,7 +579,7 @@ describe('a node with missing datums', () => {
     expect(failed('TIMEOUT', ['1', '2'])).toEqual([]);
   });
 
-  test('splits at most 100 rejected fetches into halves per heartbeat', () => {
+  test('splits and retries at most 100 oversized fetches per heartbeat', () => {
     const [node] = behind('beat');
     const again = (): readonly Output[] => {
       node.core.requestFailed(B, { type: 'nacosGet', keys: ['1', '2'] }, new RaftError('TOO_LARGE', ''), 2);
@@ -597,11 +594,11 @@ describe('a node with missing datums', () => {
 });
 
 describe('NacosDatums', () => {
-  test('exists only with the Nacos rules', () => {
+  test('is not created under the default rules', () => {
     expect(startNode().core.nacosDatums).toBeNull();
   });
 
-  test('starts with the stored datums and abbreviates their keys in heartbeats', () => {
+  test('lists the stored keys in heartbeats in their abbreviated form', () => {
     const nacosDatums = [
       { key: KEY, value, timestamp: 7 },
       { key: LIST, value, timestamp: 8 },
@@ -617,7 +614,7 @@ describe('NacosDatums', () => {
   });
 });
 
-describe('rolling back a failed publish', () => {
+describe('when a failed Nacos publish is rolled back,', () => {
   const acknowledged = { key: KEY, value, timestamp: 1 };
   const successors = { key: KEY, value: { name: 'successor' }, timestamp: 2 };
   const heartbeat = { ...beat(B, 1_000), datums: [{ key: 'meta.public##G@@a', timestamp: 2 }] };
@@ -632,7 +629,7 @@ describe('rolling back a failed publish', () => {
     return { node, datums, rollBack: () => datums.rollBack(failed, acknowledged, ELECTED) };
   }
 
-  test('replicates the previous value with a newer timestamp, in the same term', () => {
+  test('the leader replicates the previous value with a newer timestamp', () => {
     const { node, rollBack } = publishTwice();
     rollBack();
     expect(node.self.term).toBe(206);
@@ -640,7 +637,7 @@ describe('rolling back a failed publish', () => {
   });
 
   test.each(['before', 'after'])(
-    "does not stop the node from fetching the next leader's write (the rollback happens %s the node steps down)",
+    "the node still fetches the next leader's write (rollback %s stepping down)",
     (when) => {
       const { node, datums, rollBack } = publishTwice();
       if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);
@@ -655,7 +652,7 @@ describe('rolling back a failed publish', () => {
     },
   );
 
-  test('keeps a value that the next leader has sent in the meantime', () => {
+  test('the node keeps a value that the next leader has sent in the meantime', () => {
     const { node, datums, rollBack } = publishTwice();
     node.core.receivedBeat(heartbeat, ELECTED);
     datums.receivedCommit({ datum: successors, source: leaderOf(B, 1_000) }, ELECTED);

@@ -17,7 +17,7 @@ describe('under the Nacos rules,', () => {
     return node;
   }
 
-  test('the winner leads immediately, without a pre-vote, promise or lease', () => {
+  test('an election needs no pre-vote, and the winner leads without waiting for a lease', () => {
     const node = startNode(nacos);
     const at = L + 0.5 * TIMING.randomMs;
     node.core.tick(at);
@@ -39,7 +39,7 @@ describe('under the Nacos rules,', () => {
     expect(node.core.nextDeadline()).toBe(10 + L + 0.5 * TIMING.randomMs);
   });
 
-  test('a new node sends nothing when its heartbeat timer fires, and waits one election timeout before it campaigns', () => {
+  test('a newly started follower sends nothing when its heartbeat timer fires', () => {
     const node = startNode(nacos);
     const leaderDueMs = L + 0.5 * TIMING.randomMs;
     expect(node.core.getPeer(0)).toMatchObject({ leaderDueMs, heartbeatDueMs: 0.5 * H });
@@ -67,20 +67,20 @@ describe('under the Nacos rules,', () => {
     expect(node.events.filter((event) => event.startsWith('makeLeader'))).toEqual(['makeLeader a:1 6']);
   });
 
-  test('a follower that accepts a heartbeat neither promises to withhold votes nor saves anything', () => {
+  test('a follower can vote for another candidate right after accepting a heartbeat', () => {
     const node = startNode(nacos);
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([]);
     expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
-  test('an empty store needs no recovery', () => {
+  test('a node with an empty store can vote immediately', () => {
     const node = startNode(nacos, null);
     expect(node.core.rejoining).toBe(false);
     expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
-  test("a heartbeat does not raise the receiver's term, but changes a candidate's vote to the sender", () => {
+  test("a heartbeat never raises the receiver's term, but switches a candidate's vote to the heartbeat's sender", () => {
     const node = startNode(nacos);
     node.core.receivedBeat(beat(B, 9), 1);
     expect(node.self).toMatchObject({ term: 5, voteFor: null });
@@ -90,7 +90,7 @@ describe('under the Nacos rules,', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 6, voteFor: C });
   });
 
-  test('a vote request for the current term is denied, and makes a node that has not voted vote for itself', () => {
+  test('a node that has not voted answers a same-term vote request by voting for itself', () => {
     const node = startNode(nacos);
     expect(node.core.receivedVote({ peer: candidate(B, 5) }, 1)).toMatchObject({
       granted: false,
@@ -104,7 +104,7 @@ describe('under the Nacos rules,', () => {
     });
   });
 
-  test('a higher term in a reply is recorded but not adopted', () => {
+  test('a node does not adopt a higher term from a heartbeat reply', () => {
     const node = startNode(nacos);
     node.core.receivedBeatReply(B, { ...peer(B, { term: 9 }), requestTerm: 5 }, 1);
     expect(node.self.term).toBe(5);
@@ -144,7 +144,7 @@ describe('under the Nacos rules,', () => {
     expect(node.core.isLeader(2 * L)).toBe(true);
   });
 
-  test('a publish by the leader resets the election timer', () => {
+  test("a write from the leader resets the follower's election timer", () => {
     const node = startNode(nacos);
     node.core.receivedBeat(beat(B, 5), 10);
     const datum = { key: KEY, value: {}, timestamp: 1 };
@@ -152,7 +152,7 @@ describe('under the Nacos rules,', () => {
     expect(node.core.nextDeadline()).toBe(50 + L + 0.5 * TIMING.randomMs);
   });
 
-  test('a leader rejects a transfer after a publish has raised its term', () => {
+  test('a leader rejects an incoming leadership transfer, even after a publish has raised the term', () => {
     const node = leading();
     node.core.nacosDatums?.publish(KEY, { name: 'a' }, 2 * L);
     const { term } = node.self;
@@ -168,7 +168,7 @@ describe('under the Nacos rules,', () => {
     expect(thrownBy(() => node.core.tick(2 * L)).code).toBe('INTERNAL');
   });
 
-  test('the initial timer values of new members come from the `freshDues` option, in member order', () => {
+  test('the `freshDues` callback supplies the initial timer values, once for each new peer', () => {
     let draws = 0;
     const freshDues = () => ({ leaderDueMs: ++draws, heartbeatDueMs: ++draws });
     const peers = new RaftPeerSet({ local: A, members: [A, B], rules: 'nacos', freshDues });

@@ -29,7 +29,7 @@ describe('a Nacos key', () => {
     expect(briefKey(key)).toBe(brief);
   });
 
-  test('is expanded to its full form when it arrives in a heartbeat, unless its prefix is unknown', () => {
+  test('is expanded from its abbreviated form only if the prefix is known', () => {
     expect(['meta.a', 'iplist.a'].map(fullKey)).toEqual([`${META}a`, `${LIST}a`]);
     expect([fullKey('other.a'), fullKey('')]).toEqual([null, null]);
   });
@@ -45,22 +45,22 @@ describe('a Nacos key', () => {
     expect(keys.map(isPersistentKey)).toEqual([false, true, true, true, true]);
   });
 
-  test('is URL-decoded for a removal', () => {
+  test('is URL-decoded when it arrives in a delete request', () => {
     expect(['a+b', 'a%2Bb%40%40c', 'a', '%'].map(keyToRemove)).toEqual(['a b', 'a+b@@c', 'a', null]);
   });
 });
 
-describe('the keys in one fetch', () => {
+describe('a request that fetches Nacos keys', () => {
   const keys = (count: number, name: string) => Array.from({ length: count }, (_, at) => META + name + at);
 
-  test('are limited to 50', () => {
+  test('contains at most 50 keys', () => {
     expect(batchesOf(keys(101, 'a')).map(({ length }) => length)).toEqual([50, 50, 1]);
     expect(batchesOf(keys(101, 'a'), false).map(({ length }) => length)).toEqual([50, 50]);
     expect(batchesOf([])).toEqual([]);
   });
 
   test.each([['a'.repeat(130)], ['名'.repeat(40)], ['#'.repeat(130)], ['😀'.repeat(40)]])(
-    'fit into an 8 KB URL (key name: %s)',
+    'fits into an 8 KB URL (key name: %s)',
     (name) => {
       const batches = batchesOf(keys(200, name));
       expect(batches.flat()).toEqual(keys(200, name));
@@ -69,7 +69,7 @@ describe('the keys in one fetch', () => {
     },
   );
 
-  test('must each fit into a URL when encoded twice', () => {
+  test('can only carry a key that fits into a URL after being URL-encoded twice', () => {
     expect(fitsUrl(META + 'a'.repeat(3_400))).toBe(true);
     expect(fitsUrl(META + '名'.repeat(400))).toBe(false);
   });
