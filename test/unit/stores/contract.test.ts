@@ -216,11 +216,11 @@ describe('the store contract', () => {
     storeContract(harnessOf(fault)).filter(({ name }) => Object.hasOwn(stateRules, name)),
   );
 
-  it('passes a correct store that has no registry support', async () => {
+  it('accepts a correct store that does not support the key-value registry', async () => {
     expect(await failingCases(storeContract(harnessOf(null)))).toEqual([]);
   });
 
-  it('does not require durability from a volatile store', async () => {
+  it('does not require a store with `durable: false` to keep its data', async () => {
     class Forgetful extends FaultyStore {
       override readonly durable = false;
     }
@@ -233,7 +233,7 @@ describe('the store contract', () => {
     expect(await failingCases(storeContract(harness))).toEqual([]);
   });
 
-  it('closes every store and disposes of every location, even when a case fails', async () => {
+  it('closes all stores and cleans up their storage, even when a contract case fails', async () => {
     const [places, stores] = [{ made: 0, gone: 0 }, new Set<RaftStore>()];
     class Counted extends FaultyStore {
       override async open(ip: string): Promise<StoredState | null> {
@@ -258,7 +258,7 @@ describe('the store contract', () => {
     expect(places.gone).toBe(places.made);
   });
 
-  it('reports the expected and actual values', async () => {
+  it('reports the expected and actual values when a contract case fails', async () => {
     const failed = storeContract(harnessOf('forgets voteFor')).find(
       ({ name }) => name === 'the last save wins',
     );

@@ -22,16 +22,18 @@ const MANY = 'stores 1,000 keys and 100 batches';
 /** Injected faults in the handling of registry data, and the contract cases that must detect them. */
 const faults = {
   'returns data although none was saved': ['returns no registry data if none was saved'],
-  'keeps no data': [ORDER, FOLDED, MANY],
+  'keeps no registry data': [ORDER, FOLDED, MANY],
   'inserts new batches at the start of the log': [ORDER],
   'appends only the first batch of a save': [SEVERAL, MANY],
   'loses the last save': [ORDER, SEVERAL, REOPENED],
-  'drops batches without ops': ['preserves an empty batch'],
+  'drops empty batches': ['preserves an empty batch'],
   'ignores cutFrom': [CUT, 'truncates before appending within one save'],
   'truncates one batch too many': [CUT, REOPENED],
-  'clears the log if cutFrom is beyond its end': ['cutFrom beyond the end of the log removes nothing'],
+  'clears the log if `cutFrom` is beyond the last batch': [
+    'cutFrom beyond the end of the log removes nothing',
+  ],
   'truncates after appending': ['truncates before appending within one save'],
-  'treats cutFrom as a position in the log instead of a seq': [
+  'treats `cutFrom` as an array index instead of a sequence number': [
     'truncation preserves applied batches',
     REOPENED,
   ],
@@ -41,7 +43,7 @@ const faults = {
   'drops committed batches without applying them': [FOLDED, REOPENED],
   'keeps applied batches in the log': [FOLDED, REOPENED],
   'applies one batch too many': [FOLDED, 'a repeated or outdated fold() changes nothing'],
-  'treats the argument of fold() as a count instead of a seq': [
+  'treats the argument of fold() as a count instead of a sequence number': [
     'a repeated or outdated fold() changes nothing',
   ],
   'gives every datum the revision of the snapshot': [REPLACED, FOLDED],
@@ -56,9 +58,11 @@ const faults = {
   'truncates values at 64 KiB': [VALUES],
   'truncates numbers to 32 bits': ['preserves the largest safe integers'],
   'holds at most 100 datums': [MANY],
-  'forgets the data when the state is saved alone': ['saving only the state preserves the registry data'],
-  'forgets the state when it is saved together with data': ['saves the state and registry data together'],
-  'copies its input too late': ['copies the snapshot and log passed to save()'],
+  'loses the registry data if a save has only the term and vote': [
+    'saving only the state preserves the registry data',
+  ],
+  'loses the term and vote if a save includes registry data': ['saves the state and registry data together'],
+  'copies the arguments of save() only after an await': ['copies the snapshot and log passed to save()'],
   'returns its internal map of datums': ['returns a copy of the snapshot and log from open()'],
 } as const;
 type Fault = keyof typeof faults;
@@ -96,7 +100,7 @@ class FaultyStore implements RaftStore {
     if (disk.state === null) return null;
     if (fault === 'returns data although none was saved') disk.data ??= JSON.stringify(NOTHING);
     const text = fault === 'loses the last save' ? disk.former : disk.data;
-    if (text === null || fault === 'keeps no data') return { ...disk.state };
+    if (text === null || fault === 'keeps no registry data') return { ...disk.state };
     if (fault === 'returns its internal map of datums' && disk.lent !== null) return disk.lent;
     const { revision, stampFloor, datums, tail } = JSON.parse(text) as Data;
     const entries = datums.map((datum) => [datum.key, this.#shown(datum, revision)] as const);
@@ -107,12 +111,12 @@ class FaultyStore implements RaftStore {
 
   async save(state: StoredState, changes?: DataChanges): Promise<void> {
     const [disk, fault] = [this.#disk, this.#fault];
-    if (fault === 'copies its input too late') await Promise.resolve();
-    if (fault !== 'forgets the state when it is saved together with data' || changes === undefined)
+    if (fault === 'copies the arguments of save() only after an await') await Promise.resolve();
+    if (fault !== 'loses the term and vote if a save includes registry data' || changes === undefined)
       disk.state = { ...state };
     disk.former = disk.data;
     if (changes !== undefined) disk.data = JSON.stringify(this.#changed(changes));
-    else if (fault === 'forgets the data when the state is saved alone') disk.data = null;
+    else if (fault === 'loses the registry data if a save has only the term and vote') disk.data = null;
     disk.state ??= { ...state };
   }
 
@@ -122,7 +126,9 @@ class FaultyStore implements RaftStore {
     const data = JSON.parse(disk.data) as Data;
     const first = data.revision.seq + 1;
     const count =
-      fault === 'treats the argument of fold() as a count instead of a seq' ? seq : seq - first + 1;
+      fault === 'treats the argument of fold() as a count instead of a sequence number'
+        ? seq
+        : seq - first + 1;
     const reach = Math.max(0, fault === 'applies one batch too many' ? count + 1 : count);
     const folded = data.tail.slice(0, reach).reduce((former, batch) => this.#folded(former, batch), data);
     const tail = fault === 'keeps applied batches in the log' ? data.tail : data.tail.slice(reach);
@@ -167,9 +173,10 @@ class FaultyStore implements RaftStore {
     const fault = this.#fault;
     if (fault === 'ignores cutFrom') return data;
     const first =
-      fault === 'treats cutFrom as a position in the log instead of a seq' ? 1 : data.revision.seq + 1;
+      fault === 'treats `cutFrom` as an array index instead of a sequence number' ? 1 : data.revision.seq + 1;
     const keep = cutFrom - first - (fault === 'truncates one batch too many' ? 1 : 0);
-    const beyond = fault === 'clears the log if cutFrom is beyond its end' && keep > data.tail.length;
+    const beyond =
+      fault === 'clears the log if `cutFrom` is beyond the last batch' && keep > data.tail.length;
     return { ...data, tail: beyond ? [] : data.tail.slice(0, Math.max(0, keep)) };
   }
 
@@ -177,7 +184,7 @@ class FaultyStore implements RaftStore {
     const fault = this.#fault;
     const some = fault === 'appends only the first batch of a save' ? append.slice(0, 1) : append;
     const added = some
-      .filter(({ ops }) => fault !== 'drops batches without ops' || ops.length > 0)
+      .filter(({ ops }) => fault !== 'drops empty batches' || ops.length > 0)
       .map(({ revision, ops }) => ({ revision, ops: ops.map((op) => this.#bent(op)) }));
     const tail =
       fault === 'inserts new batches at the start of the log'
@@ -252,11 +259,11 @@ const withoutData: StoreHarness = {
   }),
 };
 
-describe('the registry part of the store contract', async () => {
+describe('the store contract for registry data', async () => {
   const reasons = await skippedCases(storeContract(withoutData));
   const names = new Set(reasons.keys());
 
-  it('is skipped, with a reason, for a store without `fold`', () => {
+  it('is skipped, with an explanation, if the store has no `fold` method', () => {
     expect(new Set(reasons.values())).toEqual(
       new Set(['the store does not support the registry: it has no `fold` method']),
     );

@@ -172,7 +172,7 @@ describe.each([
 ] as const)('a FileStore save on %s', (platform, steps, cleanup) => {
   beforeEach(() => void vi.spyOn(process, 'platform', 'get').mockReturnValue(platform));
 
-  it('writes, syncs, renames, and syncs the directory, in this order', async () => {
+  it('writes a temporary file, syncs it, renames it, and then syncs the directory', async () => {
     const store = await openedWithOld();
     await store.save(NEW);
     expect(disk.steps).toEqual([...steps, ...cleanup]);
@@ -180,7 +180,7 @@ describe.each([
   });
 
   it.each(steps.map((step, index) => ({ step, index })))(
-    'rejects and leaves an intact state if it fails at $step',
+    'that fails at the step $step rejects and leaves the state file intact',
     async ({ step, index }) => {
       const store = await openedWithOld();
       failAt(index);
@@ -198,7 +198,7 @@ describe.each([
   );
 
   it.each(steps.map((step, index) => ({ step, index })))(
-    'succeeds after an earlier save failed at $step',
+    'succeeds after an earlier save failed at the step $step',
     async ({ index }) => {
       const store = await openedWithOld();
       failAt(index);
@@ -236,7 +236,7 @@ function batch(seq: number): Batch {
   return { revision: { term: 1, seq }, ops: [] };
 }
 
-describe('a save of registry data', () => {
+describe('when FileStore saves registry data', () => {
   const base = { revision: { term: 1, seq: 9 }, stampFloor: 0, datums: new Map() };
   const former = [batch(1)];
 
@@ -248,15 +248,20 @@ describe('a save of registry data', () => {
   }
 
   it.each([
-    ['appends with a single durable write', OLD, { append: [batch(2)] }, [...SAVE.slice(0, 1), ...APPEND]],
     [
-      'writes a changed state before the data',
+      'appending a batch takes a single durable write',
+      OLD,
+      { append: [batch(2)] },
+      [...SAVE.slice(0, 1), ...APPEND],
+    ],
+    [
+      'a changed term or vote is written before the data',
       NEW,
       { append: [batch(2)] },
       [...LINUX_SAVE, ...LINUX_CLEANUP, ...APPEND],
     ],
     [
-      'starts a new generation for a new snapshot, and creates the log before the snapshot',
+      'a new snapshot is written only after its new log file has been created',
       OLD,
       { base },
       [...SAVE.slice(0, 1), ...SWAP],
@@ -276,7 +281,7 @@ describe('a save of registry data', () => {
       next: { tail: [batch(1), batch(2)] },
     })),
     ...SWAP.map((step, index) => ({ step, index, changes: { base }, next: { base } })),
-  ])('rejects if it fails at $step, and so do later saves until the store is reopened', async (each) => {
+  ])('a failure at the step $step makes all saves reject until the store is reopened', async (each) => {
     const store = await openedWithData();
     failAt(each.index + 1);
     await expect(store.save(OLD, each.changes)).rejects.toMatchObject({
@@ -305,7 +310,7 @@ describe('a save of registry data', () => {
     await store.close();
   });
 
-  it('syncs explicitly on platforms without a reliable O_DSYNC', async () => {
+  it('the log file is synced explicitly on platforms without a reliable O_DSYNC', async () => {
     const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
     const store = await openedWithData();
     await store.save(OLD, { append: [batch(2)] });
@@ -314,7 +319,7 @@ describe('a save of registry data', () => {
     platform.mockRestore();
   });
 
-  it('continues after a partial write', async () => {
+  it('a partial write is followed by a write of the remaining bytes', async () => {
     const store = await openedWithData();
     disk.faults.bytesAtOnce = 50;
     await store.save(OLD, { append: [batch(2)] });
@@ -324,7 +329,7 @@ describe('a save of registry data', () => {
     await store.close();
   });
 
-  it('leaves the state unchanged if the first log file cannot be created', async () => {
+  it('the stored term is unchanged if the first log file cannot be created', async () => {
     const steps = [
       ...SAVE.slice(0, 1),
       'open state.tail.1.tmp',
@@ -348,7 +353,7 @@ describe('a save of registry data', () => {
     }
   });
 
-  it('reports a failed background compaction', async () => {
+  it('a failed background compaction makes a later save reject', async () => {
     const store = new FileStore(path, { compactAfterBytes: 0 });
     await store.open(IP);
     await store.save(OLD, { append: former });
@@ -390,7 +395,7 @@ describe('FileStore.open()', () => {
   });
 
   it.each(OPEN.map((step, index) => ({ step, index })))(
-    'rejects, leaves no lock and can be retried if it fails at $step',
+    'leaves no lock behind and can be retried after a failure at the step $step',
     async ({ step, index }) => {
       const store = await openedWithOld();
       await store.close();
@@ -415,7 +420,7 @@ describe('FileStore.open()', () => {
 });
 
 describe('FileStore.close()', () => {
-  it('rejects if it cannot remove the lock, and the store can still be reopened', async () => {
+  it('rejects if the lock file cannot be removed, but the store can still be reopened', async () => {
     const store = await openedWithOld();
     failAt(0);
     await expect(store.close()).rejects.toMatchObject({ code: 'STORE_FAILED', cause: { code: 'EIO' } });
@@ -428,7 +433,7 @@ describe('FileStore.close()', () => {
   });
 });
 
-it('FileStore retries on Windows while another program has a file open', async () => {
+it('on Windows, FileStore retries a file operation that fails because another program has the file open', async () => {
   const platform = Object.getOwnPropertyDescriptor(process, 'platform') as PropertyDescriptor;
   Object.defineProperty(process, 'platform', { value: 'win32' });
   const session = async (failing: number | null): Promise<readonly string[]> => {

@@ -25,13 +25,13 @@ describe('FileGroupStore', () => {
     ['directory', undefined],
     ['compactAfterBytes', 'x', { compactAfterBytes: -1 }],
     ['compactAfterBytes', 'x', { compactAfterBytes: Number.NaN }],
-  ])('names the option that is out of range: %s', (option, place, options?: FileGroupStoreOptions) => {
+  ])('throws an error that names the invalid option %s', (option, place, options?: FileGroupStoreOptions) => {
     const make = () => new FileGroupStore(place as string, options);
     expect(make).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
     expect(make).toThrow(option);
   });
 
-  it('creates its directory and leaves other files alone', async () => {
+  it('creates its directory, and holds a lock file only while open', async () => {
     const store = new FileGroupStore(join(directory, 'a', 'b'));
     expect(store.path).toBe(join(directory, 'a', 'b', 'groups'));
     await store.open(IP);
@@ -61,7 +61,7 @@ describe('FileGroupStore', () => {
     await store.close();
   });
 
-  it('saves only while it is open', async () => {
+  it('rejects a save before open() and after close()', async () => {
     const store = new FileGroupStore(directory);
     const save = () => store.save(new Map([['a', STATE]]));
     await expect(save()).rejects.toMatchObject({ code: 'STORE_FAILED' });
@@ -73,7 +73,7 @@ describe('FileGroupStore', () => {
   it.each([
     ['by more than compactAfterBytes', 1, 20_000],
     ['by more than its compacted size', 200, 100],
-  ])('compacts only once the log has grown %s', async (_, groups, compactAfterBytes) => {
+  ])('compacts the log only after the log has grown %s', async (_, groups, compactAfterBytes) => {
     const store = new FileGroupStore(directory, { compactAfterBytes });
     await store.open(IP);
     await store.save(new Map(Array.from({ length: groups }, (_, at) => [`g${at}`, STATE])));

@@ -65,14 +65,14 @@ function content(changes: object): string {
 }
 
 describe("FileStore's state file", () => {
-  it('is JSON with the format, the ip, the state and a checksum', async () => {
+  it('is JSON that contains the format version, the node id, the state and a checksum', async () => {
     await saved();
     const text = await readFile(path, 'utf8');
     expect(text).toBe(content({}));
     expect(JSON.parse(text).content).toEqual({ format: 1, ip: IP, term: 7, voteFor: 'b:1', promisedMs: 0.5 });
   });
 
-  it('is created by the first save, in a directory created by open', async () => {
+  it('is not created until the first save, although open() creates the directory', async () => {
     path = join(directory, 'deep', 'er', 'state');
     const store = new FileStore(path);
     expect(await store.open(IP)).toBe(null);
@@ -83,11 +83,11 @@ describe("FileStore's state file", () => {
     expect(await readdir(join(directory, 'deep', 'er'))).toEqual(['state']);
   });
 
-  it('has its path resolved at construction', () => {
+  it('gets an absolute path when the store is constructed', () => {
     expect(new FileStore('state').path).toBe(join(process.cwd(), 'state'));
   });
 
-  it('must have a path', () => {
+  it('must be given as a non-empty path string', () => {
     for (const wrong of ['', undefined, 7]) {
       expect(() => new FileStore(wrong as string)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
     }
@@ -98,7 +98,7 @@ describe("FileStore's state file", () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('is rejected with STORE_MISMATCH for another node, naming both ids', async () => {
+  it('cannot be opened by another node, and the STORE_MISMATCH error names both node ids', async () => {
     await saved();
     const error = await failure(read('b:1'));
     expect(error).toMatchObject({ code: 'STORE_MISMATCH', ip: IP });
@@ -106,8 +106,8 @@ describe("FileStore's state file", () => {
   });
 });
 
-describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
-  it('when any bit is flipped', async () => {
+describe('FileStore.open()', () => {
+  it('reports STORE_CORRUPT when any bit of the state file is flipped', async () => {
     await saved();
     const intact = await readFile(path);
     // Flipping every seventh bit covers every byte and every bit position. Flipping all bits would take seven
@@ -120,7 +120,7 @@ describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
     }
   });
 
-  it('when any byte is zeroed or replaced with a digit', async () => {
+  it('reports STORE_CORRUPT when any byte of the state file is zeroed or replaced with a digit', async () => {
     await saved();
     const intact = await readFile(path);
     for (const byte of [0, '0'.charCodeAt(0), '9'.charCodeAt(0)]) {
@@ -132,7 +132,7 @@ describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
     }
   });
 
-  it('when the file is truncated to any length', async () => {
+  it('reports STORE_CORRUPT when the state file is truncated to any length', async () => {
     await saved();
     const intact = await readFile(path);
     for (let length = 0; length < intact.length; length += 1) {
@@ -141,7 +141,7 @@ describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
     }
   });
 
-  it('when the end of the file is zeroed, or extra data follows it', async () => {
+  it('reports STORE_CORRUPT when the state file ends in zeros or extra data', async () => {
     await saved();
     const intact = await readFile(path);
     for (let length = 0; length < intact.length; length += 1) {
@@ -160,13 +160,13 @@ describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
     ['no term', { term: undefined }],
     ['a vote that is not a string', { voteFor: 7 }],
     ['no vote', { voteFor: undefined }],
-    ['a negative promise', { promisedMs: -1 }],
-    ['an infinite promise', { promisedMs: Number.POSITIVE_INFINITY }],
-    ['a string as its promise', { promisedMs: '5' }],
-    ['no promise', { promisedMs: undefined }],
-    ['no ip', { ip: undefined }],
-    ['an ip that is not a string', { ip: 7 }],
-  ])('when the file has %s, despite a valid checksum', async (_, changes) => {
+    ['a negative `promisedMs`', { promisedMs: -1 }],
+    ['an infinite `promisedMs`', { promisedMs: Number.POSITIVE_INFINITY }],
+    ['a string as `promisedMs`', { promisedMs: '5' }],
+    ['no `promisedMs`', { promisedMs: undefined }],
+    ['no node id', { ip: undefined }],
+    ['a node id that is not a string', { ip: 7 }],
+  ])('reports STORE_CORRUPT when the state file has a valid checksum but %s', async (_, changes) => {
     await writeFile(path, content(changes));
     expect(await failure(read())).toMatchObject({
       code: 'STORE_CORRUPT',
@@ -174,20 +174,26 @@ describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
     });
   });
 
-  it.each([0, 1.5, '1', null, undefined])('when the format number is %s', async (format) => {
-    await writeFile(path, content({ format }));
-    expect(await failure(read())).toMatchObject({
-      code: 'STORE_CORRUPT',
-      message: expect.stringContaining('format number'),
-    });
-  });
+  it.each([0, 1.5, '1', null, undefined])(
+    'reports STORE_CORRUPT when the format version of the state file is %s',
+    async (format) => {
+      await writeFile(path, content({ format }));
+      expect(await failure(read())).toMatchObject({
+        code: 'STORE_CORRUPT',
+        message: expect.stringContaining('format number'),
+      });
+    },
+  );
 
-  it.each(['{}', '{{}', '{"format":1}'])('when the content is %s, despite a valid checksum', async (text) => {
-    await writeFile(path, sealed(text));
-    expect(await codeOf(read())).toBe('STORE_CORRUPT');
-  });
+  it.each(['{}', '{{}', '{"format":1}'])(
+    'reports STORE_CORRUPT when the state file has a valid checksum but the content %s',
+    async (text) => {
+      await writeFile(path, sealed(text));
+      expect(await codeOf(read())).toBe('STORE_CORRUPT');
+    },
+  );
 
-  it('with a message that gives the file, the reason and the remedy', async () => {
+  it('reports a corrupt file with a message that gives the path, the reason and the remedy', async () => {
     await writeFile(path, '');
     const { message } = await failure(read());
     for (const fact of [path, 'is empty', 'Move all', 'Do not restore']) expect(message).toContain(fact);
@@ -197,15 +203,15 @@ describe('FileStore reports STORE_CORRUPT instead of an empty store', () => {
     expect((await failure(read())).message).toContain('checksum');
   });
 
-  it('and leaves the file unchanged for inspection', async () => {
+  it('leaves a corrupt file unchanged for inspection', async () => {
     await writeFile(path, 'torn');
     await codeOf(read());
     expect(await readFile(path, 'utf8')).toBe('torn');
   });
 });
 
-describe('FileStore reports STORE_FAILED with the file system error', () => {
-  it('when the path is a directory', async () => {
+describe('FileStore on an unusable path', () => {
+  it('reports STORE_FAILED when the path is a directory', async () => {
     await mkdir(path);
     const error = await failure(read());
     expect(error).toMatchObject({ code: 'STORE_FAILED', cause: { code: 'EISDIR' } });
@@ -213,23 +219,23 @@ describe('FileStore reports STORE_FAILED with the file system error', () => {
     expect(error.message).toContain(join(path, 'raft'));
   });
 
-  it('when the parent is a file', async () => {
+  it('reports STORE_FAILED when the parent of the path is a file', async () => {
     await writeFile(path, '');
     path = join(path, 'state');
     expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: expect.any(Error) });
   });
 
-  linuxOnly('when the path is a symbolic link, even a dangling one', async () => {
+  linuxOnly('reports STORE_FAILED when the path is a symbolic link, even a dangling link', async () => {
     await symlink(join(directory, 'nowhere'), path);
     expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: { code: 'ELOOP' } });
   });
 
-  it('when the lock is a directory', async () => {
+  it('reports STORE_FAILED when a directory is in the place of the lock file', async () => {
     await mkdir(`${path}.lock`);
     expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: expect.any(Error) });
   });
 
-  it('when a save cannot write, and keeps the previous state', async () => {
+  it('keeps the previous state when a save cannot write its temporary file', async () => {
     await saved();
     const store = new FileStore(path);
     await store.open(IP);
@@ -243,7 +249,7 @@ describe('FileStore reports STORE_FAILED with the file system error', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('and leaves no lock or other file behind after any failed open', async () => {
+  it('leaves no lock or other file behind after open() fails', async () => {
     await saved();
     await codeOf(read('b:1'));
     expect(await readdir(directory)).toEqual(['state']);
@@ -258,7 +264,7 @@ describe('FileStore reports STORE_FAILED with the file system error', () => {
 });
 
 describe('FileStore', () => {
-  it('removes the temporary file of a crashed save', async () => {
+  it('removes a temporary file left by a crash during a save', async () => {
     await saved();
     await writeFile(`${path}.tmp`, content({ term: 99 }));
     expect(await read()).toEqual(STATE);
@@ -270,7 +276,7 @@ describe('FileStore', () => {
     expect(await read()).toBe(null);
   });
 
-  it('rejects an overlapping save and completes the first', async () => {
+  it('rejects a save while another save is in progress, and completes the earlier save', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const first = store.save(STATE);
@@ -307,7 +313,7 @@ describe('FileStore', () => {
     expect(existsSync(path)).toBe(false);
   });
 
-  it('waits for a pending save or open before it closes', async () => {
+  it('finishes a pending save() or open() before closing', async () => {
     const store = new FileStore(path);
     const opening = store.open(IP);
     const saving = store.save(STATE);
@@ -326,7 +332,7 @@ describe('FileStore', () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('rejects one of two concurrent opens', async () => {
+  it('lets only one of two instances open the same file concurrently', async () => {
     const stores = [new FileStore(path), new FileStore(path)];
     const outcomes = await Promise.allSettled(stores.map((store) => store.open(IP)));
     expect(outcomes.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected']);
@@ -348,8 +354,8 @@ async function leaveLock(lock: unknown): Promise<void> {
   await writeFile(`${path}.lock`, JSON.stringify(lock));
 }
 
-describe("FileStore's lock", () => {
-  it('names the process, and is gone after close', async () => {
+describe("FileStore's lock file", () => {
+  it("contains the owner's pid, and is removed by close()", async () => {
     expect(await ownLock()).toMatchObject({ pid: process.pid, token: expect.any(String) });
     expect(await readdir(directory)).toEqual([]);
   });
@@ -362,7 +368,7 @@ describe("FileStore's lock", () => {
     });
   });
 
-  it('rejects a second store in the same process with an error that names the pid', async () => {
+  it("keeps out a second store in the same process, and the error names the owner's pid", async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const error = await failure(read());
@@ -371,20 +377,23 @@ describe("FileStore's lock", () => {
     await store.close();
   });
 
-  it("is not taken over if it has this process's pid but an unknown token, as a worker thread's lock does", async () => {
+  it('is not taken over if another thread of the same process may hold the lock', async () => {
     await leaveLock({ ...(await ownLock()), token: 'of another thread' });
     expect(await codeOf(read())).toBe('STORE_IN_USE');
   });
 
-  linuxOnly('is taken over if it belongs to an earlier process that had our pid', async () => {
-    await leaveLock({ ...(await ownLock()), start: '1' });
-    expect(await read()).toBe(null);
-  });
+  linuxOnly(
+    'is taken over if its owner was an earlier process with the same pid as this process',
+    async () => {
+      await leaveLock({ ...(await ownLock()), start: '1' });
+      expect(await read()).toBe(null);
+    },
+  );
 
   describe.each([
     ['from another boot or another host', { boot: 'another' }],
-    ['from another pid namespace, such as a container', { namespace: 'pid:[1]' }],
-    ['without a process start time, as on macOS or Windows,', { start: null }],
+    ['from another container (pid namespace)', { namespace: 'pid:[1]' }],
+    ['without a process start time (macOS, Windows)', { start: null }],
   ])('%s', (_, elsewhere) => {
     const lockOf = async (beatMs?: number) => ({
       ...(await ownLock()),
@@ -394,12 +403,12 @@ describe("FileStore's lock", () => {
       beatMs,
     });
 
-    it('is taken over when its owner stops updating the mtime of the lock file', async () => {
+    it('is taken over when the owner stops refreshing the file', async () => {
       await leaveLock(await lockOf(10));
       expect(await read()).toBe(null);
     });
 
-    it('is not taken over while its owner keeps updating the mtime of the lock file', async () => {
+    it('is not taken over while the owner keeps refreshing the file', async () => {
       await leaveLock(await lockOf(1_000));
       let touches = 0;
       const holder = setInterval(() => void utimes(`${path}.lock`, ++touches, touches), 5);
@@ -409,7 +418,7 @@ describe("FileStore's lock", () => {
       expect(error.message).toContain(`held by process ${process.ppid}:`);
     });
 
-    it('is taken over from an older release that never updates the mtime, unless its pid can be checked and is running', async () => {
+    it('is taken over from an older raftbeat version, unless the owner is known to be running', async () => {
       await leaveLock(await lockOf());
       const outcome = await read().catch(({ code }) => code);
       expect(outcome).toBe('start' in elsewhere ? 'STORE_IN_USE' : null);
@@ -427,7 +436,7 @@ describe("FileStore's lock", () => {
     expect(await readdir(directory)).toEqual([]);
   });
 
-  it('is taken over if a closed store could not remove it', async () => {
+  it('is taken over if a failed close() left the file behind', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const lock = await readFile(`${path}.lock`);
@@ -439,7 +448,7 @@ describe("FileStore's lock", () => {
     expect(await read()).toBe(null);
   });
 
-  it("blocks saves after a takeover, and close leaves the new owner's file", async () => {
+  it('stays with the new owner after a takeover, and the old owner can no longer save', async () => {
     await saved();
     const robbed = new FileStore(path);
     await robbed.open(IP);
@@ -455,7 +464,7 @@ describe("FileStore's lock", () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('is reported as lost even while the store is idle', async () => {
+  it('is reported as lost when deleted, even while the store is idle', async () => {
     const store = new FileStore(path);
     const lost = new Promise<RaftError>((resolve) => void store.open(IP, resolve));
     while (!existsSync(`${path}.lock`)) await tick();
@@ -464,7 +473,7 @@ describe("FileStore's lock", () => {
     await store.close();
   });
 
-  it('blocks saves after it is removed', async () => {
+  it('is required for saving, so save() fails after the file is deleted', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     await rm(`${path}.lock`);
@@ -472,7 +481,7 @@ describe("FileStore's lock", () => {
     await store.close();
   });
 
-  it('is not acquired until a takeover in progress has finished', async () => {
+  it('cannot be acquired while another process is taking over the lock', async () => {
     await writeFile(`${path}.lock`, '');
     await mkdir(`${path}.lock.takeover`);
     const store = new FileStore(path);
@@ -491,7 +500,7 @@ describe("FileStore's lock", () => {
   });
 
   it.each([-11, 3600])(
-    'is taken over even if an earlier takeover left its guard directory behind (mtime of the guard: %i s from now)',
+    'is taken over even if an interrupted takeover left a `.takeover` directory (mtime: %i s from now)',
     async (seconds) => {
       await writeFile(`${path}.lock`, '');
       await mkdir(`${path}.lock.takeover`);
@@ -524,8 +533,8 @@ function statOf(pid: number): readonly string[] {
     .split(' ');
 }
 
-describe('When several processes use one FileStore,', () => {
-  it('a second process is rejected with the pid of the owner until the owner closes the store', async () => {
+describe('When several processes use one FileStore', () => {
+  it('a second process cannot open the store until the first process closes it', async () => {
     await withStoreProcesses(2, async ([first, second]) => {
       const order = { type: 'open', path, ip: IP } as const;
       expect(await first!.send(order)).toEqual({ ok: true, state: null });
@@ -537,7 +546,7 @@ describe('When several processes use one FileStore,', () => {
     });
   });
 
-  it('an owner killed during a save leaves an intact state and a stale lock', async () => {
+  it('killing a process during a save leaves an intact state for the next process', async () => {
     await withStoreProcesses(5, async (processes) => {
       let least = 0;
       for (const storeProcess of processes) {
@@ -556,7 +565,7 @@ describe('When several processes use one FileStore,', () => {
     });
   });
 
-  it('exactly one of six contenders takes over a stale lock, whether or not an earlier takeover left its guard directory behind', async () => {
+  it("exactly one of six competing processes takes over a dead process's lock", async () => {
     await withStoreProcesses(7, async ([dying, ...contenders]) => {
       await dying!.send({ type: 'open', path, ip: IP });
       await dying!.kill();

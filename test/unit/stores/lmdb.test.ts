@@ -50,15 +50,15 @@ async function tamper(change: (root: RootDatabase<string, string>) => unknown): 
   await root.close();
 }
 
-describe('a save in LMDB', () => {
+describe('LmdbStore.save()', () => {
   const three = { append: [batch(1), batch(2), batch(3)] };
   const anew = { base: { revision: { term: 1, seq: 9 }, stampFloor: 5, datums: new Map() } };
 
   it.each([
-    ['appends', { append: [batch(4)] }],
-    ['truncates and appends', { cutFrom: 3, append: [batch(3), batch(4)] }],
+    ['appends to the log', { append: [batch(4)] }],
+    ['truncates and extends the log', { cutFrom: 3, append: [batch(3), batch(4)] }],
     ['replaces the snapshot', anew],
-  ])('is rolled back if it fails while it %s, and later saves are rejected', async (_, changes) => {
+  ])('rolls back and rejects later saves if a write fails while the store %s', async (_, changes) => {
     const store = await saved(three);
     store.fold(1);
     const put = vi.spyOn(opened.root as RootDatabase, 'putSync').mockImplementation(() => {
@@ -77,9 +77,9 @@ describe('a save in LMDB', () => {
   });
 
   it.each([
-    ['leaves a gap', { append: [batch(5)] }],
+    ['leaves a gap in the log', { append: [batch(5)] }],
     ['truncates committed batches', { cutFrom: 2 }],
-  ])('fails with INTERNAL and changes nothing if it %s', async (_, changes) => {
+  ])('fails with INTERNAL and changes nothing if the change %s', async (_, changes) => {
     const store = await saved(three);
     store.fold(2);
     await expect(store.save(LATER, changes)).rejects.toMatchObject({ code: 'INTERNAL' });
@@ -101,7 +101,7 @@ describe('a save in LMDB', () => {
     await store.close();
   });
 
-  it('is rejected when the store is not open, or has lost its lock', async () => {
+  it('rejects if the store is not open or has lost its lock', async () => {
     const store = new LmdbStore(path);
     await expect(store.save(STATE)).rejects.toMatchObject({ code: 'STORE_FAILED' });
     await store.open(IP);
@@ -117,16 +117,19 @@ describe('LmdbStore reports STORE_CORRUPT', () => {
     await expect(new LmdbStore(path).open(IP)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   });
 
-  it('when a batch is missing', async () => {
+  it('when a batch is missing from the log', async () => {
     await (await saved({ append: [batch(1), batch(2)] })).close();
     await tamper((root) => root.openDB<string, number>('tail', { encoding: 'string' }).remove(1));
     await expect(new LmdbStore(path).open(IP)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   });
 
-  it.each([{ format: 0 }, { ip: 7 }, { term: -1 }])('when the metadata contains %j', async (wrong) => {
-    await (await saved({})).close();
-    const head = (text = '{}'): string => JSON.stringify({ ...JSON.parse(text), ...wrong });
-    await tamper((root) => root.put('store', head(root.get('store'))));
-    await expect(new LmdbStore(path).open(IP)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
-  });
+  it.each([{ format: 0 }, { ip: 7 }, { term: -1 }])(
+    'when the metadata contains the invalid value %j',
+    async (wrong) => {
+      await (await saved({})).close();
+      const head = (text = '{}'): string => JSON.stringify({ ...JSON.parse(text), ...wrong });
+      await tamper((root) => root.put('store', head(root.get('store'))));
+      await expect(new LmdbStore(path).open(IP)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
+    },
+  );
 });

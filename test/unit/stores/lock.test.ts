@@ -22,7 +22,7 @@ beforeEach(async () => {
 });
 afterEach(() => void vi.useRealTimers());
 
-test('stores import nothing synchronous from node:fs', async () => {
+test('the stores import no synchronous function from node:fs', async () => {
   const folder = new URL('../../../src/stores/', import.meta.url);
   const files = (await fs.readdir(folder, { recursive: true })).filter((name) => name.endsWith('.ts'));
   const sources = await Promise.all(files.map((name) => fs.readFile(new URL(name, folder), 'utf8')));
@@ -30,7 +30,7 @@ test('stores import nothing synchronous from node:fs', async () => {
   expect(new Set(imports)).toEqual(new Set(["import { constants } from 'node:fs'"]));
 });
 
-test('on a stalled volume, lock refreshes do not pile up, and a refresh that ends after release() reports no lost lock', async () => {
+test('when the disk stalls, FileLock starts no new refresh while the previous refresh is pending', async () => {
   const onLost = vi.fn();
   const lock = await FileLock.acquire(path, onLost);
   let resume = (_text: string): void => {};
@@ -48,8 +48,8 @@ test('on a stalled volume, lock refreshes do not pile up, and a refresh that end
 
 test.each([
   ['immediately', false],
-  ['after a pause, even if stat is cached', true],
-])('a lock detects a takeover %s', async (_, isCached) => {
+  ['after a pause, even if stat() returns a cached result', true],
+])('FileLock detects a takeover by another owner %s', async (_, isCached) => {
   const lock = await FileLock.acquire(path, () => {});
   expect(await lock.isHeld()).toBe(true);
   const before = await fs.stat(path, { bigint: true });
@@ -64,7 +64,7 @@ test.each([
 });
 
 test.each([[[]], [['takeover']], [['takeover', 'takeover.1']]])(
-  'exactly one contender takes over a stale lock (guard directories left by earlier takeovers: %j)',
+  'exactly one of eight concurrent callers takes over a stale FileLock (leftover takeover directories: %j)',
   async (guards) => {
     await fs.writeFile(path, '');
     for (const guard of guards) {
@@ -81,7 +81,7 @@ test.each([[[]], [['takeover']], [['takeover', 'takeover.1']]])(
   },
 );
 
-test('a lock cannot be reacquired until release() has finished, because release() could otherwise remove the new lock', async () => {
+test('a FileLock cannot be acquired again until release() has finished', async () => {
   const lock = await FileLock.acquire(path, () => {});
   const text = await fs.readFile(path, 'utf8');
   let outcome: unknown;
@@ -93,7 +93,7 @@ test('a lock cannot be reacquired until release() has finished, because release(
   expect(outcome).toBe('STORE_IN_USE');
 });
 
-test('a lock whose release failed can be acquired again', async () => {
+test('a FileLock can be acquired again after release() has failed', async () => {
   const lock = await FileLock.acquire(path, () => {});
   fs.readFile.mockRejectedValueOnce({ code: 'EIO' });
   await expect(lock.release()).rejects.toEqual({ code: 'EIO' });

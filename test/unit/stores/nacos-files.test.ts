@@ -18,7 +18,7 @@ beforeEach(() => {
 afterEach(() => rmSync(folder, { recursive: true }));
 
 describe('NacosDatumFiles', () => {
-  test('loads the latest version of each key that was not removed', async () => {
+  test('loads the latest value of each key, and omits removed keys', async () => {
     const files = new NacosDatumFiles(join(folder, 'a', 'b'));
     expect(await files.open()).toEqual([]);
     for (const written of [datum, { ...datum, timestamp: 4 }, { ...datum, key: `${KEY}/../x` }])
@@ -60,8 +60,8 @@ describe('NacosDatumFiles', () => {
   });
 });
 
-describe('a node in Nacos mode', () => {
-  test('stores a datum before acknowledging it, and reloads it after a restart', async () => {
+describe('a node with the nacosDatums option', () => {
+  test('writes a value to disk before acknowledging the write, and reloads the value after a restart', async () => {
     const ip = await freeAddress();
     const store = new MemoryStore();
     const clock = new PatientClock();
@@ -92,7 +92,7 @@ describe('a node in Nacos mode', () => {
     await node.stop();
   });
 
-  test('stops when a datum cannot be stored', async () => {
+  test('stops when a value cannot be written to disk', async () => {
     const broken = {
       open: async () => [],
       write: async () => {
@@ -115,7 +115,7 @@ describe('a node in Nacos mode', () => {
     await node.stop();
   });
 
-  test('is the only kind of node that accepts the nacosDatums option, which must be a datum store', () => {
+  test('cannot be created outside Nacos mode, or if the option is not a valid store', () => {
     const nacosDatums = new NacosDatumFiles(folder);
     expect(() => new RaftNode({ ip: 'a', nacosDatums })).toThrow('nacosDatums: expected');
     expect(() => new RaftNode({ ip: 'a', rules: 'nacos', nacosDatums: {} as never })).toThrow(

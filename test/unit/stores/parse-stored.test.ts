@@ -20,7 +20,7 @@ const unit = fc.constantFrom(
 const text = fc.string({ unit, maxLength: 14 });
 const op = fc.record({ key: text, value: fc.option(text), timestamp: fc.nat() });
 
-test('parseStored returns keys and values unchanged, whatever their spaces, quotes and lengths', () => {
+test('parseStored() preserves keys and values of any length, including spaces and quotes', () => {
   const lines = fc.array(fc.oneof(op, fc.record({ ip: text, ops: fc.array(op) }), fc.array(text)));
   fc.assert(
     fc.property(lines, (line) => void expect(parseStored(JSON.stringify(line))).toEqual(line)),
@@ -28,7 +28,7 @@ test('parseStored returns keys and values unchanged, whatever their spaces, quot
   );
 });
 
-test('parseStored pads keys and values of up to ten characters, so that V8 does not intern them', () => {
+test('parseStored() pads short strings before JSON.parse(), so that V8 does not intern the strings', () => {
   const parse = vi.spyOn(JSON, 'parse');
   parseStored(JSON.stringify({ key: 'key/123456', value: '"12345678"' }));
   const [seen] = parse.mock.calls[0] as [string];

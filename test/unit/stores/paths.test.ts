@@ -10,7 +10,7 @@ test.each([
   ['C:\\data\\[::1]:7001\\raft', 'C:\\data\\[%3A%3A1]%3A7001\\raft'],
   ['\\\\?\\C:\\data\\a:1', '\\\\?\\C:\\data\\a%3A1'],
   ['\\\\server\\share\\a:1', '\\\\server\\share\\a%3A1'],
-])('the Windows path %s becomes %s', (path, escaped) => {
+])('escapeColons() turns the Windows path %s into %s', (path, escaped) => {
   expect(escapeColons(path)).toBe(escaped);
 });
 
@@ -18,10 +18,13 @@ test.each([
   ['win32', '127.0.0.1%3A7001'],
   ['linux', '127.0.0.1:7001'],
   ['darwin', '127.0.0.1:7001'],
-] as const)('on %s, the store path derived from a node id is %s', (platform, name) => {
-  vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
-  const path = './data/127.0.0.1:7001';
-  for (const Store of [FileStore, LmdbStore, NacosDatumFiles])
-    expect(new Store(path).path).toBe(resolve('data', name));
-  expect(new FileGroupStore(path).path).toBe(resolve('data', name, 'groups'));
-});
+] as const)(
+  'on %s, a store whose path ends in the node id 127.0.0.1:7001 uses the name %s',
+  (platform, name) => {
+    vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+    const path = './data/127.0.0.1:7001';
+    for (const Store of [FileStore, LmdbStore, NacosDatumFiles])
+      expect(new Store(path).path).toBe(resolve('data', name));
+    expect(new FileGroupStore(path).path).toBe(resolve('data', name, 'groups'));
+  },
+);

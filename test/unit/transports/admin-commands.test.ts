@@ -25,8 +25,11 @@ describe.each([
   }
 
   test.each([
-    ['without a secret', {}],
-    ['when remoteOrders is off, even with the secret', { secret: SECRET, remoteOrders: false }],
+    ['by default if no secret is configured', {}],
+    [
+      'when `remoteOrders` is off, even if the sender knows the secret',
+      { secret: SECRET, remoteOrders: false },
+    ],
   ])('is rejected %s', async (_, options) => {
     const { ip, receive } = await serving(options);
     for (const order of [RESIGN, PROMOTE])
@@ -48,7 +51,7 @@ describe.each([
   test.each([
     ['does not sign', undefined],
     ['signs with another secret', 'another secret of some length'],
-  ])('is rejected if the sender %s, even with remoteOrders', async (_, secret) => {
+  ])('is rejected if the sender %s, even when `remoteOrders` is on', async (_, secret) => {
     const { ip, receive } = await serving({ secret: SECRET, remoteOrders: true });
     if (secret === undefined) expect(await post(ip, 'resign', RESIGN)).toMatchObject({ status: 401 });
     else
@@ -65,7 +68,7 @@ describe.each([
   });
 });
 
-test('An admin command over a WebSocket is rejected without a secret', async () => {
+test('An admin command over a WebSocket is rejected by default if no secret is configured', async () => {
   const receive = vi.fn(async () => HANDED_OVER);
   const [a, b] = [await peer({}, receive), await peer()];
   expect(await b.ask(a.ip, RESIGN)).toMatchObject({ code: 'UNAUTHORIZED' });

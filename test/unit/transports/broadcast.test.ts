@@ -33,7 +33,7 @@ async function bundled(program: URL): Promise<string> {
   return outputFiles[0]?.text ?? '';
 }
 
-test('BroadcastTransport works over a MessagePort and leaves it open on stop', async () => {
+test('BroadcastTransport works over a MessagePort, and stop() leaves the port open', async () => {
   const { port1, port2 } = pair();
   const [a, b] = [await peer('a', port1), await peer('b', port2)];
   expect(await a.ask('b')).toEqual(SNAPSHOT);
@@ -73,7 +73,7 @@ test('BroadcastTransport fails pending requests when the peer restarts', async (
   expect((await first).code).toBe('UNREACHABLE');
 });
 
-test('BroadcastTransport keeps a request pending while the peer answers pings, and fails it when the answers stop', async () => {
+test('BroadcastTransport fails a pending request only after the peer stops answering pings', async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   let isResponsive = true;
@@ -127,7 +127,7 @@ test('BroadcastTransport rejects a channel without postMessage', () => {
   );
 });
 
-test('worker threads elect a leader and fail over when its thread terminates', async () => {
+test("nodes in worker threads elect a new leader when the leader's thread terminates", async () => {
   const members = ['one', 'two', 'three'];
   const code = await bundled(new URL('broadcast-peer.ts', import.meta.url));
   const threads = new Map(
@@ -149,7 +149,7 @@ test('worker threads elect a leader and fail over when its thread terminates', a
   await expect.poll(() => agreed().has(first) || agreed().size > 1).toBe(false);
 });
 
-test('BroadcastTransport reports DUPLICATE_PEER and sends a `hello` frame when a request arrives from a node with the same id', async () => {
+test('when a request comes from a node with the same id, BroadcastTransport reports DUPLICATE_PEER', async () => {
   const { port1, port2 } = pair();
   const transport = new BroadcastTransport({ channel: port1 });
   cleanups.push(() => transport.stop());

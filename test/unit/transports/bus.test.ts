@@ -7,7 +7,7 @@ import { answerPeer, cleanups, PEER } from '../../support/transports/http.js';
 /** This wait is longer than two intervals of the liveness check. */
 const EVICTION_WAIT_MS = 600;
 
-test('a bus transport evicts idle senders, so that arbitrary ids cannot accumulate', async () => {
+test('BusTransport forgets idle senders, so that messages from many different ids do not leak memory', async () => {
   let listener: BusListener | null = null;
   let answers = 0;
   const transport = new BusTransport({

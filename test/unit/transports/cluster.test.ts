@@ -39,7 +39,7 @@ async function peer(hub: ClusterHub, ip: string, receive: Receive = answerPeer) 
   return { transport, ask };
 }
 
-test('the hub relays a message only to its known recipients', () => {
+test('ClusterHub relays a message only to its recipients, and skips unknown recipients', () => {
   const { ports } = hubOf(3);
   const [a, b, c] = ports as [Port, Port, Port];
   b.says({ from: 'b' });
@@ -48,7 +48,7 @@ test('the hub relays a message only to its known recipients', () => {
   expect([a.sent.length, b.sent.length, c.sent.length]).toEqual([1, 1, 1]);
 });
 
-test('the hub announces a process exit exactly once', () => {
+test('when a process exits, ClusterHub notifies the other processes exactly once', () => {
   const { ports } = hubOf(2);
   const [a, b] = ports as [Port, Port];
   a.says({ from: 'a', process: '7' });
@@ -61,7 +61,7 @@ test('the hub announces a process exit exactly once', () => {
 });
 
 test.each([null, 'text', {}, { raftbeat: null }, { raftbeat: { from: 'a', to: 'b' } }])(
-  'the hub ignores the unrelated or malformed message %j',
+  'ClusterHub ignores the unrelated or malformed message %j',
   (message) => {
     const { ports } = hubOf(2);
     const [a, b] = ports as [Port, Port];
@@ -70,7 +70,7 @@ test.each([null, 'text', {}, { raftbeat: null }, { raftbeat: { from: 'a', to: 'b
   },
 );
 
-test('adding a process twice does not duplicate messages', () => {
+test('ClusterHub does not duplicate the messages of a process that was added twice', () => {
   const { hub, ports } = hubOf(2);
   const [a, b] = ports as [Port, Port];
   hub.add(a);
@@ -78,7 +78,7 @@ test('adding a process twice does not duplicate messages', () => {
   expect(b.sent).toHaveLength(1);
 });
 
-test('the hub tolerates a channel that fails to send', () => {
+test('when sending to one process throws, ClusterHub still delivers the message to the other processes', () => {
   const { hub, ports } = hubOf(1);
   const [a] = ports as [Port];
   const gone = new Port();
@@ -92,7 +92,7 @@ test('the hub tolerates a channel that fails to send', () => {
   expect(last.sent).toHaveLength(1);
 });
 
-test('when a process exits, requests to it fail immediately, and the disconnect signals of the `hold` requests that it sent are aborted', async () => {
+test('when a peer process exits, ClusterTransport immediately ends the pending requests in both directions', async () => {
   const { hub, ports } = hubOf(1);
   const [b] = ports as [Port];
   const signals: (AbortSignal | undefined)[] = [];
@@ -110,7 +110,7 @@ test('when a process exits, requests to it fail immediately, and the disconnect 
   expect(signals[0]?.aborted).toBe(true);
 });
 
-test('the exit of an old process does not affect its replacement', async () => {
+test('after a peer process has been replaced, the exit of the old process does not fail requests to the new process', async () => {
   const { hub, ports } = hubOf(2);
   const [former, next] = ports as [Port, Port];
   const a = await peer(hub, 'a');
@@ -124,13 +124,13 @@ test('the exit of an old process does not affect its replacement', async () => {
   expect(await asked).toEqual(SNAPSHOT);
 });
 
-test('ClusterTransport rejects a process without an IPC channel', () => {
+test('the ClusterTransport constructor throws if the process has no IPC channel', () => {
   expect(() => new ClusterTransport({ port: new EventEmitter() })).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION' }),
   );
 });
 
-test('child processes elect a leader and fail over as soon as the leader is killed', async () => {
+test("nodes in child processes elect a new leader when the leader's process is killed", async () => {
   const members = ['one', 'two', 'three'];
   const hub = new ClusterHub();
   const program = await compiled(new URL('cluster-peer.ts', import.meta.url));
@@ -154,7 +154,7 @@ test('child processes elect a leader and fail over as soon as the leader is kill
   await expect.poll(() => known().has(first) || known().size > 1).toBe(false);
 });
 
-test('after one second of backpressure from a process, the hub drops messages to that process until it reads again', () => {
+test('when a process has not read for one second, ClusterHub drops messages to that process until reading resumes', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   cleanups.push(() => vi.useRealTimers());
   const { ports } = hubOf(2);

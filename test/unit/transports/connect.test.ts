@@ -55,7 +55,7 @@ describe.each([
   ['http', async () => ({ to: (await serve()).ip, from: await client(byName) })],
   ['websocket', async () => ({ to: (await peer()).ip, from: (await peer(byName)).transport })],
 ])('Over %s', (_, start) => {
-  test('requests share one DNS lookup, which continues when they are aborted', async () => {
+  test('requests to a host share one DNS lookup, even if some of the requests are aborted', async () => {
     const { asked, answer } = slowLookups();
     const { to, from } = await start();
     for (let request = 0; request < 20; request++)
@@ -77,7 +77,7 @@ test('many concurrent connection attempts cause no max-listeners warning', async
   expect(warned).not.toHaveBeenCalled();
 });
 
-test('a connection attempt that outlives its request is reused by the next request', async () => {
+test('when a request is aborted while connecting, the next request reuses the connection attempt', async () => {
   const server = https.createServer(member());
   const [, port] = (await listening(server)).split(':');
   const waiting: Socket[] = [];

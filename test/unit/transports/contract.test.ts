@@ -365,8 +365,8 @@ const NO_WAIT = 'stop() does not wait for pending replies';
 const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly string[]])[] = [
   ['matches replies to requests by their order', (network) => new InOrder(network), [OWN_REPLY]],
   ['ignores the abort signal', (network) => new DeafToAbort(network), [ABORT, NO_WAIT]],
-  ['sends aborted requests', (network) => new SendsAborted(network), [ABORTED]],
-  ['delivers to every node', (network) => new Broadcasts(network), [REACHES]],
+  ['sends a request that is already aborted', (network) => new SendsAborted(network), [ABORTED]],
+  ['delivers each request to every node', (network) => new Broadcasts(network), [REACHES]],
   ['delivers to the wrong peer', (network) => new Misdelivers(network), [REACHES]],
   ['drops null fields from the request', lossy(dropsNulls, 'request'), [UNCHANGED]],
   ['drops null fields from the reply', lossy(dropsNulls, 'reply'), [REACHES, UNCHANGED]],
@@ -379,7 +379,11 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
   ['corrupts Unicode in the reply', lossy(isAscii, 'reply'), [UNCHANGED]],
   ['delivers the request without copying it', (network) => new Shares(network, 'request'), [COPY]],
   ['delivers the reply without copying it', (network) => new Shares(network, 'reply'), [COPY]],
-  ['waits for a peer that is gone', (network) => new WaitsForTheGone(network), [GONE, NOTHING, SECOND]],
+  [
+    'keeps waiting for a reply from a stopped peer',
+    (network) => new WaitsForTheGone(network),
+    [GONE, NOTHING, SECOND],
+  ],
   ['hangs on stop', (network) => new NeverStops(network), [IDEMPOTENT, GONE, AGAIN, NO_WAIT]],
   ['waits for all answers when it stops', (network) => new DrainsForever(network), [NO_WAIT]],
   ['cannot be stopped twice', (network) => new StopsOnce(network), [IDEMPOTENT]],
@@ -387,13 +391,21 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
   ['keeps receiving after stop', (network) => new StopsHalf(network, 'sending'), [GONE, NOTHING]],
   ['leaves requests pending when it stops', (network) => new StopsHalf(network, 'sending'), [STOP_REJECTS]],
   ['sends while stopped', (network) => new SendsAnyTime(network), [NOT_RUNNING]],
-  ['lets a second start replace the first', (network) => new Restarts(network), [SECOND]],
-  ['runs twice after a second start', (network) => new StartsTwice(network), [SECOND]],
+  ['restarts when start() is called a second time', (network) => new Restarts(network), [SECOND]],
+  ['listens on two addresses after a second start()', (network) => new StartsTwice(network), [SECOND]],
   ['turns error replies into rejections', (network) => new ThrowsRefusals(network), [REFUSAL]],
-  ['never replies when the receiver rejects', (network) => new SwallowsRejections(network), [REJECTION]],
-  ['stops when the receiver rejects', (network) => new DiesOfRejections(network), [REJECTION]],
+  [
+    'never replies when the request handler throws',
+    (network) => new SwallowsRejections(network),
+    [REJECTION],
+  ],
+  ['stops when the request handler throws', (network) => new DiesOfRejections(network), [REJECTION]],
   ['never signals a disconnect', (network) => new SignalsNothing(network, 'never'), [GONE_TOLD]],
-  ['signals a false disconnect', (network) => new SignalsNothing(network, 'always'), [GONE_TOLD]],
+  [
+    'signals a disconnect while the sender is still connected',
+    (network) => new SignalsNothing(network, 'always'),
+    [GONE_TOLD],
+  ],
   ['broadcasts only to the first recipient', broadcasting(([ip = ''], send) => send(ip, ip)), [ALL]],
   [
     'attributes every broadcast reply to the last recipient',
@@ -409,7 +421,7 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
   ['rejects with a string', (network) => new RejectsWithText(network), [GONE]],
 ];
 
-describe('The strict contract rejects a transport that', () => {
+describe('In strict mode, the transport contract rejects a transport that', () => {
   test.each(BROKEN)('%s', async (_, make, rules) => {
     expect(await brokenRules(make)).toEqual(expect.arrayContaining([...rules]));
   });
@@ -417,15 +429,15 @@ describe('The strict contract rejects a transport that', () => {
 
 /** The faults in `BROKEN` that a node tolerates. */
 const TOLERATED: ReadonlySet<string> = new Set([
-  'sends aborted requests',
-  'lets a second start replace the first',
-  'runs twice after a second start',
-  'never replies when the receiver rejects',
-  'stops when the receiver rejects',
+  'sends a request that is already aborted',
+  'restarts when start() is called a second time',
+  'listens on two addresses after a second start()',
+  'never replies when the request handler throws',
+  'stops when the request handler throws',
   'broadcasts twice',
 ]);
 
-describe('The default contract', () => {
+describe('By default, the transport contract', () => {
   test.each(BROKEN.filter(([what]) => TOLERATED.has(what)))(
     'accepts a transport that %s',
     async (_, make) => {
@@ -443,8 +455,8 @@ describe('The default contract', () => {
   });
 });
 
-describe('The transport contract', () => {
-  test('is fully exercised: each case is expected to reject at least one faulty transport', () => {
+describe('The test suite for the transport contract', () => {
+  test('has at least one faulty transport for every contract case', () => {
     const refuted = new Set(BROKEN.flatMap(([, , rules]) => rules));
     const rules = transportContract(
       overMemory((network) => network.transport()),
@@ -453,7 +465,7 @@ describe('The transport contract', () => {
     expect([...refuted].sort()).toEqual([...rules].sort());
   });
 
-  test('accepts the correct transport that the faulty transports extend', async () => {
+  test('reports no failure for a correct transport', async () => {
     expect(await brokenRules((network) => new Wrapped(network))).toEqual([]);
   });
 });

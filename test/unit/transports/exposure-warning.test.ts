@@ -18,7 +18,7 @@ describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) 
     ['127.0.0.2', 'nothing', 0, {}],
     ['::1', 'nothing', 0, {}],
   ])(
-    'is emitted at most once across restarts (server address: %s, protected by: %s, warnings: %i)',
+    'for a server on %s that is protected by %s is emitted %i time(s), even across restarts',
     async (address, _, count, options) => {
       const { warnings, restart } = await start(options);
       vi.spyOn(Server.prototype, 'address').mockReturnValue({ address, family: '', port: 7001 });
@@ -29,7 +29,7 @@ describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) 
   );
 
   test.each(['before', 'after'])(
-    'is emitted for a shared server that starts listening %s the transport starts',
+    "is emitted when the application's server starts listening %s the transport starts",
     async (when) => {
       const server = http.createServer();
       vi.spyOn(server, 'address').mockReturnValue({ address: '::', family: 'IPv6', port: 7001 });

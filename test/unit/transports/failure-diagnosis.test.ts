@@ -23,7 +23,7 @@ describe.each(HTTP_BASED)('When a request fails, %s', (_, Transport) => {
     });
   });
 
-  test('does not blame the secret for a stopped peer or a wrong path', async () => {
+  test('does not report an authentication error if the peer is stopped or the path is wrong', async () => {
     const { transport } = await start({ secret: SECRET });
     const stopped = await listening(
       http.createServer(new Transport({ secret: SECRET, listen: false }).handler),
@@ -33,7 +33,7 @@ describe.each(HTTP_BASED)('When a request fails, %s', (_, Transport) => {
     expect((await rejection(ask(transport, elsewhere.ip))).code).toBe('BAD_REPLY');
   });
 
-  test('reports the error of each address if the host has several', async () => {
+  test("reports the error for each IP address of the peer's host", async () => {
     const { transport } = await start();
     const failures = ['ECONNREFUSED', 'ENETUNREACH'].map((code) => new Error(code));
     vi.spyOn(dns.promises, 'lookup').mockRejectedValue(new AggregateError(failures));

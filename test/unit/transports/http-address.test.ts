@@ -26,7 +26,7 @@ test.each([
   ['', {}, 'BAD_REPLY'],
   [' with a secret', { secret: SECRET }, 'UNAUTHORIZED'],
 ])(
-  'a node%s rejects requests that are addressed to another node, so that its vote cannot count twice',
+  'a node%s rejects requests meant for another node, so that one vote cannot count twice',
   async (_, options, code) => {
     const asked: unknown[] = [];
     const { ip } = await serve(options, async (request) => {
@@ -57,7 +57,7 @@ test('a node accepts a request without a recipient header', async () => {
   expect((await post(ip, 'peer', PEER)).status).toBe(200);
 });
 
-test('binding to :: accepts IPv4, and IPv6 where available', async () => {
+test('a server bound to `::` accepts IPv4 connections, and IPv6 connections where available', async () => {
   const { ip } = await serve({ bind: { host: '::' } });
   const hasIpv6 = Object.values(networkInterfaces()).some((all) =>
     all?.some(({ address }) => address === '::1'),

@@ -77,13 +77,13 @@ function signReply(header: unknown, status: number, body: string, secret: string
   return `s=${hmac(secret, ['reply', digestOf(header), status], body)}`;
 }
 
-describe('With a secret', () => {
-  test('nodes that share it can communicate', async () => {
+describe('When HttpTransport has a secret', () => {
+  test('nodes with the same secret can communicate', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect(await ask(await client({ secret: SECRET }), ip)).toEqual(SNAPSHOT);
   });
 
-  test('a signature over method, path, recipient, time, nonce and body is accepted', async () => {
+  test('a request is accepted if its signature covers the method, path, recipient, time, nonce and body', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect(await post(ip, 'peer', PEER, sign(ip))).toMatchObject({ status: 200, body: SNAPSHOT });
   });
@@ -94,7 +94,7 @@ describe('With a secret', () => {
     expect(await ask(await client({ secret: SECRET }), ip)).toEqual(refusal);
   });
 
-  test('the error for an unknown request type is signed', async () => {
+  test('the error reply to a request of an unknown type is signed', async () => {
     const { ip } = await serve({ secret: SECRET });
     const answer = await ask(await client({ secret: SECRET }), ip, { type: 'gossip' } as never);
     expect(answer).toEqual({ code: 'UNSUPPORTED', message: expect.stringContaining('/raft/gossip') });
@@ -153,7 +153,7 @@ describe('With a secret', () => {
     expect(receive).toHaveBeenCalledTimes(1);
   });
 
-  test('a request cannot be replayed while its timestamp is valid, even after the replay cache rotates', async () => {
+  test('a replayed request is rejected even after the cache of seen requests has rotated', async () => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
     fakeLongUptime();
     const start = Date.now();
@@ -178,7 +178,7 @@ describe('With a secret', () => {
     [-1_000, 200],
     [1_000, 200],
     [1_001, 401],
-  ])('a clock skew of %i ms gets status %i if authWindowMs is 1000', async (ms, status) => {
+  ])('a request whose timestamp is off by %i ms gets status %i (authWindowMs: 1000)', async (ms, status) => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
     fakeLongUptime();
     const now = Date.now();
@@ -195,7 +195,7 @@ describe('With a secret', () => {
     expect((await post(ip, 'peer', PEER, sign(ip, { time: now - 30_001 }))).status).toBe(401);
   });
 
-  test('a request signed before startup is rejected as a possible replay', async () => {
+  test('a request signed before the receiver started is rejected as a possible replay', async () => {
     const { ip } = await serve({ secret: SECRET });
     const now = Date.now();
     vi.spyOn(Date, 'now').mockReturnValue(now);
@@ -208,7 +208,7 @@ describe('With a secret', () => {
     expect((await post(ip, 'peer', PEER, early)).status).toBe(200);
   });
 
-  test('clock skew is reported in a signed error', async () => {
+  test('a sender with a skewed clock gets a signed error that states the skew', async () => {
     const { ip } = await serve({ secret: SECRET, authWindowMs: 1_000 });
     const caller = await client({ secret: SECRET });
     const now = Date.now();
@@ -221,7 +221,7 @@ describe('With a secret', () => {
     });
   });
 
-  test("the reply's signature is bound to the request", async () => {
+  test('the signature of a reply also covers the signature of the request', async () => {
     const { ip } = await serve({ secret: SECRET });
     const request = sign(ip);
     const answer = await post(ip, 'peer', PEER, request);
@@ -272,8 +272,8 @@ describe('With a secret', () => {
   });
 });
 
-describe('With a list of secrets', () => {
-  test('a replay is rejected even if a request signed with the other secret arrived in between', async () => {
+describe('When HttpTransport has two secrets', () => {
+  test('a replayed request is rejected even after a request signed with the other secret', async () => {
     const { ip } = await serve({ secret: [NEW_SECRET, SECRET] });
     const requests = [sign(ip), sign(ip, { secret: NEW_SECRET })];
     for (const headers of requests) expect((await post(ip, 'peer', PEER, headers)).status).toBe(200);

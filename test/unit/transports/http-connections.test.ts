@@ -29,8 +29,8 @@ async function ask(socket: Socket, text = ASK): Promise<void> {
   await once(socket, 'data');
 }
 
-describe('When there are too many connections', () => {
-  test('the least recently used one is closed', async () => {
+describe('When the HTTP server has too many connections', () => {
+  test('the least recently used connection is closed', async () => {
     const { connected } = await small();
     const first = await connected();
     await ask(first);
@@ -44,7 +44,7 @@ describe('When there are too many connections', () => {
     expect([first, second, third, fourth].map(({ closed }) => closed)).toEqual([false, true, false, false]);
   });
 
-  test('a connection with a partial request is closed, but upgraded and busy connections are kept', async () => {
+  test('a half-sent request is dropped, while WebSockets and requests in progress are kept', async () => {
     const answers: (() => void)[] = [];
     const { connected } = await small((req, res) => {
       if (req.url === '/held') answers.push(() => res.end());

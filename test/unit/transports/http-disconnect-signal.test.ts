@@ -35,8 +35,8 @@ function silent() {
   return { receive, next, signals };
 }
 
-describe('The disconnect signal', () => {
-  test('aborts when the sender of a `hold` request stops', async () => {
+describe("Over HTTP, the request handler's disconnect signal", () => {
+  test('fires when the sender of a long-poll (`hold`) request stops', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     const caller = await client();
@@ -48,7 +48,7 @@ describe('The disconnect signal', () => {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('aborts when the connection of a `hold` request is lost', async () => {
+  test('fires when a long-poll (`hold`) request loses its connection', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     const body = JSON.stringify(HOLD);
@@ -62,7 +62,7 @@ describe('The disconnect signal', () => {
     await expect.poll(() => gone.aborted).toBe(true);
   });
 
-  test('does not abort after a normal reply to a `hold` request', async () => {
+  test('does not fire after a long-poll (`hold`) request is answered normally', async () => {
     let gone: AbortSignal | undefined;
     const { ip } = await serve({}, async (_request, _from, signal) => {
       gone = signal;
@@ -73,7 +73,7 @@ describe('The disconnect signal', () => {
     expect(gone?.aborted).toBe(false);
   });
 
-  test('is created only for `hold` requests', async () => {
+  test('exists only for long-poll (`hold`) requests', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     void rejection(ask(await client(), ip));
@@ -81,7 +81,7 @@ describe('The disconnect signal', () => {
   });
 });
 
-test('Closed connections trigger failover well before the election timeout', async () => {
+test("With releaseOnDisconnect, followers elect a new leader before the election timeout when the leader's connections close", async () => {
   const leaderTimeoutMs = 1_000;
   const clock = new PatientClock();
   const members = await freeAddresses(3);

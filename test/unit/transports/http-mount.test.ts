@@ -44,7 +44,7 @@ describe('transport.handler', () => {
     expect((await send(ip, '/')).status).toBe(404);
   });
 
-  test('calls next only for requests outside its path', async () => {
+  test("calls next() only for requests outside the transport's path", async () => {
     const transport = await client();
     const next = vi.fn();
     const server = http.createServer((req, res) => {
@@ -60,7 +60,7 @@ describe('transport.handler', () => {
     expect(next.mock.calls).toEqual([['/rafting']]);
   });
 
-  test('returns 503 before start and after stop', async () => {
+  test('returns 503 before start() and after stop()', async () => {
     const transport = new HttpTransport({ listen: false });
     const ip = await listening(http.createServer(transport.handler));
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
@@ -70,7 +70,7 @@ describe('transport.handler', () => {
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
   });
 
-  test('says to mount it before any body parser if a parser has consumed the body', async () => {
+  test('returns an error that explains the middleware order if a body parser has already read the request', async () => {
     const receive = vi.fn(answerPeer);
     const transport = new HttpTransport({ listen: false });
     cleanups.push(() => transport.stop());
@@ -91,8 +91,8 @@ describe('transport.handler', () => {
 describe.each([
   ['', {}],
   [' with a secret', { secret: SECRET }],
-] as const)('In Express%s the handler', (_, options) => {
-  test('works alongside routes, and after express.json()', async () => {
+] as const)('In Express%s, transport.handler', (_, options) => {
+  test("works alongside the application's routes, even when mounted after express.json()", async () => {
     const transport = await client({ ...options, address: (ip) => ip });
     const server = express();
     server.use(express.json(), transport.handler);
@@ -104,7 +104,7 @@ describe.each([
     expect(echo.body).toEqual({ a: 1 });
   });
 
-  test('reports a catch-all body parser mounted before it', async () => {
+  test('returns 500 when mounted after a body parser that reads every content type', async () => {
     const transport = await client(options);
     const server = express();
     server.use(express.json({ type: () => true }), transport.handler);
@@ -122,8 +122,8 @@ describe.each([
   });
 });
 
-describe('In Fastify the handler', () => {
-  test('works as an onRequest hook', async () => {
+describe('In a Fastify application', () => {
+  test('transport.handler works as an onRequest hook', async () => {
     const transport = await client();
     const server = fastify();
     cleanups.push(() => server.close());
@@ -138,7 +138,7 @@ describe('In Fastify the handler', () => {
     expect(echo.body).toEqual({ a: 1 });
   });
 
-  test('works in a route that hijacks the reply', async () => {
+  test('transport.handler works in a route that calls reply.hijack()', async () => {
     const transport = await client();
     const server = fastify();
     cleanups.push(() => server.close());
@@ -151,7 +151,7 @@ describe('In Fastify the handler', () => {
     expect(await askAs({}, ip)).toEqual(SNAPSHOT);
   });
 
-  test('is not needed if the transport is given the Fastify server through the `server` option', async () => {
+  test("the transport can share Fastify's HTTP server through the `server` option", async () => {
     const server = fastify();
     cleanups.push(() => server.close());
     server.get('/hello', async () => 'hello');
@@ -162,8 +162,8 @@ describe('In Fastify the handler', () => {
   });
 });
 
-describe('A shared server', () => {
-  test('need not be listening, and is never started or closed by the transport', async () => {
+describe("When HttpTransport shares the application's server", () => {
+  test('the transport never starts or closes the server', async () => {
     const server = http.createServer(app('theirs'));
     const { transport } = await serve({ server }, answerPeer, 'client');
     expect(server.listening).toBe(false);
@@ -174,7 +174,7 @@ describe('A shared server', () => {
     expect((await send(ip, '/raft/peer')).text).toBe('theirs');
   });
 
-  test('passes other requests to its own listeners, including those added later', async () => {
+  test("the application's listeners get all non-Raft requests, even if the listeners are added later", async () => {
     const first = vi.fn((req: http.IncomingMessage) => void req.resume());
     const server = http.createServer(first);
     const ip = await listening(server);
@@ -185,7 +185,7 @@ describe('A shared server', () => {
     expect(first).toHaveBeenCalledTimes(1);
   });
 
-  test('still calls its own listeners with the right `this`, and honors once()', async () => {
+  test('listeners added with on() keep their `this`, and listeners added with once() run only once', async () => {
     const seen: unknown[] = [];
     const server = http.createServer();
     await serve({ server });
@@ -203,14 +203,14 @@ describe('A shared server', () => {
     expect(await unanswered).toMatchObject({ code: 'ECONNRESET' });
   });
 
-  test('returns 404 for other paths if it has no listeners', async () => {
+  test('a non-Raft request gets 404 if the application has no request listener', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     await serve({ server });
     expect((await send(ip, '/')).status).toBe(404);
   });
 
-  test('has exactly its original listeners after stop', async () => {
+  test("stop() restores the application's request listeners", async () => {
     const [first, second, third] = [vi.fn(), vi.fn(), vi.fn()];
     const server = http.createServer(first).on('request', second);
     const names = server.eventNames();
@@ -222,7 +222,7 @@ describe('A shared server', () => {
     expect(server.listenerCount('newListener')).toBe(0);
   });
 
-  test('does not let a client that stops reading block shutdown', async () => {
+  test('stop() does not wait for a client that has stopped reading', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const reply = { code: 'INTERNAL', message: 'x'.repeat(30_000_000) } as const;
@@ -234,7 +234,7 @@ describe('A shared server', () => {
     expect((await received(deaf)).length).toBeLessThan(reply.message.length);
   });
 
-  test('closes only stalled connections during shutdown', async () => {
+  test('stop() leaves healthy connections open, even while another client is stalled', async () => {
     const server = http.createServer(app('theirs'));
     const ip = await listening(server);
     const events = new EventEmitter();
@@ -257,7 +257,7 @@ describe('A shared server', () => {
     expect(await received(asking)).toContain('theirs');
   });
 
-  test('supports several transports that stop in any order', async () => {
+  test('stopping one transport does not affect another transport on the same server', async () => {
     const server = http.createServer(app('theirs'));
     const ip = await listening(server);
     const [a, b] = [await serve({ server, path: '/a' }), await serve({ server, path: '/b' })];
@@ -271,7 +271,7 @@ describe('A shared server', () => {
     expect(await texts()).toEqual([theirs, theirs, theirs]);
   });
 
-  test('rejects a second transport at the same path', async () => {
+  test('a second transport at the same path fails to start', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     await serve({ server }, async () => SNAPSHOT);
@@ -285,7 +285,7 @@ describe('A shared server', () => {
     expect((await post(ip, 'peer', PEER)).body).toEqual(SNAPSHOT);
   });
 
-  test('makes outgoing requests use HTTPS if it is an HTTPS server', async () => {
+  test('outgoing requests use HTTPS if the server does', async () => {
     const server = https.createServer(member(), app('theirs'));
     const ip = await listening(server);
     const { transport } = await serve({ server, tls: { ca: pem('ca.crt') } }, answerPeer, ip);

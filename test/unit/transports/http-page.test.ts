@@ -62,7 +62,7 @@ async function view(ip: string, query = ''): Promise<Viewer> {
 }
 
 describe('The status page', () => {
-  test('forbids external resources, caching and framing', async () => {
+  test('has headers that forbid external resources, caching and framing', async () => {
     const { ip } = await serve({}, answerMetrics);
     const { status, headers, text } = await send(ip, '/raft/ui');
     expect(status).toBe(200);
@@ -90,7 +90,7 @@ describe('The status page', () => {
     ).toBeNull();
   });
 
-  test('supports HEAD and rejects unsafe methods', async () => {
+  test('answers HEAD with 200 and POST with 405', async () => {
     const { ip } = await serve({}, answerMetrics);
     const head = await send(ip, '/raft/ui', { method: 'HEAD' });
     expect([head.status, head.text]).toEqual([200, '']);
@@ -113,7 +113,7 @@ describe('The status page', () => {
     expect(event?.metrics).toEqual(LEADER);
   });
 
-  test('works through a mounted handler, with the token in the query', async () => {
+  test('is served through Express middleware when the URL contains the access token', async () => {
     const transport = await client({ ui: { token: TOKEN } });
     const app = express();
     app.use('/raft', transport.handler);
@@ -123,7 +123,7 @@ describe('The status page', () => {
   });
 });
 
-describe('The status event stream', () => {
+describe("The status page's event stream", () => {
   // The stream's timer is the only interval, so tests can advance it in isolation.
   beforeEach(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] }));
   afterEach(() => void vi.useRealTimers());
@@ -149,7 +149,7 @@ describe('The status event stream', () => {
     }
   });
 
-  test('shares one snapshot among viewers, and stops polling when there are none', async () => {
+  test('reads the metrics once for all viewers, and stops reading when the last viewer leaves', async () => {
     const receive = vi.fn(answerMetrics);
     const { ip } = await serve({}, receive);
     const viewers = [await view(ip), await view(ip)];
@@ -164,7 +164,7 @@ describe('The status event stream', () => {
     await vi.waitUntil(() => vi.getTimerCount() === 0, PATIENCE_MS);
   });
 
-  test('sends keep-alives while a snapshot is pending', async () => {
+  test("sends keep-alive messages while waiting for the node's metrics", async () => {
     const { ip } = await serve({}, () => new Promise(() => {}));
     const viewer = await view(ip);
     vi.advanceTimersByTime(1_000);
@@ -193,7 +193,7 @@ describe('The status event stream', () => {
     expect(event?.metrics).toEqual({ code: 'INTERNAL', message: 'Error: broken' });
   });
 
-  test('allows 32 viewers, and frees a slot on disconnect', async () => {
+  test('allows at most 32 viewers at a time', async () => {
     const { ip } = await serve({}, answerMetrics);
     const viewers = await Promise.all(Array.from({ length: 32 }, () => view(ip)));
     expect(await send(ip, '/raft/events')).toMatchObject({ status: 503, body: { code: 'BUSY' } });
@@ -201,7 +201,7 @@ describe('The status event stream', () => {
     await vi.waitUntil(async () => (await view(ip)).response.statusCode === 200, PATIENCE_MS);
   });
 
-  test('ends cleanly without blocking shutdown', async () => {
+  test('ends cleanly when the transport stops', async () => {
     const { ip, transport } = await serve({}, answerMetrics);
     const viewer = await view(ip);
     await viewer.events(1);
@@ -243,9 +243,9 @@ describe('Access to the status page', () => {
     ['a wrong token', 'a-token-without-blankz'],
     ['a truncated token', plain.slice(1)],
     ['a token with extra characters', `${plain}s`],
-    ['the secret', SECRET],
+    ['the cluster secret instead of the token', SECRET],
     ['an empty token', ''],
-  ])('is denied with %s', async (_, token) => {
+  ])('is denied to a client that presents %s', async (_, token) => {
     const { ip } = await serve({ secret: SECRET, ui: { token: plain } }, answerMetrics);
     const answers = [
       await send(ip, `/raft/ui${query(token)}`),
@@ -262,7 +262,7 @@ describe('Access to the status page', () => {
   });
 
   test.each([1, 'yes', {}, { token: 'short' }, { token: 7 }])(
-    'is configured by the `ui` option, which rejects %j',
+    'cannot be configured with the invalid `ui` value %j',
     async (ui) => {
       const error = await rejection(serve({ ui } as unknown as HttpTransportOptions));
       expect(error).toMatchObject({ code: 'BAD_OPTION' });

@@ -33,8 +33,8 @@ function canListenOn(ip: string): Promise<boolean> {
   });
 }
 
-describe("The transport's own server", () => {
-  test('fails to start on a port in use, and can start later', async () => {
+describe('When HttpTransport runs its own server', () => {
+  test('start() fails while the port is in use, and succeeds once the port is free', async () => {
     const ip = await freeAddress();
     const taken = createTcpServer();
     taken.listen(Number(ip.split(':')[1]), '127.0.0.1');
@@ -49,24 +49,24 @@ describe("The transport's own server", () => {
     expect(await ask(transport, ip)).toEqual(SNAPSHOT);
   });
 
-  test.each(['b', 'b:0', ''])("fails to start with the invalid address '%s'", async (ip) => {
+  test.each(['b', 'b:0', ''])("start() rejects the invalid address '%s'", async (ip) => {
     expect(await rejection(new HttpTransport().start(ip, answerPeer))).toMatchObject({ code: 'BAD_OPTION' });
   });
 
-  test('listens on the bind address', async () => {
+  test('the server listens on the address in the `bind` option', async () => {
     const [host = '', port] = (await freeAddress()).split(':');
     await serve({ bind: { host, port: Number(port) } }, answerPeer, 'client');
     expect(await askAs({}, `${host}:${port}`)).toEqual(SNAPSHOT);
   });
 
-  test("uses the node's port if bind has only a host", async () => {
+  test('the server listens on the port in the node id if `bind` has only a host', async () => {
     const ip = await freeAddress();
     const name = `service-b:${ip.split(':')[1]}`;
     await serve({ bind: { host: '127.0.0.1' } }, answerPeer, name);
     expect(await ask(await client({ address: () => ip }), name)).toEqual(SNAPSHOT);
   });
 
-  test('releases its port on stop despite open connections', async () => {
+  test('stop() releases the port even if connections are open', async () => {
     const { transport, ip } = await serve();
     const idle = [dial(ip), dial(ip)];
     await Promise.all(idle.map((socket) => once(socket, 'connect')));
@@ -78,7 +78,7 @@ describe("The transport's own server", () => {
     expect(await canListenOn(ip)).toBe(true);
   });
 
-  test('releases its port on stop despite an unfinished TLS handshake', async () => {
+  test('stop() releases the port even during a TLS handshake', async () => {
     const { transport, ip } = await serve({ tls: member() });
     const silent = dial(ip);
     await once(silent, 'connect');
@@ -92,7 +92,7 @@ describe("The transport's own server", () => {
     expect(await canListenOn(ip)).toBe(true);
   });
 
-  test('finishes an in-flight response on stop', async () => {
+  test('stop() lets a request in progress finish', async () => {
     const events = new EventEmitter();
     const { transport, ip } = await serve({}, async () => {
       events.emit('arrival');
@@ -108,7 +108,7 @@ describe("The transport's own server", () => {
     await stopped;
   });
 
-  test('fails requests that outlast the shutdown grace period', async () => {
+  test('stop() answers with 503 any request that outlasts the grace period', async () => {
     const events = new EventEmitter();
     const { transport, ip } = await serve({}, () => {
       events.emit('arrival');
@@ -121,7 +121,7 @@ describe("The transport's own server", () => {
     expect(await answer).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
   });
 
-  test('ends up closed if stopped during startup', async () => {
+  test('calling stop() during startup leaves the server closed', async () => {
     const ip = await freeAddress();
     const transport = new HttpTransport();
     const started = rejection(transport.start(ip, answerPeer));
@@ -130,7 +130,7 @@ describe("The transport's own server", () => {
     expect(await rejection(send(ip, '/raft/peer'))).toMatchObject({ code: 'ECONNREFUSED' });
   });
 
-  test('ends up listening if started during shutdown', async () => {
+  test('calling start() during shutdown leaves the server listening', async () => {
     const { transport, ip } = await serve();
     const stopped = transport.stop();
     await Promise.all([stopped, transport.start(ip, answerPeer)]);
@@ -138,7 +138,7 @@ describe("The transport's own server", () => {
   });
 });
 
-test('a failed start closes connections opened during startup', async () => {
+test('when start() fails, the transport closes the connections that were opened during startup', async () => {
   const outbound = { request: vi.fn(), close: vi.fn() };
   const inbound = { serve: vi.fn(), close: vi.fn(async () => {}) };
   const server = http.createServer();

@@ -24,7 +24,7 @@ describe('With TLS', () => {
     expect((await send(ip, '/raft/peer', { ca: pem('ca.crt') })).status).toBe(200);
   });
 
-  test('servers with an untrusted certificate or plain HTTP are rejected', async () => {
+  test('a client refuses to use a server that has an untrusted certificate or speaks plain HTTP', async () => {
     const stranger = await serve({ tls: { key: pem('stranger.key'), cert: pem('stranger.crt') } });
     const plain = await serve();
     const caller = await client({ tls: { ca: pem('ca.crt') } });
@@ -36,12 +36,12 @@ describe('With TLS', () => {
     }
   });
 
-  test('rejectUnauthorized: false accepts an untrusted server', async () => {
+  test('a client with `rejectUnauthorized: false` accepts an untrusted server', async () => {
     const { ip } = await serve({ tls: { key: pem('stranger.key'), cert: pem('stranger.crt') } });
     expect(await ask(await client({ tls: { rejectUnauthorized: false } }), ip)).toEqual(SNAPSHOT);
   });
 
-  test('a plain HTTP client fails without affecting the server', async () => {
+  test('a plain HTTP request fails, and the server keeps running', async () => {
     const { ip } = await serve({ tls: member() });
     expect(await rejection(ask(await client(), ip))).toMatchObject({ code: 'UNREACHABLE' });
     const noise = dial(ip);
@@ -51,7 +51,7 @@ describe('With TLS', () => {
     expect((await send(ip, '/raft/peer', { ca: pem('ca.crt') })).status).toBe(200);
   });
 
-  test('requestCert accepts trusted client certificates', async () => {
+  test('a server with `requestCert` accepts a trusted client certificate', async () => {
     const { ip } = await serve(mutual);
     const other = await serve(mutual);
     expect(await ask(other.transport, ip)).toEqual(SNAPSHOT);
@@ -59,7 +59,7 @@ describe('With TLS', () => {
     expect((await send(ip, '/raft/peer', known)).status).toBe(200);
   });
 
-  test('requestCert rejects missing and untrusted client certificates', async () => {
+  test('a server with `requestCert` rejects clients without a trusted certificate', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve(mutual, receive);
     const ca = pem('ca.crt');
@@ -71,7 +71,7 @@ describe('With TLS', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('a trusted certificate does not replace the secret', async () => {
+  test('a server that has a secret rejects unsigned requests, even from a client with a trusted certificate', async () => {
     const { ip } = await serve({ ...mutual, secret: SECRET });
     const other = await serve({ ...mutual, secret: SECRET });
     const half = await serve(mutual);

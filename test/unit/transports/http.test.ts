@@ -31,7 +31,7 @@ import {
 
 const HOLD: RaftRequest = { type: 'hold', ip: 'client', wait: true };
 
-describe('A request between peers', () => {
+describe('An HTTP request between peers', () => {
   test('is a POST to {path}/{type} with the raftbeat media type', async () => {
     const seen: unknown[] = [];
     const ip = await listening(
@@ -62,19 +62,19 @@ describe('A request between peers', () => {
     ['INTERNAL', 500],
     ['REJOINING', 503],
     ['NOT_RUNNING', 503],
-  ] as const)('that the receiver rejects with %s gets HTTP status %i', async (code, status) => {
+  ] as const)('that is rejected with %s gets status %i', async (code, status) => {
     const refusal = { code, message: 'no', term: 9 };
     const { ip } = await serve({}, async () => refusal);
     expect((await post(ip, 'peer', PEER)).status).toBe(status);
     expect(await ask(await client(), ip)).toEqual(refusal);
   });
 
-  test('gets status 500 for an unknown error code', async () => {
+  test('that is rejected with an unknown error code gets status 500', async () => {
     const { ip } = await serve({}, async () => ({ code: 'toString' as 'INTERNAL', message: '' }));
     expect((await post(ip, 'peer', PEER)).status).toBe(500);
   });
 
-  test('is rejected if it is not JSON or its type does not match the path', async () => {
+  test('is rejected if the body is not JSON, or the request type does not match the URL', async () => {
     const { ip } = await serve();
     for (const body of ['{', '', 'null', '"peer"', '[]', '{"type":"beat"}', '{}']) {
       const answer = await post(ip, 'peer', body);
@@ -83,7 +83,7 @@ describe('A request between peers', () => {
   });
 
   test.each(['application/json', 'text/plain', undefined])(
-    'is rejected if its media type is %s, so that web pages cannot send one',
+    'with the media type %s is rejected, so that web pages cannot forge requests',
     async (type) => {
       const receive = vi.fn(answerPeer);
       const { ip } = await serve({}, receive);
@@ -94,14 +94,14 @@ describe('A request between peers', () => {
     },
   );
 
-  test('identifies its sender by address and port', async () => {
+  test("reaches the request handler with the sender's IP address and port", async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     await ask(await client(), ip);
     expect(receive.mock.calls[0]?.[1]).toMatch(/^127\.0\.0\.1:\d+$/);
   });
 
-  test('may be split in the middle of a multibyte character', async () => {
+  test('is decoded correctly when a multibyte character is split across packets', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const body = Buffer.from(JSON.stringify({ type: 'peer', name: '节点' }));
@@ -128,7 +128,7 @@ describe('A request between peers', () => {
     expect(connections).toHaveBeenCalledTimes(1);
   });
 
-  test('reuses the connection over HTTPS and after error replies', async () => {
+  test('reuses an HTTPS connection, even after an error reply', async () => {
     const server = https.createServer(member());
     const connections = vi.fn();
     server.on('connection', connections);
@@ -139,7 +139,7 @@ describe('A request between peers', () => {
     expect(connections).toHaveBeenCalledTimes(1);
   });
 
-  test('leaves no listener on its abort signal, whether it succeeds or fails', async () => {
+  test('removes its abort listener after both success and failure', async () => {
     const { ip } = await serve();
     const caller = await client();
     const { signal } = new AbortController();
@@ -149,7 +149,7 @@ describe('A request between peers', () => {
     expect(add).toHaveBeenCalled();
   });
 
-  test('is routed by the address option', async () => {
+  test('is sent to the address that the `address` option returns', async () => {
     const ip = await freeAddress();
     await serve({ address: () => ip }, answerPeer, 'b');
     const caller = await client({ address: (name) => (name === 'b' ? ip : 'nowhere') });
@@ -158,13 +158,13 @@ describe('A request between peers', () => {
   });
 });
 
-describe('A request fails', () => {
-  test('with UNREACHABLE and a cause if the connection is refused', async () => {
+describe('An outgoing HTTP request', () => {
+  test('fails with UNREACHABLE if the connection is refused, and has the socket error as its cause', async () => {
     const error = await rejection(ask(await client(), await freeAddress()));
     expect(error).toMatchObject({ code: 'UNREACHABLE', cause: { code: 'ECONNREFUSED' } });
   });
 
-  test('with UNREACHABLE if the connection closes before or during the response', async () => {
+  test('fails with UNREACHABLE if the connection closes before or during the response', async () => {
     const closed = await listening(createTcpServer((socket) => socket.on('error', () => {}).end()));
     const cut = await impostor((_, res) => {
       res.setHeader('content-type', TYPE).setHeader('content-length', 100);
@@ -181,7 +181,7 @@ describe('A request fails', () => {
   });
 
   test.each(['', 'b', 'b:', 'b:0', 'b:70000', 'b:1/x', 'u@b:1', ':1', 'http://b:1', 'b:1:2'])(
-    "with UNREACHABLE for the invalid address '%s'",
+    "to the invalid address '%s' fails with UNREACHABLE",
     async (ip) => {
       expect(await rejection(ask(await client(), ip))).toMatchObject({ code: 'UNREACHABLE' });
     },
@@ -191,14 +191,14 @@ describe('A request fails', () => {
     ['text', 'text/plain', '{}'],
     ['JSON from another application', 'application/json', '{}'],
     ['invalid JSON', TYPE, 'oops'],
-    ['nothing', TYPE, ''],
-  ])('with BAD_REPLY if the response is %s', async (_, type, text) => {
+    ['empty', TYPE, ''],
+  ])('fails with BAD_REPLY if the response is %s', async (_, type, text) => {
     const ip = await impostor((_, res) => res.setHeader('content-type', type).end(text));
     expect(await rejection(ask(await client(), ip))).toMatchObject({ code: 'BAD_REPLY', ip });
   });
 
   test.each(['content-length', 'transfer-encoding'])(
-    'with BAD_REPLY and closes its connection if the response is oversized (%s)',
+    'fails with BAD_REPLY if the response is too large (response header: %s)',
     async (header) => {
       const closed = new EventEmitter();
       const ip = await impostor((req, res) => {
@@ -214,7 +214,7 @@ describe('A request fails', () => {
     },
   );
 
-  test('with TOO_LARGE, without being sent, if it is oversized', async () => {
+  test('that is too large fails with TOO_LARGE before being sent', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const caller = await client({ bodyLimitBytes: 10 });
@@ -222,7 +222,7 @@ describe('A request fails', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('with ABORTED and closes its connection if the caller aborts a pending `hold` request', async () => {
+  test('that the caller aborts fails with ABORTED and closes its connection', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
     const abort = new AbortController();
@@ -235,7 +235,7 @@ describe('A request fails', () => {
     await closed;
   });
 
-  test('with ABORTED if aborted in the middle of the response', async () => {
+  test('fails with ABORTED if the caller aborts in the middle of the response', async () => {
     const ip = await impostor((_, res) => {
       res.setHeader('content-type', TYPE).setHeader('content-length', 10).write('{');
     });
@@ -245,7 +245,7 @@ describe('A request fails', () => {
     });
   });
 
-  test('with ABORTED when the transport stops, leaving no connection open', async () => {
+  test('fails with ABORTED and closes its connection when the transport stops', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
     const caller = await client();
@@ -258,7 +258,7 @@ describe('A request fails', () => {
     await closed;
   });
 
-  test('with NOT_RUNNING after stop(), which also closes idle connections', async () => {
+  test('fails with NOT_RUNNING after stop()', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const closed = new Promise((resolve) => server.on('connection', (socket) => socket.on('close', resolve)));
@@ -270,13 +270,13 @@ describe('A request fails', () => {
     expect(await rejection(ask(caller, ip))).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('with NOT_RUNNING before start()', async () => {
+  test('fails with NOT_RUNNING before start()', async () => {
     expect(await rejection(ask(new HttpTransport(), 'b:1'))).toMatchObject({ code: 'NOT_RUNNING' });
   });
 });
 
-describe('A GET request', () => {
-  test.each(['peer', 'leader', 'state'])('for /%s returns application/json', async (type) => {
+describe('On the HTTP server', () => {
+  test.each(['peer', 'leader', 'state'])('GET /%s returns application/json', async (type) => {
     const receive = vi.fn<Receive>(async () => SNAPSHOT);
     const { ip } = await serve({}, receive);
     const { status, headers, body } = await send(ip, `/raft/${type}?verbose`);
@@ -288,18 +288,18 @@ describe('A GET request', () => {
   test.each([
     ['b', 200],
     [null, 503],
-  ])('for /state returns the state (leader: %s, status: %i)', async (leader, status) => {
+  ])("when the leader is %s, GET /state returns the node's state with status %i", async (leader, status) => {
     const { ip } = await serve({}, async () => state(leader));
     const answer = await send(ip, '/raft/state');
     expect([answer.status, answer.body]).toEqual([status, state(leader)]);
   });
 
-  test('for /leader returns 200 even if there is no leader', async () => {
+  test('GET /leader returns 200 even if there is no leader', async () => {
     const { ip } = await serve({}, async () => ({ leader: null }));
     expect((await send(ip, '/raft/leader')).status).toBe(200);
   });
 
-  test('has a HEAD equivalent without a body', async () => {
+  test('HEAD returns the same status and Content-Length as GET, but no body', async () => {
     const { ip } = await serve({}, async () => state(null));
     const answer = await send(ip, '/raft/state', { method: 'HEAD' });
     expect([answer.status, answer.text]).toEqual([503, '']);
@@ -307,7 +307,7 @@ describe('A GET request', () => {
   });
 
   test.each(['/raft', '/raft/', '/raft/nothing', '/raft/peer/', '/raft/toString', '/raft/__proto__'])(
-    'for %s returns a JSON 404 and keeps the connection',
+    'GET %s returns a JSON 404 and leaves the connection open',
     async (path) => {
       const { ip } = await serve();
       const agent = new http.Agent({ keepAlive: true });
@@ -319,7 +319,7 @@ describe('A GET request', () => {
   );
 
   test.each(['/', '/rafting', '/other/raft/peer', '/RAFT/peer'])(
-    'for %s, outside the prefix, returns 404',
+    "GET %s returns 404, because the URL is outside the transport's path",
     async (path) => {
       const { ip } = await serve();
       expect((await send(ip, path)).status).toBe(404);
@@ -353,7 +353,7 @@ describe('The HTTP server', () => {
   test.each([
     ['an error', () => Promise.reject(new Error('broken')), 'broken'],
     ['a string', () => Promise.reject('broken'), 'broken'],
-  ])('returns 500 if the receiver rejects with %s, and keeps serving', async (_, receive, message) => {
+  ])('returns 500 and keeps serving if the request handler rejects with %s', async (_, receive, message) => {
     const { ip } = await serve({}, vi.fn(answerPeer).mockImplementationOnce(receive as Receive));
     const { status, body } = await post(ip, 'peer', PEER);
     expect([status, body]).toEqual([500, { code: 'INTERNAL', message }]);
@@ -369,7 +369,7 @@ describe('The HTTP server', () => {
     ],
     ['returns nothing', async () => undefined],
     ['returns an unserializable value', async () => ({ value: 1n })],
-  ])('returns 500 if the receiver %s', async (_, receive) => {
+  ])('returns 500 if the request handler %s', async (_, receive) => {
     const { ip } = await serve({}, receive as unknown as Receive);
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 500, body: { code: 'INTERNAL' } });
   });
@@ -395,19 +395,19 @@ describe('The HTTP server', () => {
     expect(await received(socket)).toMatch(/^HTTP\/1.1 413 /);
   });
 
-  test('accepts a body of exactly the limit', async () => {
+  test('accepts a body whose size equals the limit', async () => {
     const { ip } = await serve({ bodyLimitBytes: JSON.stringify(PEER).length });
     expect((await post(ip, 'peer', PEER)).status).toBe(200);
   });
 
-  test('closes the connection if it responds without reading the body', async () => {
+  test('closes the connection after responding to a request whose body was not read', async () => {
     const { ip } = await serve();
     const socket = dial(ip);
     socket.write('POST /raft/nothing HTTP/1.1\r\nHost: b\r\nContent-Length: 1000\r\n\r\n');
     expect(await received(socket)).toMatch(/^HTTP\/1.1 404 /);
   });
 
-  test('limits concurrent GET requests to 100 and still serves peers', async () => {
+  test('rejects GET requests beyond 100 at a time, but still serves peers', async () => {
     const held: (() => void)[] = [];
     const { ip } = await serve({}, async (request) => {
       if ((request as RaftRequest).type === 'state') await new Promise<void>((resolve) => held.push(resolve));
@@ -422,7 +422,7 @@ describe('The HTTP server', () => {
     expect((await send(ip, '/raft/peer')).status).toBe(200);
   });
 
-  test('rejects a POST with an Origin header, but serves a GET', async () => {
+  test('rejects a request with an Origin header if the method is POST, but not if it is GET', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const origin = `http://${ip}`;
@@ -453,7 +453,7 @@ describe('The HTTP server', () => {
     expect((await post(ip, 'peer', PEER)).status).toBe(200);
   });
 
-  test('stops tracking a client that disconnects before the response', async () => {
+  test('does not delay stop() for a request whose client has disconnected', async () => {
     const arrivals = new EventEmitter();
     const { transport, ip } = await serve({}, () => {
       arrivals.emit('arrival');
@@ -472,7 +472,7 @@ describe('The HTTP server', () => {
     expect(timers).not.toHaveBeenCalled();
   });
 
-  test('stops promptly after a pipelining client disconnects', async () => {
+  test('can be stopped after a client has sent pipelined requests and disconnected', async () => {
     let asked = 0;
     const { transport, ip } = await serve({}, () => {
       asked++;
@@ -485,7 +485,7 @@ describe('The HTTP server', () => {
     await expect(transport.stop()).resolves.toBeUndefined();
   });
 
-  test('times out a slow request with 408', async () => {
+  test('responds with 408 if the request body does not arrive in time', async () => {
     const { ip } = await serve();
     const socket = dial(ip);
     socket.write('POST /raft/peer HTTP/1.1\r\nHost: b\r\nContent-Length: 10\r\n\r\n');

@@ -8,7 +8,7 @@ describe.each(HTTP_BASED)('%s', (_, Transport) => {
   test.each([
     ['the leader', 1, 200],
     ['a node without a quorum', 2, 503],
-  ])('serves /is-leader on %s without requiring the secret', async (_, size, status) => {
+  ])('answers /is-leader without authentication when running on %s', async (_, size, status) => {
     const members = await freeAddresses(size);
     const [ip = ''] = members;
     const node = new RaftNode({ ip, members, transport: new Transport({ secret: SECRET }) });

@@ -1,7 +1,7 @@
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-test('many concurrent requests cause no max-listeners warning', async () => {
+test('MemoryTransport causes no max-listeners warning with many concurrent requests', async () => {
   const warnings: unknown[] = [];
   const note = (warning: unknown): void => void warnings.push(warning);
   process.on('warning', note);
@@ -35,7 +35,7 @@ test('MemoryTransport serves concurrent requests without starting an interval ti
   expect(await Promise.all(Array.from({ length: 1_500 }, ask))).toEqual(Array(1_500).fill(await answer()));
 });
 
-test('an isolated node can neither send nor receive until it is healed', async () => {
+test('after MemoryNetwork.isolate(), a node can neither send nor receive until heal() is called', async () => {
   const network = new MemoryNetwork();
   const transports = { a: network.transport(), b: network.transport(), c: network.transport() };
   for (const [ip, transport] of Object.entries(transports))
@@ -56,7 +56,7 @@ test('an isolated node can neither send nor receive until it is healed', async (
   expect(await outcomes()).toEqual(['ok', 'ok', 'ok']);
 });
 
-test('isolation drops a reply that is in flight', async () => {
+test('MemoryNetwork.isolate() drops a reply that the isolated node was about to send', async () => {
   const network = new MemoryNetwork();
   const [a, b] = [network.transport(), network.transport()];
   await a.start('a', async () => 'ok' as never);
@@ -67,7 +67,7 @@ test('isolation drops a reply that is in flight', async () => {
 });
 
 test.each(['isolate', 'heal'] as const)(
-  '%s() rejects a RaftNode that is passed instead of a node id',
+  'MemoryNetwork.%s() throws if given a RaftNode instead of a node id',
   (method) => {
     expect(() => new MemoryNetwork()[method](new RaftNode({ ip: 'a' }) as never)).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^ip: /) }),

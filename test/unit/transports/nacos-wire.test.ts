@@ -26,7 +26,7 @@ const UNKNOWN = ['get-nothing-err404-0', 'get-listeners-ok-0'];
 const recordings = isAtHand ? recordingsIn(recordingsOf('wire')) : SAMPLE;
 const readable = recordings.filter(({ name }) => ![...UNREADABLE, ...UNKNOWN].includes(name));
 
-test('the full set of Nacos recordings has 39 exchanges', (context) => {
+test('the test data contains all 39 request-response pairs recorded from Nacos', (context) => {
   needsRecordings(context);
   expect(recordings.length).toBe(39);
 });
@@ -144,7 +144,7 @@ describe('a Nacos response', () => {
     ['post-datum-err400-0', 'BAD_REQUEST', 'unknown type publish key: bogus'],
     ['post-datum-commit-err500-0', 'INTERNAL', 'Raft onPut failed'],
     ['delete-datum-commit-err500-0', 'INTERNAL', 'errCode: 101'],
-  ])('%s decodes to the error %s', async (name, code, message) => {
+  ])('%s is decoded as the error %s', async (name, code, message) => {
     const recording = recordings.find((known) => known.name === name) as Recording;
     const request = await requestOf(recording);
     const reply = readReply(request, answerOf(recording));
@@ -153,7 +153,7 @@ describe('a Nacos response', () => {
     expect(thrown?.message.startsWith(message)).toBe(true);
   });
 
-  test('is decoded without the exception class that Nacos 1.2.1 puts before an error message', () => {
+  test('with an error is decoded without the Java exception name that Nacos 1.2.1 prepends', () => {
     const body = 'java.lang.IllegalStateException: can not find peer: b:1';
     const answer = { status: 500, type: 'text/plain', body };
     expect(readReply({ type: 'peer' }, answer)).toEqual({
@@ -172,7 +172,7 @@ describe('a Nacos response', () => {
     expect(thrown).toMatchObject({ code: 'BAD_REPLY' });
   });
 
-  test('counts as a granted vote only if its term matches the request', () => {
+  test('to a vote request counts as a granted vote only if the terms of request and response match', () => {
     const peer = {
       ip: 'a:1',
       voteFor: 'a:1',
@@ -191,7 +191,7 @@ describe('a Nacos response', () => {
   });
 
   test.each(['vote', 'beat', 'peer'] as const)(
-    'to a %s request is decoded as "has not voted" if its voteFor is empty',
+    'to a `%s` request is decoded with `voteFor: null` if `voteFor` is an empty string',
     (type) => {
       const peer = { ip: 'a:1', voteFor: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 1, state: 'LEADER' };
       const request = { type, peer, datums: [] } as unknown as RaftRequest;
@@ -201,7 +201,7 @@ describe('a Nacos response', () => {
     },
   );
 
-  test('is decoded to a null leader if there is no leader', () => {
+  test('that names no leader is decoded as `leader: null`', () => {
     expect(readReply({ type: 'leader' }, { status: 200, type: '', body: '{"leader":"null"}' })).toEqual({
       leader: null,
     });
@@ -243,7 +243,7 @@ function decodeLikeNacos({ method, path, body }: HttpOutgoing): unknown {
 
 describe('a request to Nacos', () => {
   test.each(readable.map((recording) => [recording.name, recording] as const))(
-    'is equivalent to the recording %s',
+    'decodes to the same fields as the recorded request %s',
     async (_, recording) => {
       const outgoing = await writeRequest(BASE, await requestOf(recording));
       expect(decodeLikeNacos(outgoing)).toEqual(expectedRequest(recording));
@@ -253,7 +253,7 @@ describe('a request to Nacos', () => {
   );
 
   test.each(['post-beat-ok-datums-1', 'post-datum-commit-ok-1', 'delete-datum-commit-ok-0'])(
-    'has the same headers and field order as the recording %s',
+    'has the same headers and field order as the recorded request %s',
     async (name) => {
       const recording = recordings.find((known) => known.name === name) as Recording;
       const { headers, body } = await writeRequest(BASE, await requestOf(recording));
@@ -270,7 +270,7 @@ describe('a request to Nacos', () => {
   );
 
   test.each(['post-vote-ok-1', 'get-datum-ok-2', 'delete-datum-ok-1'])(
-    'has exactly the same path as the recording %s',
+    'has exactly the same URL as the recorded request %s',
     async (name) => {
       const recording = recordings.find((known) => known.name === name) as Recording;
       const { path } = await writeRequest(BASE, await requestOf(recording));
@@ -278,7 +278,7 @@ describe('a request to Nacos', () => {
     },
   );
 
-  test('survives the extra URL decoding in Nacos', async () => {
+  test('is encoded so that percent and plus signs survive the extra URL decoding in Nacos', async () => {
     const key = 'com.alibaba.nacos.naming.domains.meta.public##G@@100%+a';
     const value = { text: '100% sure, a+b, %41 "quoted\\" + \\\\', huge: 1e21, tiny: 1e-7, '%+': ['+'] };
     const source = {
@@ -306,12 +306,12 @@ describe('a request to Nacos', () => {
     expect(await ask({ type: 'beat', peer: source, datums })).toEqual({ type: 'beat', peer: whole, datums });
   });
 
-  test('encodes a lone surrogate as Java does', async () => {
+  test('encodes an unpaired UTF-16 surrogate as "?", as Java does', async () => {
     const { path } = await writeRequest(BASE, { type: 'nacosGet', keys: ['a\ud800', 'b'] });
     expect(path).toBe(`${BASE}/datum?keys=a%3F%2Cb`);
   });
 
-  test('is marked with a header when forwarded', async () => {
+  test('has the `raftbeat-forwarded` header if it is a forwarded write', async () => {
     const publish = await writeRequest(BASE, { type: 'nacosPublish', key: 'k', value: {}, forwarded: true });
     const remove = await writeRequest(BASE, { type: 'nacosRemove', key: 'k', forwarded: true });
     for (const { headers } of [publish, remove]) expect(headers['raftbeat-forwarded']).toBe('1');
@@ -337,7 +337,7 @@ describe('a reply to Nacos', () => {
     readable
       .filter(({ path, status }) => status === 200 && /\/(vote|beat|peer|leader|state)$/.test(path))
       .map((recording) => [recording.name, recording] as const),
-  )('matches the recording %s exactly', async (_, recording) => {
+  )('exactly matches the recorded response %s', async (_, recording) => {
     const request = await requestOf(recording);
     const reply = decodeReply(request.type, readReply(request, answerOf(recording))) as RaftReply;
     const { status, type, body } = writeReply(request.type, withVotes(reply));
@@ -353,7 +353,7 @@ describe('a reply to Nacos', () => {
     expect([body.toString(), type]).toEqual(['ok', 'application/json;charset=UTF-8']);
   });
 
-  test('contains the string null if there is no leader', () => {
+  test('contains the string "null" as the leader if there is no leader', () => {
     expect(writeReply('leader', { leader: null }).body.toString()).toBe('{"leader":"null"}');
   });
 
@@ -373,7 +373,7 @@ describe('a reply to Nacos', () => {
 describe('a request from Nacos', () => {
   const gzipBomb = incomingOf({ ...(SAMPLE[0] as Recording), bodyBase64: bomb() });
 
-  test('is limited by its decompressed size', async () => {
+  test('is rejected with TOO_LARGE if the decompressed body exceeds the size limit', async () => {
     await expect(readRequest('POST', 'beat', gzipBomb)).rejects.toMatchObject({ code: 'TOO_LARGE' });
   });
 
@@ -396,7 +396,7 @@ describe('a request from Nacos', () => {
     ['beat', Buffer.from('{}')],
     ['beat', Buffer.from([0x1f, 0x8b, 1, 2])],
     ['beat', gzipSync('{"beat":"{"}')],
-  ])('gets status 500, as in Nacos, if its body for %s cannot be parsed', async (path, body) => {
+  ])('to /%s with an unparsable body gets status 500, as Nacos itself would answer', async (path, body) => {
     const error = await readRequest('POST', path, { ...gzipBomb, body }).catch((thrown: RaftError) => thrown);
     expect(writeRefusal(error as RaftError).status).toBe(500);
   });
@@ -408,7 +408,7 @@ describe('a request from Nacos', () => {
     }
   });
 
-  test('may carry the vote in a form body', async () => {
+  test('for a vote is also accepted with form-encoded parameters in the body', async () => {
     const vote = { ip: 'b:1', term: 1 };
     const body = Buffer.from(`vote=${encodeURIComponent(JSON.stringify(vote))}`);
     const incoming = { ...gzipBomb, query: new URLSearchParams(), isForm: true, body };

@@ -57,7 +57,7 @@ describe('a cluster over NacosTransport', () => {
     return { members, start: startOne };
   }
 
-  test('elects a leader, and publishes, replaces and removes keys through any node', async () => {
+  test('lets clients publish, replace and remove keys through the leader or a follower', async () => {
     const { members, start } = await cluster();
     const nodes = await Promise.all(members.map(start));
     await clock.until(() =>
@@ -81,7 +81,7 @@ describe('a cluster over NacosTransport', () => {
     for (const ip of members) await clock.until(async () => (await datum(ip, META)).text === '[null]');
   });
 
-  test('catches up a late node through heartbeats', async () => {
+  test('uses heartbeats to bring a node that starts late up to date', async () => {
     const { members, start } = await cluster();
     const [late = '', ...early] = members;
     const nodes = await Promise.all(early.map(start));
@@ -93,7 +93,7 @@ describe('a cluster over NacosTransport', () => {
     await clock.until(async () => !(await datum(late, keys.join(','))).text.includes('null'));
   });
 
-  test('replicates a non-ASCII key from any node, and serves a fetch with a 500 KB URL', async () => {
+  test('replicates a long non-ASCII key, and answers a read whose URL is 500 KB long', async () => {
     const { members, start } = await cluster();
     const nodes = await Promise.all(members.map(start));
     await clock.until(() =>
@@ -124,7 +124,7 @@ describe('a cluster over NacosTransport', () => {
   });
 });
 
-describe('recorded Nacos requests', () => {
+describe('a node that uses NacosTransport', () => {
   /**
    * Starts a node with the same id as the Nacos node in the recordings. Its timeouts are too long to fire
    * during the test.
@@ -144,7 +144,7 @@ describe('recorded Nacos requests', () => {
     return { ip, node };
   }
 
-  test('are answered as Nacos answers them (a vote request, then a stale heartbeat)', async () => {
+  test('answers a recorded vote request and a recorded stale heartbeat as Nacos does', async () => {
     const { ip, node } = await place();
     const vote = await sendAgain(ip, recorded('post-vote-ok-1'));
     const beat = await sendAgain(ip, recorded('post-beat-ok-0'));
@@ -159,7 +159,7 @@ describe('recorded Nacos requests', () => {
     expect(beat.text).toBe('out of date beat, beat-from-term: 1, beat-to-term: 502');
   });
 
-  test('leave the node in the recorded state when replayed in term order', async () => {
+  test('follows the leader and stores the data when requests recorded from Nacos are replayed', async () => {
     const { ip, node } = await place();
     const told: string[] = [];
     node.on('makeLeader', ({ leader }) => told.push(leader.ip));
@@ -192,19 +192,19 @@ describe('recorded Nacos requests', () => {
       `caused: peer(10.9.9.9:1) tried to publish data but wasn't leader;`,
     ],
     ['get-nothing-err404-0', 404, 'unknown route: GET nothing'],
-  ])('are rejected as Nacos rejects them: %s', async (name, status, text) => {
+  ])('rejects the recorded request %s as Nacos does', async (name, status, text) => {
     const { ip, node } = await place();
     const before = JSON.stringify(node.peers);
     expect(await sendAgain(ip, recorded(name))).toMatchObject({ status, text });
     expect(JSON.parse(before)).toMatchObject(node.peers.map(({ ip, term, state }) => ({ ip, term, state })));
   });
 
-  test('get 405 with the wrong method', async () => {
+  test('returns 405 for the wrong HTTP method', async () => {
     const { ip } = await place();
     expect((await send(ip, 'GET', `${BASE}/vote`)).status).toBe(405);
   });
 
-  test('get 403 when sent by a web page', async () => {
+  test('returns 403 for a request from a web page', async () => {
     const { ip } = await place();
     const path = `${BASE}/vote?vote=${encodeURIComponent(JSON.stringify({ ip: 'b:1', term: 99 }))}`;
     const answer = await send(ip, 'POST', path, { headers: { origin: 'http://elsewhere' } });
@@ -216,7 +216,7 @@ describe('recorded Nacos requests', () => {
     ['datum', 4_194_304, 500],
     ['datum/commit', 4_194_304, 500],
     ['beat', 8_388_608, 500],
-  ])('to /%s may have a body of at most %i bytes', async (path, limit, status) => {
+  ])('limits the body of a request to /%s to %i bytes', async (path, limit, status) => {
     const ip = await freeAddress();
     await start({ ip, rules: 'nacos', transport: new NacosTransport() });
     const largest = await send(ip, 'POST', `${BASE}/${path}`, { body: Buffer.alloc(limit, ' ') });
@@ -227,7 +227,7 @@ describe('recorded Nacos requests', () => {
     expect(text).toMatch(/^HTTP\/1.1 413 /);
   });
 
-  test('get 413 when too large, compressed or not', async () => {
+  test('returns 413 for an oversized body, whether or not the body is compressed', async () => {
     const ip = await freeAddress();
     const options: NacosTransportOptions = { bodyLimitBytes: 10_000 };
     await start({ ip, rules: 'nacos', transport: new NacosTransport(options) });
@@ -237,8 +237,8 @@ describe('recorded Nacos requests', () => {
   });
 });
 
-describe('a forwarded request', () => {
-  test('is not forwarded again between two nodes that consider each other the leader', async () => {
+describe('when a Nacos write is forwarded to a node that is not the leader', () => {
+  test('the node rejects the write instead of forwarding it again', async () => {
     const ip = await freeAddress();
     const members = [ip, 'b:1'];
     await start({ ip, members, preset: 'nacos', random: () => 0.99, transport: new NacosTransport() });
@@ -263,7 +263,7 @@ describe('NacosTransport', () => {
     expect(() => new NacosTransport(options)).toThrow('secret: not supported');
   });
 
-  test('opens no connection after its HTTP client has closed (for example, for a heartbeat that was still being compressed)', async () => {
+  test('opens no new connection after its HTTP client has been closed', async () => {
     const exchange = new RawHttpClient({ address: (ip) => ip, bodyLimitBytes: 1, tls: null });
     exchange.close();
     const request = { method: 'GET', path: '/', headers: {}, body: Buffer.alloc(0) };

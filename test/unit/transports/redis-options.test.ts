@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { answerPeer, rejection } from '../../support/transports/http.js';
 
 test.each(['client', 'subscriber'])(
-  'RedisTransport rejects a node-redis client as its `%s` option, and says to use ioredis',
+  'RedisTransport rejects a node-redis client in the `%s` option, with an error that recommends ioredis',
   async (option) => {
     const methods = {
       publish: vi.fn(),

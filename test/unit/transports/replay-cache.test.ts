@@ -33,7 +33,7 @@ test.each([
   ['no other requests', []],
   ['steady traffic', [1, 500, 1_000, 1_500, 1_999]],
 ])(
-  'rejects a replay until its timestamp expires, regardless of when the original arrived (with %s)',
+  "HttpAuth rejects a replayed request for as long as the request's timestamp is valid (with %s)",
   (_, delaysMs) => {
     for (const arrivalMs of TIMES_MS) {
       const offer = startAuth();
@@ -54,7 +54,7 @@ test.each([
   ['steady traffic', [1_000, 2_001, 3_000, 4_002]],
   ['an idle period', []],
 ])(
-  'forgets a digest after four times authWindowMs, so that the cache does not grow forever (with %s)',
+  'HttpAuth removes a request from the replay cache after four times authWindowMs (with %s)',
   (_, timesMs) => {
     const offer = startAuth();
     expect(offer(0, 0)).toBe('admitted');
@@ -65,14 +65,14 @@ test.each([
   },
 );
 
-test('keeps forgetting old digests after the wall clock is set back', () => {
+test('HttpAuth still removes old requests from the replay cache after the wall clock is set back', () => {
   const offer = startAuth();
   expect(offer(0, 0)).toBe('admitted');
   expect(offer(1, -600_000)).toBe('admitted');
   expect(offer(1, -590_000)).toBe('admitted');
 });
 
-test('rejects a request signed before startup, allowing 1 ms for rounding', () => {
+test('HttpAuth rejects a request that was signed more than 1 ms before the node started', () => {
   const offer = startAuth(100);
   expect(offer(0, 0, -101)).toBe('admitted');
   expect(offer(1, 0, -102)).toContain('signed before this node started');

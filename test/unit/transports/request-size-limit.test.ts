@@ -14,7 +14,7 @@ test.each([
   ['http', () => new HttpTransport({ bodyLimitBytes })],
   ['websocket', () => new WebSocketTransport({ bodyLimitBytes })],
 ])(
-  '%s rejects a value over the request size limit, and sends large values in separate requests',
+  'over %s, a write that exceeds the request size limit is rejected, but concurrent writes that each fit succeed',
   async (_, create) => {
     const clock = new PatientClock();
     const members = await freeAddresses(2);

@@ -12,7 +12,7 @@ describe.each(HTTP_BASED)('With a list of secrets, %s', (_, Transport) => {
     ['old,new', 'new,old'],
     ['new,old', 'new'],
   ])(
-    'connects nodes with the secrets [%s] and [%s], regardless of which node opens the connection',
+    'lets a node with the secrets [%s] and a node with [%s] connect in either direction',
     async (one, other) => {
       for (const [from, to] of [
         [one, other],
@@ -30,7 +30,7 @@ describe.each(HTTP_BASED)('With a list of secrets, %s', (_, Transport) => {
   });
 
   test.each([[[]], [[SECRET, 'short']], [[SECRET, undefined]], [[[SECRET]]]])(
-    'rejects the list %j without printing it',
+    'rejects the invalid list %j without revealing a secret in the error',
     (secret) => {
       expect(() => new Transport({ secret } as never)).toThrow(
         expect.objectContaining({ code: 'BAD_OPTION', message: expect.not.stringContaining(SECRET) }),

@@ -31,7 +31,7 @@ beforeEach(() => {
   cleanups.push(() => vi.useRealTimers());
 });
 
-describe('HttpTransport with overdue requests', () => {
+describe('After several HTTP requests to a peer have timed out', () => {
   /** Lets enough requests time out to throttle the peer. The server replies to later requests immediately. */
   async function throttled() {
     const server = createServer();
@@ -54,7 +54,7 @@ describe('HttpTransport with overdue requests', () => {
     return { ip, transport, sockets, overdue, allClosed };
   }
 
-  test('discards a late reply and reuses its connection', async () => {
+  test('a late reply is discarded, and the next request reuses the connection', async () => {
     const { ip, transport, sockets, overdue } = await throttled();
     const reply = ask(transport, ip);
     overdue[0]?.setHeader('content-type', TYPE).end('"late"');
@@ -62,7 +62,7 @@ describe('HttpTransport with overdue requests', () => {
     expect(sockets.map(({ destroyed }) => destroyed)).toEqual(Array(THROTTLE_AT).fill(false));
   });
 
-  test('opens a new connection when the existing connections may be dead, and closes the old connections later', async () => {
+  test('the transport opens a new connection, and later closes the silent connections', async () => {
     const { ip, transport, sockets, allClosed } = await throttled();
     const replies = Promise.all([ask(transport, ip), ask(transport, ip)]);
     vi.advanceTimersByTime(PROBE_MS);
@@ -72,7 +72,7 @@ describe('HttpTransport with overdue requests', () => {
     await allClosed;
   });
 
-  test('leaves no request, connection or timer behind when it stops', async () => {
+  test('stop() leaves no request, connection or timer behind', async () => {
     const { ip, transport, allClosed } = await throttled();
     const waiting = rejection(ask(transport, ip));
     await transport.stop();
@@ -104,7 +104,7 @@ describe('RequestLimiter', () => {
     return { counts, send };
   }
 
-  test('opens about one connection per second to a silent peer', async () => {
+  test('opens about one connection per second to a peer that never responds', async () => {
     const { counts, send } = silentPeer();
     setInterval(send, 100);
     await vi.advanceTimersByTimeAsync(30_000);
@@ -113,7 +113,7 @@ describe('RequestLimiter', () => {
     expect(counts.open).toBeLessThan(MAX_OVERDUE);
   });
 
-  test('sends a burst of requests without delay, but limits how many stay open past their deadline', async () => {
+  test('lets a burst of requests through, but limits how many timed-out requests stay open', async () => {
     const { counts, send } = silentPeer();
     for (let sent = 0; sent < 100; sent++) send();
     await vi.advanceTimersByTimeAsync(500);
@@ -135,7 +135,7 @@ test('WebSocketTransport connects to a peer whose handshake takes three seconds'
   expect(await reply).toEqual(SNAPSHOT);
 });
 
-test('a bus transport waits for a busy peer, but not forever', async () => {
+test('BusTransport waits several seconds for a silent peer before failing a request with UNREACHABLE', async () => {
   const open = vi.fn(async (_local: string, _listener: BusListener) => {});
   const transport = new BusTransport({ open, send: () => {}, close: async () => {} });
   cleanups.push(() => transport.stop());

@@ -20,7 +20,7 @@ describe.each(HTTP_BASED)('%s with TLS', (_, Transport) => {
     expect(callback).toHaveBeenCalledTimes(2);
   });
 
-  test('bypasses a patched http.request, and leaves the patch in place', async () => {
+  test('still connects when another library has patched http.request, and leaves the patch in place', async () => {
     const [a, b] = [await start({ tls: member() }), await start({ tls: member() })];
     const patched = vi.spyOn(http, 'request').mockImplementation(() => {
       throw new Error('a forced agent would send this in clear text');

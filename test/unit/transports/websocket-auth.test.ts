@@ -28,8 +28,8 @@ async function captureHandshake(to: string): Promise<Record<string, string>> {
   return headers;
 }
 
-describe('A message signature', () => {
-  test('verifies in sending order, in both directions', () => {
+describe('A signed WebSocket message', () => {
+  test('is accepted in either direction when messages arrive in order', () => {
     const { dialer, taker } = signers();
     const texts = ['{"q":1}', '', 'ü🙂'];
     expect(texts.map((text) => taker.verify(dialer.sign(text)))).toEqual(texts);
@@ -41,12 +41,12 @@ describe('A message signature', () => {
     ['was cut short', ([first = '']) => first.slice(0, 20)],
     ['is out of order', ([, second = '']) => second],
     ['is empty', () => ''],
-  ])('is rejected if the message %s', (_, change) => {
+  ])('is rejected if it %s', (_, change) => {
     const { dialer, taker } = signers();
     expect(taker.verify(change([dialer.sign('one'), dialer.sign('two')]))).toBeNull();
   });
 
-  test('is rejected if replayed, reflected to its sender, or checked with another key', () => {
+  test('is rejected if it is replayed, sent back to its sender, or verified with another key', () => {
     const { dialer, taker } = signers();
     const sent = dialer.sign('one');
     expect(new MessageSigner(KEY, 'dialer').verify(sent)).toBeNull();
@@ -56,13 +56,13 @@ describe('A message signature', () => {
   });
 });
 
-test("a connection's key is derived from the secret, the handshake and the salt, as in released versions", () => {
+test('the signing key of a WebSocket connection is derived in the same way as in released versions', () => {
   const expected = createHmac('sha256', SECRET).update('["key","digest","salt"]').digest();
   expect(new HttpAuth(SECRET, 1_000).keyFor('digest', 'salt')).toEqual(expected);
 });
 
-describe('With a secret', () => {
-  test('nodes that share it communicate in both directions', async () => {
+describe('When WebSocketTransport has a secret', () => {
+  test('nodes with the same secret communicate in both directions', async () => {
     const [a, b] = [await peer({ secret: SECRET }), await peer({ secret: SECRET })];
     for (let round = 0; round < 3; round++) {
       expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
@@ -71,7 +71,7 @@ describe('With a secret', () => {
   });
 
   test.each([
-    ['does not know it', undefined],
+    ['has no secret', undefined],
     ['has a different secret', 'another secret of some length'],
   ])('a peer that %s is rejected', async (_, secret) => {
     const b = await peer({ secret: SECRET });
@@ -87,7 +87,7 @@ describe('With a secret', () => {
     expect((await dialed(b.ip, headers)).status).toBe(401);
   });
 
-  test('a handshake cannot be replayed while its timestamp is valid, even after the replay cache rotates', async () => {
+  test('a replayed handshake is rejected even after the cache of seen handshakes has rotated', async () => {
     const b = await peer({ secret: SECRET, authWindowMs: 1_000 });
     // Without a long uptime, the replay would be rejected for predating startup instead.
     vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3_600_000);
@@ -110,7 +110,7 @@ describe('With a secret', () => {
     expect(await statusAt(2_500, used), 'the replay').toBe(401);
   });
 
-  test('a restarted node sends no requests over a connection that was opened with a replayed handshake', async () => {
+  test('a restarted node sends no requests over a connection opened by a replayed handshake', async () => {
     const b = await peer({ secret: SECRET });
     const { a, proxy } = await peerViaProxy(b.ip, { secret: SECRET });
     let call = Buffer.alloc(0);
@@ -132,7 +132,7 @@ describe('With a secret', () => {
     expect(await b.ask(a.ip)).toEqual(SNAPSHOT);
   });
 
-  test('the dialing node authenticates as soon as it connects, even if its request was aborted', async () => {
+  test('a new connection is authenticated even if the request that opened the connection was aborted', async () => {
     const a = await peer({ secret: SECRET });
     const b = await peer({ secret: SECRET, address: (ip) => (ip === a.ip ? 'nowhere' : ip) });
     const abort = new AbortController();
@@ -142,7 +142,7 @@ describe('With a secret', () => {
     await expect.poll(() => b.ask(a.ip).catch(() => null)).toEqual(SNAPSHOT);
   });
 
-  test('an unsigned message is dropped and closes the connection', async () => {
+  test('a node that receives an unsigned message drops the message and closes the connection', async () => {
     const received: unknown[] = [];
     const b = await peer({ secret: SECRET }, async (request, from) => {
       received.push(request);

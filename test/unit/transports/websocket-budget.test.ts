@@ -10,7 +10,7 @@ const MIB = 1_048_576;
 const OPTIONS = { bodyLimitBytes: 70_000, pingMs: 600_000 };
 const LONG = 'x'.repeat(69_000);
 
-test('when the shared message budget is exceeded, only the connection that buffers the most bytes is terminated', () => {
+test('when WebSocket buffers exceed their shared memory limit, only the connection with the largest buffer is closed', () => {
   const budget = new MessageBudget(MIB);
   const [small, large] = [{ terminate: vi.fn() }, { terminate: vi.fn() }];
   budget.add(small);
@@ -29,7 +29,7 @@ test.each([
   ['incomplete', false],
   ['unparsed', true],
 ])(
-  'a client is disconnected when %s messages exceed the shared memory budget, but other peers are still served',
+  'when %s WebSocket messages exceed the memory limit, a node disconnects a sender and keeps serving other peers',
   async (_, fin) => {
     const [a, b] = [await peer(OPTIONS), await peer(OPTIONS)];
     await a.ask(b.ip);
@@ -44,13 +44,13 @@ test.each([
   },
 );
 
-test('a message stops counting against the memory budget after it has been handled', async () => {
+test('a WebSocket message no longer counts toward the memory limit once it has been handled', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };
   const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
   for (let sent = 0; sent < 70; sent++) expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);
 });
 
-test('a client is disconnected when unread replies exceed the shared memory budget, but other peers are still served', async () => {
+test('when unread WebSocket replies exceed the memory limit, a node disconnects one slow client and keeps serving other peers', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };
   const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
   await a.ask(b.ip);

@@ -33,8 +33,8 @@ function heard(socket: WebSocket): Promise<unknown> {
   return Promise.race([next(socket), once(socket, 'close').then(() => 'closed')]);
 }
 
-describe('When two peers dialed each other', () => {
-  test('the peer that accepted the winning connection leaves the redundant connection open', async () => {
+describe('When two nodes open WebSocket connections to each other', () => {
+  test('the node with the larger id leaves the redundant connection open', async () => {
     const { b, called, call } = await fakePeer(LESSER);
     const [{ socket }, asked] = await Promise.all([
       called().then((first) => {
@@ -52,7 +52,7 @@ describe('When two peers dialed each other', () => {
     expect(await heard(socket)).toEqual({ a: 1, m: SNAPSHOT });
   });
 
-  test('the peer that dialed the winning connection closes the redundant connection, but only after draining it', async () => {
+  test('the node with the smaller id drains and then closes the redundant connection', async () => {
     const { b, called } = await fakePeer(GREATER);
     void rejection(b.ask(GREATER));
     const { socket } = await called();
@@ -75,7 +75,7 @@ describe('When two peers dialed each other', () => {
 });
 
 test.each([LESSER, GREATER])(
-  'A second connection from the same peer replaces the first (peer id: %s)',
+  'A second WebSocket connection from the peer "%s" replaces the first connection',
   async (ip) => {
     const { b, call } = await fakePeer(ip);
     const [first, second] = [await call(), await call()];

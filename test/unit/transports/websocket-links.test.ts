@@ -2,7 +2,7 @@ import { expect, test, vi } from 'vitest';
 import type { Link } from '../../../src/transports/websocket/link.js';
 import { Links } from '../../../src/transports/websocket/links.js';
 
-test('the Links class allows 2,000 connections, and frees a slot when one closes', () => {
+test('the WebSocket connection pool (`Links`) allows at most 2,000 connections at a time', () => {
   const links = new Links('a', () => Promise.reject(), 60_000);
   const some = Array.from(
     { length: 2_000 },
@@ -17,7 +17,7 @@ test('the Links class allows 2,000 connections, and frees a slot when one closes
   expect(links.isFull).toBe(false);
 });
 
-test('the Links class starts no timer before the first connection, so that a failed start cannot leak a timer', () => {
+test('the WebSocket connection pool (`Links`) starts no timer before the first connection', () => {
   const setTimer = vi.spyOn(globalThis, 'setInterval');
   new Links('a', () => Promise.reject(), 60_000);
   const { length } = setTimer.mock.calls;

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { member, rejection, SNAPSHOT } from '../../support/transports/http.js';
 import { peer } from '../../support/transports/websocket.js';
 
-describe('Over TLS', () => {
-  test('mutual TLS admits only nodes with a trusted certificate', async () => {
+describe('With WebSockets over TLS', () => {
+  test('a server with `requestCert` accepts only nodes that have a trusted certificate', async () => {
     const { ca, key, cert } = member();
     const tls = { ca, key, cert, requestCert: true };
     const [a, b] = [await peer({ tls }), await peer({ tls })];

@@ -73,15 +73,15 @@ async function mounted(receive: Receive = answerPeer) {
   return { ip, ask, upgrades, server, transport };
 }
 
-describe('A pair of peers', () => {
-  test('shares one connection for both directions', async () => {
+describe('Two nodes that use WebSocketTransport', () => {
+  test('share one connection for both directions', async () => {
     const [a, b] = [await mounted(), await mounted()];
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
     expect(await b.ask(a.ip)).toEqual(SNAPSHOT);
     expect([a.upgrades(), b.upgrades()]).toEqual([0, 1]);
   });
 
-  test('keeps one connection after dialing simultaneously', async () => {
+  test('keep only one connection after connecting to each other simultaneously', async () => {
     const [a, b] = [await mounted(), await mounted()];
     const countOf = ({ server }: { server: http.Server }): Promise<number> =>
       new Promise((resolve) => server.getConnections((_, count) => resolve(count)));
@@ -90,7 +90,7 @@ describe('A pair of peers', () => {
     expect(a.upgrades() + b.upgrades()).toBeLessThanOrEqual(2);
   });
 
-  test('reconnects after losing the connection', async () => {
+  test('reconnect after losing the connection', async () => {
     const b = await peer();
     const { a, proxy } = await peerViaProxy(b.ip);
     await a.ask(b.ip);
@@ -99,7 +99,7 @@ describe('A pair of peers', () => {
     expect(proxy.connections).toBe(2);
   });
 
-  test('reconnects after one of them restarts', async () => {
+  test('reconnect after one node restarts', async () => {
     const [a, b] = [await peer(), await peer()];
     await a.ask(b.ip);
     await b.transport.stop();
@@ -121,7 +121,7 @@ describe('A WebSocket request', () => {
     expect((await asked).code).toBe('UNREACHABLE');
   });
 
-  test('fails on a half-open connection', async () => {
+  test('fails when the connection stays open but the peer stops answering pings', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const { a, proxy } = await peerViaProxy(b.ip, { pingMs: 10 });
@@ -156,7 +156,7 @@ describe('A WebSocket request', () => {
     expect((await asked).code).toBe('ABORTED');
   });
 
-  test('times out if the handshake response trickles in', async () => {
+  test('times out if the handshake response arrives too slowly', async () => {
     const calls = createTcpServer();
     const slow = await listening(calls);
     const a = await peer({ listen: false, address: () => slow });
@@ -189,7 +189,7 @@ describe('A WebSocket request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('is served even if it is very large or follows a very large request (with and without a secret)', async () => {
+  test('is served even if it is very large, or is sent right after a very large request', async () => {
     for (const options of [{}, { secret: 'the secret of all members' }]) {
       const { receive, requests } = counting();
       const b = await peer(options, receive);
@@ -206,7 +206,7 @@ describe('A WebSocket request', () => {
     }
   });
 
-  test('gets TOO_LARGE if its reply is oversized, and the connection stays open', async () => {
+  test('gets a TOO_LARGE error if the reply is too large, and the connection stays open', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(1_000) };
     const answers: RaftReply[] = [large, SNAPSHOT];
     const b = await peer({ bodyLimitBytes: 1_000 }, async () => answers.shift() ?? SNAPSHOT);
@@ -215,7 +215,7 @@ describe('A WebSocket request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('still gets its TOO_LARGE error reply if the size limit is tiny and the sender id is long', async () => {
+  test('still gets a TOO_LARGE error when even the error reply exceeds the size limit', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(1_000) };
     const b = await peer({ bodyLimitBytes: 1 }, async () => large);
     const { socket } = await dialed(b.ip, introduction(b.ip, 'x'.repeat(9_000)));
@@ -223,14 +223,14 @@ describe('A WebSocket request', () => {
     expect(await next(socket)).toMatchObject({ a: Number.MIN_SAFE_INTEGER, m: { code: 'TOO_LARGE' } });
   });
 
-  test('gets INTERNAL if the receiver rejects', async () => {
+  test('gets an INTERNAL error if the request handler throws', async () => {
     const b = await peer({}, () => Promise.reject(new Error('broken')));
     const a = await peer();
     expect(await a.ask(b.ip)).toEqual({ code: 'INTERNAL', message: 'Error: broken' });
   });
 });
 
-test('An in-flight reply is delivered during shutdown, even over a connection that the stopping node dialed', async () => {
+test('A stopping node still delivers a pending reply over a WebSocket connection that the node itself opened', async () => {
   const answers: ((reply: RaftReply) => void)[] = [];
   const a = await peer({}, () => new Promise((resolve) => answers.push(resolve)));
   const b = await peer();
@@ -244,7 +244,7 @@ test('An in-flight reply is delivered during shutdown, even over a connection th
   await stopped;
 });
 
-test('A connection from a node to itself closes after one reply, but connections to peers stay open', async () => {
+test('A node closes a WebSocket connection to itself after one reply, but keeps connections to peers open', async () => {
   const { server, ip, ask, upgrades } = await mounted(async () => {
     for (let turns = 0; turns < 50; turns++) await turn();
     return SNAPSHOT;
@@ -256,8 +256,8 @@ test('A connection from a node to itself closes after one reply, but connections
   expect(upgrades()).toBe(2);
 });
 
-describe('The disconnect signal', () => {
-  test('aborts when the connection of a `hold` request is lost', async () => {
+describe("Over a WebSocket, the request handler's disconnect signal", () => {
+  test('fires when a long-poll (`hold`) request loses its connection', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const { a, proxy } = await peerViaProxy(b.ip);
@@ -269,7 +269,7 @@ describe('The disconnect signal', () => {
     await expect.poll(() => gone?.aborted).toBe(true);
   });
 
-  test('aborts when the caller cancels a `hold` request, and the connection stays open', async () => {
+  test('fires when the sender cancels a long-poll (`hold`) request', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer();
@@ -281,7 +281,7 @@ describe('The disconnect signal', () => {
     await expect.poll(() => gone?.aborted).toBe(true);
   });
 
-  test('is created only for `hold` requests', async () => {
+  test('exists only for long-poll (`hold`) requests', async () => {
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer();
@@ -290,21 +290,21 @@ describe('The disconnect signal', () => {
   });
 });
 
-describe('A connection is rejected', () => {
-  test('if it lacks valid node id headers (a browser cannot send these headers)', async () => {
+describe('A WebSocket connection is rejected', () => {
+  test('if the handshake lacks valid node id headers, which browsers cannot send', async () => {
     const b = await peer();
     expect((await dialed(b.ip, {})).status).toBe(400);
     expect((await dialed(b.ip, { ...introduction(b.ip), 'x-raftbeat-ip': '%' })).status).toBe(400);
   });
 
-  test('if it is addressed to another node, and the caller gets BAD_REPLY', async () => {
+  test('if the handshake is addressed to another node', async () => {
     const b = await peer();
     expect((await dialed(b.ip, introduction('c:1'))).status).toBe(403);
     const a = await peer({ listen: false, address: () => b.ip });
     expect((await rejection(a.ask('c:1'))).code).toBe('BAD_REPLY');
   });
 
-  test('if the server identifies itself as another node', async () => {
+  test('if the server has a different node id than the client expects', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const other = new WebSocketTransport({ listen: false });
@@ -318,7 +318,7 @@ describe('A connection is rejected', () => {
     expect((await rejection(a.ask(ip))).code).toBe('BAD_REPLY');
   });
 
-  test('at any path other than the link endpoint', async () => {
+  test('at any URL path other than /raft/link', async () => {
     const b = await peer();
     expect((await dialed(b.ip, introduction(b.ip), '/chat')).status).toBe(400);
     expect((await dialed(b.ip, introduction(b.ip), '/raft/peer')).status).toBe(400);
@@ -331,7 +331,7 @@ describe('A connection is rejected', () => {
   });
 });
 
-describe('A connection', () => {
+describe('A WebSocket connection', () => {
   test.each([
     ['is not JSON', 1002, '{'],
     ['is not an object', 1002, '7'],
@@ -346,7 +346,7 @@ describe('A connection', () => {
     expect(code).toBe(expectedCode);
   });
 
-  test('drops all messages after an invalid one', async () => {
+  test('ignores all messages that follow an invalid message', async () => {
     const { receive, requests } = counting();
     const b = await peer({}, receive);
     const { socket } = await dialed(b.ip, introduction(b.ip));
@@ -365,7 +365,7 @@ describe('A connection', () => {
     expect(await next(socket)).toEqual({ a: 1, m: SNAPSHOT });
   });
 
-  test('stays open and replies BUSY to excess or duplicate requests', async () => {
+  test('answers with BUSY when too many requests are pending or a request id is reused', async () => {
     const { receive } = silent();
     const b = await peer({}, receive);
     const { socket } = await dialed(b.ip, introduction(b.ip));
@@ -388,7 +388,7 @@ describe('A connection', () => {
   });
 });
 
-test('A burst of messages is handled in order, a few hundred per event loop turn', async () => {
+test('A burst of WebSocket messages is handled in order, at most 250 per event loop iteration', async () => {
   let [inTurn, most] = [0, 0];
   const b = await peer({}, async () => {
     most = Math.max(most, ++inTurn);
@@ -407,13 +407,13 @@ test('A burst of messages is handled in order, a few hundred per event loop turn
   expect(most).toBe(250);
 });
 
-describe("WebSocketTransport's server", () => {
-  test('also serves the GET endpoints', async () => {
+describe('WebSocketTransport', () => {
+  test('also serves the HTTP GET endpoints', async () => {
     const b = await peer({}, async () => state('b'));
     expect(await send(b.ip, '/raft/state')).toMatchObject({ status: 200, body: { leader: 'b' } });
   });
 
-  test("keeps the application's own upgrade handling when shared", async () => {
+  test("leaves the application's `upgrade` listeners working on a shared server", async () => {
     const { server, ip, transport } = await mounted();
     const listener = vi.fn();
     server.on('upgrade', listener);
@@ -429,7 +429,7 @@ describe("WebSocketTransport's server", () => {
   });
 });
 
-test('Transports that share a server each accept only their own upgrade requests, and any other upgrade request is rejected', async () => {
+test('When several WebSocket transports share a server, each transport accepts only connections to its own path', async () => {
   const server = http.createServer();
   const ip = await listening(server);
   for (const name of ['one', 'two']) {
@@ -448,7 +448,7 @@ test.each([
   ['before', { path: '/chat' }],
   ['after', { path: '/chat' }],
 ])(
-  'WebSocketTransport shares a server with a WebSocketServer that is attached %s the transport starts (its options: %j)',
+  'WebSocketTransport can share a server with a WebSocketServer attached %s the transport starts (WebSocketServer options: %j)',
   async (when, options) => {
     const server = http.createServer();
     const ip = await listening(server);
@@ -470,14 +470,14 @@ test.each([
 );
 
 describe('The pingMs option', () => {
-  test("is capped at the limit of Node's timers", async () => {
+  test('is capped at the longest delay that Node.js timers support', async () => {
     const [a, b] = [await peer({ pingMs: 2 ** 31 }), await peer({ pingMs: Number.MAX_SAFE_INTEGER })];
     const intervals = vi.spyOn(globalThis, 'setInterval');
     await a.ask(b.ip);
     expect(intervals.mock.calls.map(([, ms]) => ms)).toEqual([2 ** 31 - 1, 2 ** 31 - 1]);
   });
 
-  test.each([0, 9, 10.5, '10', null])('rejects %s', (pingMs) => {
+  test.each([0, 9, 10.5, '10', null])('rejects the invalid value %s', (pingMs) => {
     expect(() => new WebSocketTransport({ pingMs } as never)).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining('pingMs') }),
     );

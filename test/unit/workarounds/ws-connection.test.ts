@@ -6,7 +6,7 @@ import { overConnection } from '../../../src/workarounds/ws-connection.js';
 import { SNAPSHOT } from '../../support/transports/http.js';
 import { peer } from '../../support/transports/websocket.js';
 
-test('a WebSocket connects even if a library such as global-agent has patched http.request, and the patch stays in place', async () => {
+test('a WebSocket still connects when a library such as global-agent has patched http.request', async () => {
   const patched = vi.spyOn(http, 'request').mockImplementation(() => {
     throw new Error('the request went to the proxy');
   });
@@ -15,7 +15,7 @@ test('a WebSocket connects even if a library such as global-agent has patched ht
   expect(http.request).toBe(patched);
 });
 
-test('if a WebSocket ignores the connection that was prepared for it, both are closed', () => {
+test('if the WebSocket library ignores the supplied TCP connection, overConnection() closes the WebSocket and the connection', () => {
   const connection = new PassThrough();
   const socket = { on: () => socket, terminate: vi.fn() };
   expect(overConnection(connection, () => socket as unknown as WebSocket)).toBeNull();
@@ -23,13 +23,13 @@ test('if a WebSocket ignores the connection that was prepared for it, both are c
   expect(connection.destroyed).toBe(true);
 });
 
-test('a WebSocket that gets its connection only through the createConnection option is not closed', () => {
+test('overConnection() also works with a WebSocket library that only supports the createConnection option', () => {
   const connection = new PassThrough();
   const socket = overConnection(connection, (connect) => ({ stream: connect(0) }) as unknown as WebSocket);
   expect(socket).toEqual({ stream: connection });
 });
 
-test('http.request and http.get are restored if the WebSocket constructor throws', () => {
+test('overConnection() restores http.request and http.get if the WebSocket constructor throws', () => {
   const { request, get } = http;
   const create = () => {
     throw new Error('invalid URL');
