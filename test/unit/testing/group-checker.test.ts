@@ -24,22 +24,28 @@ test.each([
     ['L2'],
   ],
   [
-    'reports an unsaved term from a node that is not recovering',
+    'reports a violation if a node sends an unsaved term outside of recovery',
     'peer',
     { term: 5, voteFor: null },
     null,
     ['S4'],
   ],
-  ['reports an unsaved term in a vote reply', 'vote', RELAYED, null, ['S4']],
-  ['reports a vote that was sent before it was saved', 'peer', { ...RELAYED, voteFor: 'b' }, null, ['S4']],
+  ['reports a violation if a vote reply carries an unsaved term', 'vote', RELAYED, null, ['S4']],
   [
-    'reports a vote that differs from the saved vote',
+    'reports a violation if a node sends a vote before saving it',
+    'peer',
+    { ...RELAYED, voteFor: 'b' },
+    null,
+    ['S4'],
+  ],
+  [
+    'reports a violation if the sent vote differs from the saved vote',
     'peer',
     { ...RELAYED, voteFor: 'b' },
     { term: 5, voteFor: 'c' },
     ['S4'],
   ],
-])('the group checker %s', (_name, type, reply, stored, expected) => {
+])("the simulator's invariant checker %s", (_name, type, reply, stored, expected) => {
   const violations: string[] = [];
   const state = { options: {}, report: (check: string) => violations.push(check) };
   const groupChecker = new GroupChecker('', state as unknown as SimState);

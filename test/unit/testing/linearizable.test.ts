@@ -40,13 +40,13 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   'a read of a timestamp that was never assigned': [first, read([2, 3], 'a', 2)],
   'a non-monotonic read': [first, publish([2, 9], 'b', 2), read([3, 4], 'b', 2), read([5, 6], 'a', 1)],
   'a failed write that is visible': [publish([0, 1], 'a', 'FAILED'), read([2, 3], 'a', 1)],
-  'an unknown write that takes effect twice': [
+  'an unacknowledged write that takes effect twice': [
     publish([0, null], 'a'),
     read([1, 2], 'a', 1),
     publish([3, 4], 'b', 2),
     read([5, 6], 'a', 3),
   ],
-  'an unknown removal that takes effect twice': [
+  'an unacknowledged removal that takes effect twice': [
     first,
     remove([0, null]),
     read([2, 3]),
@@ -54,7 +54,10 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
     read([6, 7]),
   ],
   'a write that takes effect before its call': [publish([2, 3], 'a', 1), read([0, 1], 'a', 1)],
-  'an unknown write that takes effect before its call': [publish([2, null], 'a'), read([0, 1], 'a', 1)],
+  'an unacknowledged write that takes effect before its call': [
+    publish([2, null], 'a'),
+    read([0, 1], 'a', 1),
+  ],
   'a spurious CONFLICT': [first, publish([2, 3], 'b', 'CONFLICT', 1)],
   'a spurious CONFLICT on an absent key': [publish([2, 3], 'b', 'CONFLICT', 0)],
   'a CONFLICT without a condition': [first, remove([2, 3], 'CONFLICT')],
@@ -63,17 +66,17 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
   'a skipped timestamp': [first, publish([2, 3], 'b', 3)],
   'a removal that returned true for an absent key': [first, remove([2, 3], true), remove([4, 5], true)],
   'a removal that returned false for a present key': [first, remove([2, 3], false)],
-  'a write whose previous timestamp was ruled out by a CONFLICT': [
+  'a write whose timestamp contradicts an earlier CONFLICT': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 5),
     publish([5, 6], 'b', 6),
   ],
-  'a write whose previous timestamp is the lowest possible one and was ruled out by a CONFLICT': [
+  'a write at timestamp 2, although a CONFLICT showed that the key was not at timestamp 1': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 1),
     publish([5, 6], 'b', 2),
   ],
-  'a read of an unknown write whose previous timestamp was ruled out by a CONFLICT': [
+  'a read whose timestamp contradicts an earlier CONFLICT': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 5),
     publish([5, null], 'y'),
@@ -90,7 +93,7 @@ describe('checkLinearizable', () => {
   });
 
   test.each(Object.entries(BROKEN))(
-    'accepts a non-linearizable history (%s) after its last operation is removed',
+    'accepts a history once its only invalid operation is removed (original defect: %s)',
     (_, history) => {
       expect(checkLinearizable(history.slice(0, -1))).toEqual({ ok: true });
     },
@@ -104,26 +107,39 @@ const SOUND: Record<string, readonly RegistryOperation[]> = {
     read([1, 2]),
     read([3, 4], 'a', 1),
   ],
-  'an unknown write takes effect late': [publish([0, null], 'a'), read([5, 6]), read([7, 8], 'a', 1)],
-  'an unknown write never takes effect': [publish([0, null], 'a'), read([5, 6]), publish([7, 8], 'b', 1)],
-  'an unknown write is overwritten before anyone reads it': [
+  'an unacknowledged write takes effect late': [publish([0, null], 'a'), read([5, 6]), read([7, 8], 'a', 1)],
+  'an unacknowledged write never takes effect': [
+    publish([0, null], 'a'),
+    read([5, 6]),
+    publish([7, 8], 'b', 1),
+  ],
+  'an unacknowledged write is overwritten before anyone reads it': [
     first,
     publish([2, null], 'x'),
     publish([3, 4], 'b', 3),
   ],
-  'a new key starts far above its former timestamps': [first, remove([2, 3], true), publish([4, 5], 'a', 40)],
-  'a key created by an unknown write starts at a high timestamp': [
+  'a recreated key gets a much higher timestamp than before': [
+    first,
+    remove([2, 3], true),
+    publish([4, 5], 'a', 40),
+  ],
+  'a key created by an unacknowledged write starts at a high timestamp': [
     publish([0, null], 'a'),
     publish([1, 2], 'b', 41),
     read([3, 4], 'b', 41),
   ],
-  'an unknown removal deletes the key': [first, remove([2, null]), read([3, 4]), publish([5, 6], 'b', 9)],
-  'an unknown write fulfills the condition of a later write': [
+  'an unacknowledged removal deletes the key': [
+    first,
+    remove([2, null]),
+    read([3, 4]),
+    publish([5, 6], 'b', 9),
+  ],
+  'an unacknowledged write fulfills the condition of a later write': [
     first,
     publish([2, null], 'x'),
     publish([3, 4], 'b', 3, 2),
   ],
-  'the condition of an unknown write never holds': [
+  'the condition of an unacknowledged write never holds': [
     first,
     publish([2, null], 'x', undefined, 7),
     read([3, 4], 'a', 1),
@@ -174,7 +190,7 @@ describe('checkLinearizable accepts', () => {
 });
 
 describe('on random histories, checkLinearizable', () => {
-  test('agrees with the brute-force oracle', () => {
+  test('agrees with a brute-force search', () => {
     const verdicts = { true: 0, false: 0 };
     for (let seed = 1; seed <= 4_000; seed++) {
       const history = smallHistory(seed);
@@ -205,7 +221,7 @@ function smallHistory(seed: number): RegistryOperation[] {
 }
 
 describe('the result of checkLinearizable', () => {
-  test('names the key, the invalid operation and a linearization of the earlier operations', () => {
+  test('for an invalid history names the key and the offending operation', () => {
     const other = { ...read([0, 1]), key: 'other' };
     const history = [other, second, first, read([4, 5], 'a', 1), read([6, 7], 'z', 9)];
     expect(checkLinearizable(history)).toEqual({
@@ -226,7 +242,7 @@ describe('the result of checkLinearizable', () => {
     expect(checkLinearizable(history)).toEqual(checkLinearizable(history));
   });
 
-  test('is unknown for a key whose check exhausts the search budget', () => {
+  test('is `unknown` if checking a key exhausts the search budget', () => {
     const history = randomHistory({ seed: 1, count: 100, keys: 2, clients: 4, unknown: 0 });
     expect(checkLinearizable(history, { budget: 3 })).toEqual({
       ok: 'unknown',

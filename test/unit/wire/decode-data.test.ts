@@ -103,7 +103,7 @@ const SHAPES: readonly (readonly [string, Decode, object, string])[] = [
     { at: REVISION, stampFloor: 1, keys: [{ key: 'k', revision: REVISION }], total: 1 },
     'reply',
   ],
-  ['values', decodeDatumsReply, { at: REVISION, datums: [DATUM] }, 'reply'],
+  ['a reply with snapshot values', decodeDatumsReply, { at: REVISION, datums: [DATUM] }, 'reply'],
   ['a Nacos datum request', decodeRequest, { type: 'nacosGet', keys: ['k'] }, 'request'],
   ['a Nacos commit', decodeRequest, { type: 'nacosCommit', datum: NACOS_DATUM, source: PEER }, 'request'],
   ['a Nacos delete', decodeRequest, { type: 'nacosDelete', key: 'k', source: PEER }, 'request'],
@@ -192,7 +192,7 @@ describe.each(SHAPES)('%s', (_name, decode, whole, root) => {
     },
   );
 
-  test.each(pathsIn(whole))('is rejected without the field %s, unless that field is optional', (path) => {
+  test.each(pathsIn(whole))('may omit the field %s only if that field is optional', (path) => {
     const without = changed(whole, path, (holder, key) => {
       delete holder[key];
     });
@@ -245,7 +245,7 @@ describe('message validation', () => {
     expect(objection(decodeRequest, texts(1, MAX_KEY_LENGTH + 1))).toBe('BAD_REQUEST request.keys');
   });
 
-  test('rejects a string array with other types or holes', () => {
+  test('rejects a list of keys that has holes or non-string items', () => {
     for (const keys of [['k', 1], [null], Array(1), 'k', { length: 1, 0: 'k' }])
       expect(objection(decodeRequest, { type: 'nacosGet', keys })).toBe('BAD_REQUEST request.keys');
   });
@@ -256,16 +256,16 @@ describe('message validation', () => {
     expect(objection(decodeRequest, add(1_001))).toBe('BAD_REQUEST request.change.priority');
   });
 
-  test('rejects an unknown action in a members command', () => {
+  test('rejects a `members` admin command with an unknown action', () => {
     const raw = { type: 'members', action: 'close', ip: 'd:1' };
     expect(objection(decodeRequest, raw)).toBe('BAD_REQUEST request.action');
   });
 
-  test('drops all other fields of a metrics request', () => {
+  test('keeps only the `type` field of a metrics request', () => {
     expect(decodeRequest({ type: 'metrics', to: 'd:1' })).toStrictEqual({ type: 'metrics' });
   });
 
-  test.each(['', 'ADD', 'demote'])('rejects the membership change %j', (action) => {
+  test.each(['', 'ADD', 'demote'])('rejects a membership change with the unknown action %j', (action) => {
     const raw = { ...ADD, change: { ...ADD.change, action } };
     expect(objection(decodeRequest, raw)).toBe('BAD_REQUEST request.change.action');
   });
@@ -281,7 +281,7 @@ describe('message validation', () => {
     { revisions: ['0/2'], fits: false },
     { revisions: ['2/2', '1/3'], fits: false },
   ])(
-    'accepts only consecutive batches whose terms never decrease (revisions after 1/1: $revisions)',
+    'requires consecutive batches whose terms never decrease (term/sequence after 1/1: $revisions)',
     ({ revisions, fits }) => {
       const batches = revisions.map((text) => {
         const [term, seq] = text.split('/').map(Number);
@@ -330,7 +330,7 @@ describe('a Nacos value', () => {
     expect(objection(decodeRequest, publish(value))).toBe('BAD_REQUEST request.value');
   });
 
-  test('ignores properties added to Object.prototype', () => {
+  test('stays valid when properties are added to Object.prototype', () => {
     const added = { value: () => {}, enumerable: true, configurable: true };
     Object.defineProperty(Object.prototype, 'added', added);
     let wrong: unknown;
@@ -349,7 +349,7 @@ describe('a Nacos value', () => {
     expect([depth > 10, depth < 1_000]).toEqual([true, true]);
   });
 
-  test('is skipped in a reply if it is malformed', () => {
+  test('that is malformed is decoded as null, and the rest of the reply stays valid', () => {
     const datums = [NACOS_DATUM, { ...NACOS_DATUM, value: 5 }, null, { ...NACOS_DATUM, timestamp: -1 }];
     expect(decodeNacosDatumsReply({ datums })).toEqual({ datums: [NACOS_DATUM, null, null, null] });
     for (const wrong of [5, {}, Array(MAX_DATUMS + 1).fill(NACOS_DATUM)])
@@ -369,7 +369,7 @@ describe('a reply to forwarded writes', () => {
     ]);
   });
 
-  test('must match the number of writes', () => {
+  test('is rejected if the number of outcomes differs from the number of writes', () => {
     const objected = (outcomes: unknown) => objection((raw) => decodeWritesReply(raw, 2), { outcomes });
     for (const outcomes of [[], [done], [done, done, done]])
       expect(objected(outcomes)).toBe('BAD_REPLY reply.outcomes');

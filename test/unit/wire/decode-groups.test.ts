@@ -55,7 +55,7 @@ describe('a coalesced heartbeat', () => {
       expect(objection(decodeRequest, { ...BEATS, [field]: value })).toBe(`BAD_REQUEST request.${field}`);
   });
 
-  test('is rejected with the path of an invalid group entry', () => {
+  test('is rejected if a listed group is invalid, and the error names the field', () => {
     const led = (fields: object) => ({ ...BEATS, led: [LED, { ...LED, ...fields }] });
     for (const group of NO_NAMES)
       expect(objection(decodeRequest, led({ group }))).toBe('BAD_REQUEST request.led[1].group');
@@ -87,7 +87,7 @@ describe('a reply to a coalesced heartbeat', () => {
       expect(objection(decodeBeatsReply, { ...REPLY, [field]: value })).toBe(`BAD_REPLY reply.${field}`);
   });
 
-  test('is rejected with the path of an invalid entry in `refused`', () => {
+  test('is rejected if an item in `refused` is invalid, and the error names the field', () => {
     const refused = (fields: object) => ({ ...REPLY, refused: [{ ...REPLY.refused[0], ...fields }] });
     for (const group of NO_NAMES)
       expect(objection(decodeBeatsReply, refused({ group }))).toBe('BAD_REPLY reply.refused[0].group');
@@ -106,7 +106,7 @@ describe('a reply to a coalesced heartbeat', () => {
     }
   });
 
-  test('is thrown as an error if it is an error reply', () => {
+  test('makes the decoder throw if the whole reply is an error', () => {
     expect(objection(decodeBeatsReply, { code: 'UNSUPPORTED', message: 'no hosts here' })).toBe(
       'UNSUPPORTED no hosts here',
     );
@@ -131,7 +131,7 @@ describe('a batch of group requests', () => {
       ).toBe('BAD_REQUEST request.requests[0].request.type');
   });
 
-  test('is rejected with the path of an invalid request', () => {
+  test('is rejected if one request is invalid, and the error names the field', () => {
     const [item] = BATCH.requests;
     for (const group of NO_NAMES)
       expect(objection(decodeRequest, { type: 'groups', requests: [item, { ...item, group }] })).toBe(
@@ -146,7 +146,7 @@ describe('a batch of group requests', () => {
   });
 });
 
-test('decoding a batch of replies requires one item per request, but does not validate the items', () => {
+test('decodeGroupReplies() checks that there is one reply per request, but does not validate each reply', () => {
   const decode = (raw: unknown): unknown => decodeGroupReplies(raw, 2);
   expect(decode({ replies: [1, { code: 'x' }] })).toEqual([1, { code: 'x' }]);
   for (const replies of [[], [1], [1, 2, 3], undefined, null, {}, 'ab'])
@@ -154,7 +154,7 @@ test('decoding a batch of replies requires one item per request, but does not va
   expect(objection(decode, { code: 'NOT_RUNNING', message: 'gone' })).toBe('NOT_RUNNING gone');
 });
 
-test('every valid coalesced heartbeat and batch of group requests is decoded unchanged', () => {
+test('decoding leaves valid coalesced heartbeats and valid batches of group requests unchanged', () => {
   const requests = fc
     .sample(arbitraryRequest, { seed: SEED, numRuns: 300 })
     .filter(({ type }) => type === 'beats' || type === 'groups');

@@ -68,14 +68,14 @@ const SHAPES: readonly Shape[] = [
     root: 'request',
   },
   {
-    name: 'a transfer',
+    name: 'a leadership transfer request',
     decode: decodeRequest,
     whole: { type: 'transfer', peer: PEER },
     code: 'BAD_REQUEST',
     root: 'request',
   },
   {
-    name: 'a peer fetch',
+    name: "a request for a peer's state",
     decode: decodeRequest,
     whole: { type: 'peer', id: 7 },
     code: 'BAD_REQUEST',
@@ -106,7 +106,13 @@ const SHAPES: readonly Shape[] = [
   { name: 'a heartbeat', decode: decodeBeat, whole: BEAT, code: 'BAD_REQUEST', root: 'beat' },
   { name: 'a vote reply', decode: decodeVoteReply, whole: VOTE_REPLY, code: 'BAD_REPLY', root: 'reply' },
   { name: 'a heartbeat reply', decode: decodeBeatReply, whole: BEAT_REPLY, code: 'BAD_REPLY', root: 'reply' },
-  { name: 'a peer reply', decode: decodePeerReply, whole: PEER_REPLY, code: 'BAD_REPLY', root: 'reply' },
+  {
+    name: "a reply with a peer's state",
+    decode: decodePeerReply,
+    whole: PEER_REPLY,
+    code: 'BAD_REPLY',
+    root: 'reply',
+  },
 ];
 
 type Field =
@@ -371,7 +377,7 @@ describe.each(CASES)('the field $path of $name', ({ decode, whole, code, root, p
     }
   });
 
-  test('is treated as missing if inherited', () => {
+  test('is treated as missing if it is inherited from a prototype', () => {
     const raw = changed(whole, path, (holder, key) => {
       const value = holder[key];
       delete holder[key];
@@ -410,7 +416,7 @@ describe.each(SHAPES)('$name', ({ decode, whole, code, root }) => {
     }
   });
 
-  test('is copied without unknown fields at any depth', () => {
+  test('is decoded into a copy without unknown fields, even nested ones', () => {
     const noisy = withNoise(whole);
     const decoded = decode(noisy);
     expect(decoded).toStrictEqual(whole);
@@ -442,7 +448,7 @@ describe('a request', () => {
     },
   );
 
-  test("may omit its format version, but is rejected if that version is newer than the receiver's", () => {
+  test('is rejected if its format version is newer than the receiver supports', () => {
     for (const v of [undefined, null, 0, 1])
       expect(decodeRequest({ ...VOTE, type: 'vote', v })).toEqual({ ...VOTE, type: 'vote' });
     for (const raw of [{ ...VOTE, type: 'vote', v: 2 }, { v: 2 }]) {
@@ -462,20 +468,20 @@ describe.each([
   ['beat', decodeBeatReply],
   ['peer', decodePeerReply],
 ] as const)('an error reply to a %s request', (_, decode) => {
-  test('is thrown as a RaftError with its term', () => {
+  test("is thrown as a RaftError that carries the reply's term", () => {
     const error = refusal(decode, REFUSAL);
     expect([error.code, error.message, error.term]).toEqual(['OUT_OF_DATE', 'over', 8]);
     expect(refusal(decode, { code: 'BUSY', message: '' }).term).toBe(undefined);
     expect(refusal(decode, { code: 'BUSY', message: '', term: null }).term).toBe(undefined);
   });
 
-  test('takes precedence over the fields of a successful reply', () => {
+  test('is treated as an error even if it also has the fields of a successful reply', () => {
     expect(refusal(decode, { ...VOTE_REPLY, ...BEAT_REPLY, ...PEER_REPLY, ...REFUSAL }).code).toBe(
       'OUT_OF_DATE',
     );
   });
 
-  test('may have any code that a peer can send', () => {
+  test('keeps its error code if peers are allowed to send that code', () => {
     for (const code of [
       'BAD_REQUEST',
       'BUSY',
@@ -535,7 +541,7 @@ test('decodeBeat rejects a sparse array', () => {
 });
 
 describe('any message', () => {
-  test('survives a JSON round trip if it is valid', () => {
+  test('that is valid is unchanged after JSON encoding and decoding', () => {
     fc.assert(
       fc.property(arbitraryRequest, (request) => {
         expect(decodeRequest(JSON.parse(JSON.stringify(request)))).toEqual(request);

@@ -32,7 +32,7 @@ function outcome(parse: () => unknown): unknown {
   }
 }
 
-describe('with any part length, readLongJson', () => {
+describe('with any chunk size, readLongJson', () => {
   const lengths = Array.from({ length: 80 }, (_, at) => at);
 
   test.each([
@@ -80,13 +80,13 @@ test('readLongJson rejects input with no top-level value, or with two', () => {
     for (const length of [1, 100, 10_000]) expect(() => read(text, length)).toThrow(SyntaxError);
 });
 
-test('readLongJson yields at regular intervals, whether its input consists of small items, one long string or whitespace', () => {
+test('readLongJson yields at regular intervals, even inside a long string or whitespace', () => {
   const many = (count: number, item: string): string => `[${Array(count).fill(item).join()}]`;
   for (const text of [many(5_000, '1'), JSON.stringify('"'.repeat(5_000)), `1${' '.repeat(10_000)}`])
     expect(read(text, 1_000)[1]).toBeOneOf([10, 11]);
 });
 
-test('readLongJson parses its input in parts of about the requested length, however deeply the input is nested', () => {
+test('readLongJson parses even deeply nested input in chunks of about the requested size', () => {
   const fields = (count: number): string => Array.from({ length: count }, (_, at) => `"${at}":${at}`).join();
   const inside = (levels: number): string => `{${fields(100)},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
   const parse = vi.spyOn(JSON, 'parse');
@@ -100,7 +100,7 @@ test('readLongJson parses its input in parts of about the requested length, howe
   parse.mockRestore();
 });
 
-test('readLongJson keeps its parts short even if the input is invalid', () => {
+test('readLongJson parses in small chunks even if the input is invalid', () => {
   const long = `[${Array(9_000).fill('100').join()}]`;
   const parse = vi.spyOn(JSON, 'parse');
   for (const text of [`[1,${long}`, `[${long}${long}]`]) expect(() => read(text, 1_000)).toThrow(SyntaxError);
@@ -121,15 +121,15 @@ const named = (length: number): string => `{"${'n'.repeat(length)}":0}`;
 
 test.each([
   ['one array per 5 characters', '[123]', '[12]'],
-  ['a name of 65,536 characters', named(65_536), named(65_537)],
+  ['65,536 characters per property name', named(65_536), named(65_537)],
   ['250,000 strings of 10 characters', `[${texts(250_000, 10)}]`, `[${texts(250_001, 10)}]`],
   [
-    '250,000 short strings plus a short name',
+    '250,000 short strings, not counting a short property name',
     `[${named(10)},${texts(250_000, 1)}]`,
     `[${named(10)},${texts(250_001, 1)}]`,
   ],
   [
-    '250,000 short strings plus a long name',
+    '250,000 short strings, not counting a long property name',
     `[${named(11)},${texts(250_000, 1)}]`,
     `[${named(11)},${texts(250_001, 1)}]`,
   ],
@@ -138,7 +138,7 @@ test.each([
   expect(() => read(tooMuch, Infinity)).toThrow(SyntaxError);
 });
 
-test('readLongJson allows any number of long strings, and counts a string with escaped quotes as a single string', () => {
+test('readLongJson does not count long strings or escaped quotes toward its limit on short strings', () => {
   for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
     expect(() => read(text, Infinity)).not.toThrow();
 });

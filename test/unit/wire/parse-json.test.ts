@@ -40,12 +40,12 @@ describe('parseJson rejects large input that is expensive to parse:', () => {
       'distinct property names',
     ],
     [
-      'one object of many names',
+      'one object with many property names',
       long(LENGTH, (at) => `"${nameOf(at)}" :0`, '{', '}'),
       'distinct property names',
     ],
     [
-      'many colons after a long name',
+      'many colons after a long property name',
       `{"${'a'.repeat(LENGTH / 2)}"${':'.repeat(LENGTH / 2)}}`,
       'name is too long',
     ],

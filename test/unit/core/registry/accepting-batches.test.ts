@@ -21,14 +21,14 @@ function follower(): RegistryFixture {
   return fixture;
 }
 
-describe('the term of incoming batches', () => {
-  test('batches of a lower term are rejected and change nothing', () => {
+describe('when a node receives batches from another term', () => {
+  test('batches from a lower term are rejected and change nothing', () => {
     const fixture = new RegistryFixture({ stored: disk(3, '1/1') });
     expect(thrownBy(() => fixture.beat(2, '1/1', '2/2')).code).toBe('OUT_OF_DATE');
     expect(fixture.last).toBe('1/1');
   });
 
-  test('a leader that receives batches of a higher term accepts them and steps down', () => {
+  test('a leader steps down and accepts the batches if their term is higher', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
     fixture.lead();
     expect(formatReply(fixture.beat(9, '1/1', '9/2', { committed: '9/2' }))).toBe(
@@ -37,71 +37,71 @@ describe('the term of incoming batches', () => {
     expect([fixture.node.self.state, fixture.node.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
-  test('the adopted term is durable before the reply is sent', () => {
+  test('the node saves the higher term before replying', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(5, '0/0', '5/1');
     expect([fixture.node.disk?.term, fixture.savedTail]).toEqual([5, '5/1']);
   });
 });
 
-describe('a follower whose snapshot is newer than the `prev` revision of a message', () => {
-  test('skips batches that the snapshot covers and appends the rest', () => {
+describe("when a message starts before the follower's snapshot", () => {
+  test('the follower appends only the batches after the snapshot', () => {
     const fixture = follower();
     expect(formatReply(fixture.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
-  test("replies with the snapshot's revision as its `match` if every batch in the message is older than the snapshot", () => {
+  test("the follower acknowledges the snapshot's revision, even if the message has only older batches", () => {
     expect(formatReply(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 
-  test('accepts a `prev` revision that is no longer in its log', () => {
+  test('the follower accepts the message without checking the previous batch', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
     fixture.beat(1, '1/2', '', { committed: '1/2' });
     expect(formatReply(fixture.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
   });
 
-  test("fails an assertion if the message has a batch of another term at the snapshot's position", () => {
+  test("the follower throws INTERNAL if a batch conflicts with the snapshot's term", () => {
     expect(thrownBy(() => follower().beat(3, '0/0', '1/1 2/2 2/3')).code).toBe('INTERNAL');
   });
 });
 
-describe('a follower that checks the `prev` revision of a message', () => {
+describe('a follower', () => {
   test.each([
     { what: 'beyond the end of the log', prev: '1/5', batches: '1/6' },
     { what: 'from a higher term than the log has at that position', prev: '2/4', batches: '2/5' },
     { what: 'from a lower term than the log has at that position', prev: '0/4', batches: '2/5' },
     { what: 'at the position of the snapshot but from another term', prev: '2/2', batches: '2/3' },
-  ])('rejects the message and changes nothing if that revision is $what', ({ prev, batches }) => {
+  ])('rejects a message whose previous batch (`prev`) is $what', ({ prev, batches }) => {
     const fixture = follower();
     expect(formatReply(fixture.beat(2, prev, batches, { committed: '2/5' }))).toBe('no, base 1/2, last 1/4');
     expect([fixture.base, fixture.tail, fixture.savedTail]).toEqual(['1/2', '1/3 1/4', '1/3 1/4']);
   });
 
-  test("accepts the message if `prev` is the revision of the follower's snapshot", () => {
+  test("accepts a message that starts directly after the follower's snapshot", () => {
     expect(formatReply(follower().beat(1, '1/2'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 });
 
-describe('appending batches on a follower', () => {
-  test('keeps batches that match the message, and the local batches after them', () => {
+describe('when a follower appends batches', () => {
+  test('a message with only known batches leaves the log unchanged', () => {
     const fixture = follower();
     expect(formatReply(fixture.beat(1, '1/2', '1/3'))).toBe('ok 1/3, base 1/2, last 1/4');
     expect([fixture.tail, fixture.savedTail]).toEqual(['1/3 1/4', '1/3 1/4']);
   });
 
-  test('truncates the log at a conflict', () => {
+  test('the log is truncated at the first conflicting batch', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4') });
     expect(formatReply(fixture.beat(2, '1/1', '1/2 2/3'))).toBe('ok 2/3, base 0/0, last 2/3');
     expect([fixture.tail, fixture.savedTail]).toEqual(['1/1 1/2 2/3', '1/1 1/2 2/3']);
   });
 
-  test('detects conflicts by term, not by content', () => {
+  test('conflicts are detected by term, not by content', () => {
     const fixture = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'old', 1))]) });
     fixture.beat(2, '0/0', [batch('2/1', put('k', 'new', 1))], { committed: '2/1' });
     expect(contents(fixture.node)).toEqual({ k: 'new@1' });
   });
 
-  test('appends batches beyond the end of the log', () => {
+  test('new batches are added to the end of the log', () => {
     expect(follower().beat(1, '1/4', '1/5 1/6').last).toEqual(rev('1/6'));
   });
 
@@ -111,11 +111,11 @@ describe('appending batches on a follower', () => {
     expect(formatReply(fixture.beat(2, '1/4', '2/5'))).toBe('ok 2/5, base 1/2, last 2/7');
   });
 
-  test('never truncates committed batches', () => {
+  test('committed batches are never truncated', () => {
     expect(thrownBy(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
-  test('truncating the removal of a key from the log also undoes its effect on `stampFloor` (the lower bound for the timestamps of new keys)', () => {
+  test('a key removal that is truncated from the log no longer raises the timestamps of new keys', () => {
     const fixture = new RegistryFixture({
       stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
     });
@@ -125,12 +125,12 @@ describe('appending batches on a follower', () => {
   });
 });
 
-describe("the `match` revision in a follower's reply", () => {
-  test('is the last batch of the message, not the end of the log', () => {
+describe("a follower's reply", () => {
+  test("acknowledges only up to the last batch in the message, even if the follower's log is longer", () => {
     expect(formatReply(follower().beat(1, '1/2', '1/3'))).toContain('ok 1/3');
   });
 
-  test('is the `prev` revision if the message has no batches', () => {
+  test("to a message without batches acknowledges the message's `prev` revision", () => {
     expect(formatReply(follower().beat(1, '1/3'))).toContain('ok 1/3');
   });
 });
@@ -173,7 +173,7 @@ describe('a follower that receives batches', () => {
     expect([fixture.savedTail, answers]).toEqual(['1/1', [expect.any(Function)]]);
   });
 
-  test('notifies listeners and the store of a commit only after the save', () => {
+  test('saves them before announcing their commit to listeners and to the store', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.node.diskStalls = true;
     fixture.beat(1, '0/0', [batch('1/1', put('k', 1, 1))], { committed: '1/1' });
@@ -207,13 +207,13 @@ describe('a follower that receives batches', () => {
     expect(fixture.base).toBe('1/2');
   });
 
-  test('does not roll back its commit point for a delayed message', () => {
+  test('keeps its commit point when a delayed message carries an older commit point', () => {
     const fixture = follower();
     fixture.beat(1, '1/4', '', { committed: '1/4' });
     expect(formatReply(fixture.beat(1, '1/4', '', { committed: '1/2' }))).toBe('ok 1/4, base 1/4, last 1/4');
   });
 
-  test('compares commit points by seq, not by term', () => {
+  test('compares commit points by sequence number, not by term', () => {
     const fixture = new RegistryFixture({ stored: disk(5, '1/1 1/2') });
     expect(fixture.beat(5, '1/2', '', { committed: '5/1' }).base).toEqual(rev('1/1'));
     const other = new RegistryFixture({ stored: disk(5, '4/1 4/2') });
@@ -232,13 +232,16 @@ describe('a restarted follower', () => {
   test.each([
     { written: 0, tail: '' },
     { written: 2, tail: '1/1' },
-  ])('recovers all or none of an interrupted save (completed saves: $written)', ({ written, tail }) => {
-    const fixture = new RegistryFixture({ stored: disk(1) });
-    fixture.node.diskStalls = true;
-    fixture.beat(1, '0/0', '1/1');
-    fixture.cluster.restart(A, written);
-    expect(fixture.tail).toBe(tail);
-  });
+  ])(
+    'recovers an interrupted save either completely or not at all (completed saves: $written)',
+    ({ written, tail }) => {
+      const fixture = new RegistryFixture({ stored: disk(1) });
+      fixture.node.diskStalls = true;
+      fixture.beat(1, '0/0', '1/1');
+      fixture.cluster.restart(A, written);
+      expect(fixture.tail).toBe(tail);
+    },
+  );
 
   test('resumes replication where it stopped', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });

@@ -71,8 +71,8 @@ function asks(fixture: RegistryFixture): readonly unknown[] {
     .map((request) => (request.type === 'datums' ? request.keys.map(({ key }) => key) : request));
 }
 
-describe('starting a catch-up', () => {
-  test('a follower requests the key list if the leader no longer has the batches that the follower needs', () => {
+describe('catching up from a snapshot', () => {
+  test("a follower starts by requesting the snapshot's keys from the leader", () => {
     const fixture = follower();
     behind(fixture);
     expect(fixture.cluster.sent).toMatchObject([{ to: B, request: { type: 'keys', from: 0 } }]);
@@ -114,7 +114,7 @@ describe('starting a catch-up', () => {
     expect(asks(fixture)).toHaveLength(2);
   });
 
-  test('the leader sends `catchUp` only to followers that need batches which the leader has already discarded', () => {
+  test('a follower is told to catch up only if the leader has discarded the missing batches', () => {
     const fixture = new RegistryFixture({ registry: KEEP_LITTLE });
     fixture.lead();
     for (let number = 0; number < 40; number++) {
@@ -134,7 +134,7 @@ describe('starting a catch-up', () => {
   });
 });
 
-describe('the snapshot that a leader pins for a catch-up', () => {
+describe('a snapshot pinned for a lagging follower', () => {
   /** Returns a leader with `count` keys, all committed. */
   function leader(count: number, registry = LIMITS): RegistryFixture {
     const fixture = new RegistryFixture({ registry });
@@ -175,7 +175,7 @@ describe('the snapshot that a leader pins for a catch-up', () => {
     expect(keys(fixture)).toMatchObject({ stampFloor: 1, keys: [{ key: MEMBERS_KEY }], total: 1 });
   });
 
-  test('is listed in pages', () => {
+  test('returns its keys in pages', () => {
     const fixture = leader(8_500);
     const at = show(keys(fixture).at);
     const pages: ListedKey[][] = [];
@@ -185,7 +185,7 @@ describe('the snapshot that a leader pins for a catch-up', () => {
     expect(new Set(pages.flatMap((listed) => listed.map(({ key }) => key))).size).toBe(8_501);
   });
 
-  test('limits each page to the message size', () => {
+  test('returns only as many keys per page as fit in a message', () => {
     const fixture = new RegistryFixture({ registry: { ...LIMITS, maxMessageSize: 3_500 } });
     fixture.lead();
     fixture.write(...[1, 2, 3, 4, 5].map((number) => ({ key: `${number}`.repeat(1_000), value: '1' })));
@@ -199,14 +199,14 @@ describe('the snapshot that a leader pins for a catch-up', () => {
     expect(fixture.node.core.listDatums(at, listed, fixture.cluster.now).datums).toHaveLength(1);
   });
 
-  test.each(['2/1', '1/2', '2/3'])('rejects a request for another revision (%s) with GONE', (at) => {
+  test.each(['2/1', '1/2', '2/3'])('answers GONE to a request for a different revision (%s)', (at) => {
     const fixture = leader(1);
     expect(show(keys(fixture).at)).toBe('2/2');
     expect(thrownBy(() => keys(fixture, at)).code).toBe('GONE');
     expect(thrownBy(() => fixture.node.core.listDatums(rev(at), [], fixture.cluster.now)).code).toBe('GONE');
   });
 
-  test('is released when idle', () => {
+  test('is released when no follower has requested it for a while', () => {
     const fixture = leader(1);
     keys(fixture);
     fixture.write({ key: 'more', value: '1' });
@@ -229,7 +229,7 @@ describe('the snapshot that a leader pins for a catch-up', () => {
     expect(thrownBy(() => keys(fixture, '2/2')).code).toBe('GONE');
   });
 
-  test('causes the leader to keep committed batches for longer, up to a hard limit', () => {
+  test('makes the leader keep committed batches longer, up to a hard limit', () => {
     const fixture = leader(1, KEEP_LITTLE);
     const write = (): void => {
       fixture.write({ key: 'k0', value: JSON.stringify('x'.repeat(50)) });
@@ -246,14 +246,14 @@ describe('the snapshot that a leader pins for a catch-up', () => {
 });
 
 describe('a follower that downloads a snapshot', () => {
-  test('requests only missing values', () => {
+  test('requests only the values that it lacks', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
     expect(asks(fixture).slice(1)).toEqual([['new']]);
   });
 
-  test('starts with 50 values per request, and adapts that number to how complete the replies are', () => {
+  test('requests 50 values at first, then more or fewer depending on how many the leader returns', () => {
     const fixture = follower();
     behind(fixture);
     const keys = Array.from({ length: 5_000 }, (_, at) => ({ key: `k${at}`, revision: rev('2/7') }));
@@ -284,7 +284,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(Math.max(...sizes)).toBeLessThan(2 ** 20);
   });
 
-  test('keeps at most four value requests in flight', () => {
+  test('has at most four requests for values in flight', () => {
     const fixture = follower();
     behind(fixture);
     const keys = Array.from({ length: 260 }, (_, at) => ({ key: `k${at}`, revision: rev('2/7') }));
@@ -294,7 +294,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(fixture.requests('datums')).toHaveLength(5);
   });
 
-  test('keeps at most one key request in flight', () => {
+  test('has at most one request for keys in flight', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [OLD] });
@@ -303,7 +303,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(fixture.cluster.sent).toHaveLength(2);
   });
 
-  test('ignores a page at the wrong offset', () => {
+  test('ignores a page of keys at the wrong offset', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [NEW], total: 2 }, 1);
@@ -327,7 +327,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(fixture.requests('datums')).toHaveLength(2);
   });
 
-  test('asks for all pages before it asks for values', () => {
+  test('fetches all keys before it requests any values', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [OLD] });
@@ -346,7 +346,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(formatReply(fixture.beat(2, '1/3'))).toBe('ok 1/3, base 1/2, last 1/3');
   });
 
-  test('still votes according to its own log', () => {
+  test("still campaigns with the last revision in its log, not with the snapshot's revision", () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -354,7 +354,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(fixture.requests('vote')[0]?.revision).toEqual(rev('1/3'));
   });
 
-  test('refetches a value with the wrong revision', () => {
+  test('requests a value again if the value arrives with the wrong revision', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -362,7 +362,7 @@ describe('a follower that downloads a snapshot', () => {
     expect([fixture.base, ...asks(fixture).slice(1)]).toEqual(['1/2', ['new'], ['new']]);
   });
 
-  test('ignores a page of another snapshot', () => {
+  test('ignores a page of keys from another snapshot', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [OLD] });
@@ -370,7 +370,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(fixture.requests('datums')).toEqual([]);
   });
 
-  test('ignores duplicate pages and pages from another peer', () => {
+  test('ignores a page of keys that is a duplicate or does not come from the leader', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [NEW], total: 1 }, 0, C);
@@ -383,7 +383,7 @@ describe('a follower that downloads a snapshot', () => {
     { what: 'GONE', starts: 1 },
     { what: 'TIMEOUT', starts: 0 },
   ] as const)(
-    'starts over after a GONE error, and retries the request after any other error (error: $what)',
+    'starts over after GONE, but only repeats the request after other errors (error: $what)',
     ({ what, starts }) => {
       const fixture = follower();
       behind(fixture);
@@ -434,20 +434,23 @@ describe('a follower that downloads a snapshot', () => {
   });
 
   test.each([
-    { what: 'the list', isListed: false },
-    { what: 'the values', isListed: true },
-  ])('ignores a late reply ($what) even before the new leader is known', ({ isListed }) => {
-    const fixture = follower();
-    behind(fixture);
-    if (isListed) list(fixture);
-    const higher = { ...peer(C, { term: 3 }), granted: false };
-    fixture.input(() => fixture.node.core.receivedVoteReply(C, higher, fixture.cluster.now));
-    if (isListed) values(fixture, datum('new', 'n', 1, '2/8'));
-    else list(fixture, { keys: [OLD], total: 1 });
-    expect(fixture.base).toBe('1/2');
-  });
+    { what: 'keys', isListed: false },
+    { what: 'values', isListed: true },
+  ])(
+    'ignores a late reply with $what after a term change, even before the new leader is known',
+    ({ isListed }) => {
+      const fixture = follower();
+      behind(fixture);
+      if (isListed) list(fixture);
+      const higher = { ...peer(C, { term: 3 }), granted: false };
+      fixture.input(() => fixture.node.core.receivedVoteReply(C, higher, fixture.cluster.now));
+      if (isListed) values(fixture, datum('new', 'n', 1, '2/8'));
+      else list(fixture, { keys: [OLD], total: 1 });
+      expect(fixture.base).toBe('1/2');
+    },
+  );
 
-  test('ignores a late failure from the former leader', () => {
+  test('ignores a late error reply from the former leader', () => {
     const fixture = follower();
     behind(fixture);
     const [question] = fixture.requests('keys');
@@ -473,7 +476,7 @@ describe('a follower that downloads a snapshot', () => {
 });
 
 describe('installing a downloaded snapshot', () => {
-  test('replaces the snapshot and log in one save, then notifies listeners', () => {
+  test('replaces the old snapshot and the log in one save, and then notifies listeners', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -492,7 +495,7 @@ describe('installing a downloaded snapshot', () => {
     ]);
   });
 
-  test('notifies listeners even if no key changed, because they may have seen newer data before a restart', () => {
+  test('notifies listeners even if no key changed', () => {
     const fixture = follower();
     behind(fixture);
     fixture.node.diskStalls = true;
@@ -505,7 +508,7 @@ describe('installing a downloaded snapshot', () => {
     ]);
   });
 
-  test('is atomic across a crash', () => {
+  test('is atomic, even if the node crashes', () => {
     for (const [written, base, tail] of [
       [0, '1/2', '1/3'],
       [1, '2/9', ''],
@@ -520,7 +523,7 @@ describe('installing a downloaded snapshot', () => {
     }
   });
 
-  test("adopts the snapshot's `stampFloor`, the timestamp above which new keys start", () => {
+  test('also sets `stampFloor`, the lower bound for the timestamps of new keys', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -533,7 +536,7 @@ describe('installing a downloaded snapshot', () => {
     { history: 'reaches', maxHistorySize: LIMITS.maxHistorySize },
     { history: 'no longer reaches', maxHistorySize: 1 },
   ])(
-    'is skipped if the follower has meanwhile committed a later revision (its retained log $history back to the snapshot)',
+    'is skipped if the follower has meanwhile committed a later revision (retained log $history the snapshot)',
     ({ maxHistorySize }) => {
       const fixture = follower({ ...LIMITS, maxHistorySize });
       behind(fixture);
@@ -569,7 +572,7 @@ describe('installing a downloaded snapshot', () => {
     expect([fixture.base, fixture.tail, contents(fixture.node)]).toEqual(['2/3', '', {}]);
   });
 
-  test('reports the new snapshot in the next reply', () => {
+  test('lets the follower accept the batches that follow the snapshot', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture, { keys: [], total: 0 });
@@ -579,7 +582,7 @@ describe('installing a downloaded snapshot', () => {
   });
 });
 
-describe('in a cluster,', () => {
+describe('in a three-node cluster', () => {
   test.each([3, 300])(
     'a node that returns from a partition catches up while writes continue (keys: %i)',
     (count) => {
@@ -609,7 +612,7 @@ describe('in a cluster,', () => {
     },
   );
 
-  test('listeners receive the final values after a catch-up', () => {
+  test('listeners on a lagging follower receive the latest values after it catches up', () => {
     const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     const last = cluster.ips.find((ip) => ip !== first) as string;

@@ -15,8 +15,8 @@ import {
 
 const FIVE = [A, B, C, D, E];
 
-describe('committing a batch', () => {
-  test('needs a quorum, including the leader', () => {
+describe('the leader', () => {
+  test("commits a batch once a quorum has it, counting the leader's copy", () => {
     const fixture = new RegistryFixture({ members: FIVE });
     fixture.lead();
     fixture.ack(B, '2/1');
@@ -25,7 +25,7 @@ describe('committing a batch', () => {
     expect(fixture.base).toBe('2/1');
   });
 
-  test('counts a duplicate acknowledgement once', () => {
+  test('counts a duplicate acknowledgement only once toward a commit', () => {
     const fixture = new RegistryFixture({ members: FIVE });
     fixture.lead();
     fixture.ack(B, '2/1');
@@ -33,7 +33,7 @@ describe('committing a batch', () => {
     expect(fixture.base).toBe('0/0');
   });
 
-  test('does not count observers', () => {
+  test('does not count observers toward a commit', () => {
     const cluster = new CoreCluster([A, B, C, { ip: D, observer: true }, { ip: E, observer: true }], {
       registry: LIMITS,
     });
@@ -46,21 +46,21 @@ describe('committing a batch', () => {
     expect(cluster.node(first).answers.has(id)).toBe(false);
   });
 
-  test('does not happen by counting replicas if the batch is from an older term', () => {
+  test('never commits a batch from an older term by counting replicas', () => {
     const fixture = new RegistryFixture({ members: FIVE, stored: disk(1, '1/1 1/2') });
     fixture.lead();
     for (const ip of [B, C, D, E]) fixture.ack(ip, '1/2');
     expect(fixture.base).toBe('0/0');
   });
 
-  test('also commits all earlier batches if the batch is from the current term', () => {
+  test('commits all earlier batches when it commits a batch from the current term', () => {
     const fixture = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     fixture.lead();
     fixture.ack(B, '2/2');
     expect([fixture.base, contents(fixture.node)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
-  test('triggers one early heartbeat, a tenth of the heartbeat interval later', () => {
+  test('sends one early heartbeat after a commit, a tenth of the heartbeat interval later', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const due = fixture.node.core.nextDeadline();
@@ -74,7 +74,7 @@ describe('committing a batch', () => {
     expect(steady).toBeGreaterThan(due);
   });
 
-  test('does not count the leader toward the quorum until the leader has saved the batch', () => {
+  test('counts itself toward a commit only after it has saved the batch', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.ack(B, '2/1');
@@ -87,7 +87,7 @@ describe('committing a batch', () => {
     expect([fixture.base, fixture.outcome(id)]).toEqual(['2/2', 'ok 1']);
   });
 
-  test("does not wait for the leader's disk if enough followers to form a quorum have the batch", () => {
+  test('commits a batch before saving it if a quorum of followers already has the batch', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.node.diskStalls = true;
@@ -97,7 +97,7 @@ describe('committing a batch', () => {
     expect(fixture.base).toBe('2/2');
   });
 
-  test('does not count a save that the leader made before its log was truncated', () => {
+  test('does not treat a new batch as saved just because a discarded batch at that position was saved', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
     fixture.beat(2, '0/0', '', { catchUp: '2/4' });
     fixture.input(() =>
@@ -121,7 +121,7 @@ describe('committing a batch', () => {
     expect(fixture.base).toBe('3/5');
   });
 
-  test('notifies listeners before replying to callers', () => {
+  test('notifies listeners of a commit before it answers the writer', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const [id] = fixture.write({ key: 'k', value: '"v"' });
@@ -131,7 +131,7 @@ describe('committing a batch', () => {
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('needs only the local save in a single-node cluster', () => {
+  test('of a single-node cluster commits a batch as soon as the batch is saved', () => {
     const fixture = new RegistryFixture({ members: [A] });
     fixture.node.diskStalls = true;
     const [id] = fixture.write({ key: 'k', value: '1' });
@@ -142,10 +142,10 @@ describe('committing a batch', () => {
   });
 });
 
-describe('a full log', () => {
+describe('when the log is full', () => {
   const value = JSON.stringify('x'.repeat(300));
 
-  test('rejects writes with BUSY, without saving them, until there is room again', () => {
+  test('writes are rejected with BUSY until there is room again', () => {
     const fixture = new RegistryFixture({ registry: SMALL });
     fixture.lead();
     const ids = Array.from({ length: 12 }, (_, at) => fixture.write({ key: `k${at}`, value })[0]);
@@ -157,7 +157,7 @@ describe('a full log', () => {
     expect(fixture.outcome(id)).toBe('open');
   });
 
-  test('also limits writes submitted together', () => {
+  test('the excess writes of a single large call are rejected with BUSY', () => {
     const fixture = new RegistryFixture({ registry: SMALL });
     fixture.lead();
     const ids = fixture.write(...Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value })));

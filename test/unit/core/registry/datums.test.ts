@@ -10,8 +10,8 @@ function tailOf(datums: Datums): string {
   return tail.map(({ revision }) => show(revision)).join(' ');
 }
 
-describe('takeChanges', () => {
-  test('returns null initially and after the changes are taken', () => {
+describe('takeChanges()', () => {
+  test('returns null when the log has not changed since the last call', () => {
     const datums = holding('1/1');
     expect(datums.takeChanges()).toBeNull();
     datums.append(batch('1/2'));
@@ -27,7 +27,7 @@ describe('takeChanges', () => {
     expect(datums.takeChanges()).toEqual({ cutFrom: 3, append: empties('1/2 2/3') });
   });
 
-  test('reports only the lower truncation point if the log was truncated twice', () => {
+  test('reports only the earlier truncation point if the log was truncated twice', () => {
     const datums = holding('1/1 1/2 1/3');
     datums.cut(2);
     for (const added of empties('2/2 2/3')) datums.append(added);
@@ -35,7 +35,7 @@ describe('takeChanges', () => {
     expect(datums.takeChanges()).toEqual({ cutFrom: 2, append: empties('2/2') });
   });
 
-  test('reports a new snapshot instead of the appends that preceded it', () => {
+  test('returns a newly installed snapshot, and omits the batches that were appended before it', () => {
     const datums = holding('');
     datums.append(batch('1/1'));
     const base = { revision: rev('2/9'), stampFloor: 3, datums: new Map() };
@@ -50,19 +50,19 @@ describe('takeChanges', () => {
   });
 });
 
-describe('batches', () => {
-  test('are left unchanged if they are at or before the `prev` revision of a message', () => {
+describe('batches in the log', () => {
+  test('are never overwritten by a message that claims to start after them', () => {
     const datums = holding('1/1 1/2 1/3');
     expect(accept(datums, { prev: rev('1/2'), batches: empties('2/2') })).toEqual(rev('1/2'));
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');
   });
 
-  test('must be consecutive', () => {
+  test('must have consecutive sequence numbers', () => {
     expect(thrownBy(() => holding('1/1').append(batch('1/3'))).code).toBe('INTERNAL');
     expect(thrownBy(() => holding('1/1').append(batch('1/1'))).code).toBe('INTERNAL');
   });
 
-  test('fill a message exactly up to its size limit', () => {
+  test('are packed into a message up to its exact size limit', () => {
     const datums = holding([batch('1/1', put('k', 'a', 1)), batch('1/2', put('k', 'b', 2))]);
     const both = datums.after(0, Number.POSITIVE_INFINITY).reduce((size, one) => size + sizeOf(one), 0);
     expect(seqs(datums.after(0, both))).toEqual([1, 2]);
@@ -71,7 +71,7 @@ describe('batches', () => {
     expect(seqs(datums.after(2, both))).toEqual([]);
   });
 
-  test('are sized by keys and values plus a fixed overhead', () => {
+  test('have a size equal to their keys and values plus a fixed overhead', () => {
     const one = sizeOf(batch('1/1'));
     expect(one).toBeGreaterThan(0);
     expect(sizeOf(batch('1/1', drop('key', 1)))).toBe(2 * one + 3);
@@ -96,13 +96,13 @@ describe('memberLists', () => {
     }
   });
 
-  test('returns only uncommitted lists in a new cluster', () => {
+  test('returns only the uncommitted member lists if none has been committed yet', () => {
     expect(holding([batch('1/1', list('first', 1))]).memberLists).toEqual(['"first"']);
   });
 });
 
-describe('truncation', () => {
-  test('preserves the values, the size and the `stampFloor` of the batches before the truncation point', () => {
+describe('truncating the log', () => {
+  test('leaves the same state as if the removed batches had never been appended', () => {
     const tail = [batch('1/1', put('a', 1, 7)), batch('1/2', drop('a', 7)), batch('1/3', put('b', 1, 8))];
     const before = holding(tail.slice(0, 2));
     before.fold(1);
@@ -113,21 +113,21 @@ describe('truncation', () => {
     expect([datums.tailSize, datums.stampFloor]).toEqual([before.tailSize, 7]);
   });
 
-  test('leaves committed batches out of `tailSize`, the size of the uncommitted data', () => {
+  test('does not count committed batches as uncommitted data (`tailSize`)', () => {
     const datums = holding([batch('1/1', put('a', 1, 1)), batch('1/2', put('a', 2, 2)), batch('1/3')]);
     datums.fold(2);
     datums.cut(3);
     expect([datums.tailSize, datums.newest('a')?.timestamp]).toEqual([0, 2]);
   });
 
-  test.each([1, 2])('fails an assertion if it starts at seq %i while seq 2 is committed', (seq) => {
+  test.each([1, 2])('from batch %i throws INTERNAL if batch 2 is already committed', (seq) => {
     const datums = holding('1/1 1/2 1/3');
     datums.fold(2);
     expect(thrownBy(() => datums.cut(seq)).code).toBe('INTERNAL');
     expect(tailOf(datums)).toBe('1/3');
   });
 
-  test('works after history has been trimmed', () => {
+  test('still works after old committed batches have been discarded', () => {
     const datums = holding('1/1 1/2 1/3 1/4 1/5', 1);
     datums.fold(3);
     datums.trim(Number.POSITIVE_INFINITY);
@@ -152,7 +152,7 @@ describe('applying batches', () => {
     expect(datums.fold(1)).toEqual([]);
   });
 
-  test('asserts that the batches are in the log', () => {
+  test('throws INTERNAL if a batch is missing from the log', () => {
     expect(thrownBy(() => holding('1/1').fold(2)).code).toBe('INTERNAL');
   });
 
@@ -167,7 +167,7 @@ describe('applying batches', () => {
 
 describe('installing a snapshot', () => {
   test.each(['1/2', '1/1'])(
-    "fails if the snapshot's revision (%s) is not newer than the current snapshot's",
+    'fails unless the snapshot is newer than the current snapshot (offered revision: %s)',
     (revision) => {
       const datums = holding('1/1 1/2');
       datums.fold(2);
@@ -176,7 +176,7 @@ describe('installing a snapshot', () => {
     },
   );
 
-  test('resets the history', () => {
+  test('clears the history of committed batches', () => {
     const datums = holding('1/1 1/2', 3 * sizeOf(batch('1/1')));
     datums.fold(2);
     datums.replace({ revision: rev('2/9'), stampFloor: 0, datums: new Map() });
@@ -201,13 +201,13 @@ describe('the history of committed batches', () => {
     return datums;
   }
 
-  test('is retained up to its limit', () => {
+  test('is not trimmed while it is within its size limit', () => {
     const datums = history(4);
     datums.trim(Number.POSITIVE_INFINITY);
     expect(datums.since).toEqual(rev('0/0'));
   });
 
-  test('is trimmed to half its limit, oldest first', () => {
+  test('is trimmed to half its size limit, oldest batches first, once it exceeds the limit', () => {
     const datums = history(5);
     datums.trim(Number.POSITIVE_INFINITY);
     expect([datums.since, datums.at(3), datums.at(2)]).toEqual([rev('1/3'), rev('1/3'), undefined]);
@@ -225,7 +225,7 @@ describe('the history of committed batches', () => {
     expect(datums.since).toEqual(rev('1/6'));
   });
 
-  test('is retained for a catch-up', () => {
+  test('keeps the batches that a follower still needs to catch up', () => {
     const datums = history(8);
     datums.trim(0);
     expect(datums.since).toEqual(rev('0/0'));
@@ -235,7 +235,7 @@ describe('the history of committed batches', () => {
     expect(datums.since).toEqual(rev('1/3'));
   });
 
-  test('grows to at most four times its limit during a catch-up', () => {
+  test('grows to at most four times its size limit while a follower catches up', () => {
     const datums = holding(TEN, 2 * SIZE);
     datums.fold(8);
     datums.trim(0);

@@ -29,13 +29,13 @@ function serve(forwards: Forwards, from: number, to: number, process = 1): void 
   }
 }
 
-test('the deduplicator passes through the result of a local write', () => {
+test('the write deduplicator leaves the result of a local (not forwarded) write unchanged', () => {
   const { forwards, answers } = leader();
   forwards.answered(done(3));
   expect(answers).toEqual(['3 ok 3']);
 });
 
-test('the deduplicator answers every duplicate exactly once, even a duplicate that arrives before the outcome is known', () => {
+test('every duplicate of a forwarded write gets exactly one answer, even while the original is still pending', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(7));
   expect(forwards.isRepeated(2, forward(7))).toBe(true);
@@ -52,7 +52,7 @@ test.each([
   { term: 4, outcome: 'may be a duplicate' },
   { term: 5, outcome: 'is new' },
   { term: 6, outcome: 'may be a duplicate' },
-])('on the leader of term 5, a write forwarded for term $term $outcome', ({ term, outcome }) => {
+])('when the leader is in term 5, a forwarded write that names term $term $outcome', ({ term, outcome }) => {
   const { forwards, answers } = leader();
   expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
   expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
@@ -65,7 +65,7 @@ test('a process that has never been the leader treats every forwarded write as a
   expect(answers).toEqual(['1 OUTCOME_UNKNOWN']);
 });
 
-test('a write that was forwarded during an earlier leadership has an unknown outcome', () => {
+test('after a leader is re-elected, a forwarded write from its earlier term gets OUTCOME_UNKNOWN', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, 1);
   forwards.begin(6);
@@ -75,7 +75,7 @@ test('a write that was forwarded during an earlier leadership has an unknown out
   expect(answers).toEqual(['1 ok 1', '2 OUTCOME_UNKNOWN', '3 OUTCOME_UNKNOWN']);
 });
 
-test('a result from an earlier leadership does not complete a current write', () => {
+test('after a leader is re-elected, a late result from its earlier term is not sent to waiting duplicates', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(1));
   forwards.isRepeated(2, forward(1));
@@ -84,7 +84,7 @@ test('a result from an earlier leadership does not complete a current write', ()
   expect(answers).toEqual(['1 ok 1']);
 });
 
-test('the deduplicator caches the latest 10,000 outcomes and reports older ones as unknown', () => {
+test('the write deduplicator remembers the latest 10,000 outcomes, and answers older duplicates with OUTCOME_UNKNOWN', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, MANY);
   answers.length = 0;
@@ -96,7 +96,7 @@ test('the deduplicator caches the latest 10,000 outcomes and reports older ones 
   expect(answers).toEqual(['-1 OUTCOME_UNKNOWN', '-2 OUTCOME_UNKNOWN', '-3 ok 3']);
 });
 
-test('cache evictions are tracked separately for each sending process and each term', () => {
+test('evicting a write from the deduplication cache does not affect writes from other senders or later terms', () => {
   const { forwards } = leader();
   serve(forwards, 1, MANY + 2);
   expect(forwards.isRepeated(-1, forward(1, 2))).toBe(false);
@@ -104,7 +104,7 @@ test('cache evictions are tracked separately for each sending process and each t
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('the deduplicator tracks the highest write number that it has evicted, even if writes arrive out of order', () => {
+test('after out-of-order writes leave the deduplication cache, every write up to the highest evicted number gets OUTCOME_UNKNOWN', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);
@@ -113,7 +113,7 @@ test('the deduplicator tracks the highest write number that it has evicted, even
   expect(answers).toEqual(['-8 OUTCOME_UNKNOWN', '-9 OUTCOME_UNKNOWN']);
 });
 
-test('cache eviction stops at a write that is still pending', () => {
+test('the deduplication cache evicts nothing while its oldest write is still pending', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(1));
   serve(forwards, 2, MANY + 5);

@@ -28,7 +28,7 @@ function elected(stampFloor: number, members: string | null) {
 }
 
 test.each([0, 7])(
-  'in a new cluster, the first batch stores the member list with a timestamp above `stampFloor` (stampFloor: %i)',
+  'the first batch of a new cluster stores the member list with the next unused timestamp (highest used: %i)',
   (stampFloor) => {
     const { core, appended, answers } = elected(stampFloor, null);
     const op = {
@@ -42,11 +42,11 @@ test.each([0, 7])(
   },
 );
 
-test('the first batch is empty if a member list is already stored', () => {
+test("a new leader's first batch is empty if a member list is already stored", () => {
   expect(elected(0, encodeMembers(MEMBERS)).appended).toEqual([{ revision: rev('1/1'), ops: [] }]);
 });
 
-test('a read that is queued with a time waits until a quorum acknowledges a heartbeat that was sent after that time', () => {
+test('a read that needs leadership confirmation waits until a quorum acknowledges a heartbeat sent after the read', () => {
   const { registry } = elected(0, null).core;
   registry?.read(7, 'k', 100);
   registry?.answerReads(100);

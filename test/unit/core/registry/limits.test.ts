@@ -31,11 +31,11 @@ describe('maxDataSize', () => {
     expect([codeOf('n', 35, max, 15), codeOf('n', 36, max, 15)]).toEqual([undefined, 'TOO_LARGE']);
   });
 
-  test('counts only the growth of an overwritten value', () => {
+  test('counts only the size difference when a value is overwritten', () => {
     expect([codeOf('k', 30, sizeWith(30)), codeOf('k', 31, sizeWith(30))]).toEqual([undefined, 'TOO_LARGE']);
   });
 
-  test('allows removals and writes that do not grow the data, even above the limit', () => {
+  test('still allows removals and same-size overwrites when the data exceeds the limit', () => {
     expect([codeOf('k', null, 10), codeOf('k', 20, 10), codeOf('k', 21, 10)]).toEqual([
       undefined,
       undefined,
@@ -44,7 +44,7 @@ describe('maxDataSize', () => {
   });
 });
 
-test('each commit updates the total data size', () => {
+test("each commit updates the registry's total data size", () => {
   const datums = registry();
   datums.append(batch('1/2', put('k', text(30), 2), put('n', text(5), 1)));
   expect(datums.size).toBe(sizeWith(20));

@@ -67,7 +67,7 @@ function forwarded(
 }
 
 describe('a forwarded membership change', () => {
-  test('completes on commit, and duplicates get the same result', () => {
+  test('completes when it is committed, and every duplicate gets the same result', () => {
     const fixture = leader();
     expect([forwarded(fixture, 1, ADD_D), forwarded(fixture, 2, ADD_D)]).toEqual(['open', 'open']);
     for (const ip of [B, C]) fixture.ack(ip, '2/2');
@@ -75,7 +75,7 @@ describe('a forwarded membership change', () => {
     expect(forwarded(fixture, 3, ADD_D)).toBe('ok 2');
   });
 
-  test('stays rejected even if a duplicate would now be valid', () => {
+  test('that was rejected is rejected again when resent, even if the change would now be valid', () => {
     const fixture = leader();
     change(fixture, ADD_D);
     expect(forwarded(fixture, 1, { action: 'remove', ip: C })).toBe('BUSY');
@@ -83,7 +83,7 @@ describe('a forwarded membership change', () => {
     expect([forwarded(fixture, 2, { action: 'remove', ip: C }), fixture.tail]).toEqual(['BUSY', '']);
   });
 
-  test('gets OUTCOME_UNKNOWN if the receiver is not the leader of the term that the request names', () => {
+  test('gets OUTCOME_UNKNOWN unless it reaches the leader of the requested term', () => {
     const fixture = leader();
     expect(forwarded(fixture, 1, ADD_D, { process: 7, number: 1, term: 1 })).toBe('OUTCOME_UNKNOWN');
     expect(forwarded(fixture, 2, ADD_D)).toBe('open');
@@ -101,7 +101,7 @@ describe('changeMembers', () => {
   test.each<[string, MemberChange, readonly StoredMember[]]>([
     ['appends a new member as an observer', ADD_D, [...list, observer(D)]],
     [
-      'a new member keeps its priority and store id',
+      'records the priority and the store id of a new member',
       { ...ADD_D, priority: 3, learner: 9 },
       [...list, { ip: D, priority: 3, observer: true, learner: 9 }],
     ],
@@ -126,7 +126,7 @@ describe('changeMembers', () => {
     expect(thrownBy(last).code).toBe('BAD_TARGET');
   });
 
-  test('a member list survives encoding and decoding', () => {
+  test('uses a member list format that survives encoding and decoding', () => {
     const all = [voter(A), observer(B), { ip: C, priority: 7, observer: true, learner: 0 }];
     expect(decodeMembers(encodeMembers(all))).toEqual(all);
     expect(Object.keys(decodeMembers(encodeMembers([voter(A)]))[0] ?? {})).not.toContain('learner');
@@ -134,7 +134,7 @@ describe('changeMembers', () => {
 });
 
 describe('a membership change', () => {
-  test('passes mayChangeMembers only if the node is the leader, the target is valid and no other change is pending', () => {
+  test('is allowed by mayChangeMembers() only on the leader, for a valid target, with no other change pending', () => {
     const fixture = leader();
     const may = (what: MemberChange) => fixture.node.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -146,7 +146,7 @@ describe('a membership change', () => {
     expect(may({ action: 'remove', ip: B })).toBe(false);
   });
 
-  test('is in effect as soon as it is appended, and answered when it is committed', () => {
+  test('takes effect when it is appended, but the caller gets the answer only after the commit', () => {
     const fixture = leader();
     change(fixture, ADD_D);
     expect([fixture.node.core.peers.ips, fixture.outcome(CHANGE)]).toEqual([[A, B, C, D], 'open']);
@@ -171,26 +171,26 @@ describe('a membership change', () => {
     expect(fixture.node.core.peers.ips).toEqual([A, B, D]);
   });
 
-  test('is rejected until the leader has committed a batch in its own term', () => {
+  test('is rejected until the leader has committed a batch in the current term', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     expect(thrownBy(() => change(fixture, ADD_D)).code).toBe('BUSY');
     expect(fixture.node.core.peers.ips).toEqual(ABC);
   });
 
-  test('is rejected by a follower, and by a leader whose term differs from the term in the request', () => {
+  test('is rejected with NOT_LEADER unless it reaches the leader of the requested term', () => {
     expect(thrownBy(() => change(new RegistryFixture(), ADD_D)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 1)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 3)).code).toBe('NOT_LEADER');
   });
 
-  test('appends nothing if rejected', () => {
+  test('leaves the log unchanged if the change is rejected', () => {
     const fixture = leader();
     expect(thrownBy(() => change(fixture, { action: 'add', ip: B })).code).toBe('BAD_TARGET');
     expect(fixture.last).toBe('2/1');
   });
 
-  test('is not appended if the new member list would leave the lease without a quorum', () => {
+  test('is not appended if the leader would lose its lease under the new member list', () => {
     const fixture = leader();
     const heard = fixture.cluster.now;
     while (fixture.cluster.now + H < heard + LEASE) {
@@ -241,7 +241,7 @@ describe('a new member', () => {
     expect(fixture.base).toBe('2/3');
   });
 
-  test('cannot be promoted before reporting progress', () => {
+  test('cannot be promoted until it has reported its replication progress', () => {
     expect(thrownBy(() => change(withD(), { action: 'promote', ip: D })).code).toBe('BUSY');
   });
 
@@ -266,8 +266,8 @@ describe('a new member', () => {
   });
 });
 
-describe('a voter that reports that it lost its store', () => {
-  test('does not count toward commits', () => {
+describe('after a voter reports a lost store', () => {
+  test('its acknowledgements do not count toward commits', () => {
     const fixture = leader();
     const [id] = fixture.write({ key: 'k', value: '1' });
     learns(fixture, B, '2/2');
@@ -276,7 +276,7 @@ describe('a voter that reports that it lost its store', () => {
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('does not count toward the lease', () => {
+  test("its replies do not renew the leader's lease", () => {
     const fixture = leader();
     const start = fixture.cluster.now;
     while (fixture.cluster.now < start + LEASE + H) {
@@ -297,7 +297,7 @@ describe('a leader that removes itself', () => {
     expect(fixture.outcome(CHANGE)).toBe('ok 2');
   });
 
-  test('leads until the removal commits, then transfers to the most up-to-date voter', () => {
+  test('transfers leadership to another voter once the removal is committed', () => {
     const fixture = leader();
     change(fixture, { action: 'remove', ip: A });
     expect(fixture.node.self.state).toBe('LEADER');
@@ -307,7 +307,7 @@ describe('a leader that removes itself', () => {
     expect(fixture.requests('transfer')).toHaveLength(1);
   });
 
-  test('needs a full quorum of other voters for its lease', () => {
+  test('keeps its lease only while a quorum of the remaining voters replies', () => {
     const fixture = leader();
     change(fixture, { action: 'remove', ip: A });
     const start = fixture.cluster.now;
@@ -318,7 +318,7 @@ describe('a leader that removes itself', () => {
     expect(fixture.node.core.isLeader(fixture.cluster.now)).toBe(false);
   });
 
-  test('remains the leader when writes that precede its removal commit', () => {
+  test('does not step down when an earlier write commits before the removal', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     change(fixture, { action: 'remove', ip: A });
@@ -344,7 +344,7 @@ describe('a voter whose removal is uncommitted', () => {
     return fixture;
   }
 
-  test('can still be elected, because no other voter may have an up-to-date log', () => {
+  test('can still be elected, because it might be the only node with an up-to-date log', () => {
     const fixture = leaving();
     fixture.elect();
     expect(fixture.node.self).toMatchObject({ state: 'LEADER', term: 3 });
@@ -369,7 +369,7 @@ describe('a voter whose removal is uncommitted', () => {
   });
 });
 
-describe('an observer that may have been promoted', () => {
+describe('an observer', () => {
   /** Returns a node that lists itself as an observer. Its promise to withhold votes has expired. */
   function observing(): RegistryFixture {
     const fixture = new RegistryFixture({ stored: disk(1) });
@@ -383,7 +383,7 @@ describe('an observer that may have been promoted', () => {
     { known: '2/1', granted: false },
     { known: undefined, granted: false },
   ])(
-    "votes only for a candidate with a newer member list (candidate's list revision: $known, granted: $granted)",
+    'votes only if the candidate has a newer member list, which may promote the observer (list revision: $known, granted: $granted)',
     ({ known, granted }) => {
       const news = known === undefined ? {} : { membersRevision: rev(known) };
       const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
@@ -404,7 +404,7 @@ describe('an observer that may have been promoted', () => {
   });
 });
 
-describe("a candidate that the voter's member list shows as an observer", () => {
+describe('when a voter knows a candidate only as an observer', () => {
   /**
    * Returns a function that sends node A a vote request from node D. Node A's member list shows node D as an
    * observer. The request carries `known` as its member list revision.
@@ -419,14 +419,14 @@ describe("a candidate that the voter's member list shows as an observer", () => 
   }
 
   test.each([[{ preVote: true, round: 1 }], [{}]])(
-    "receives the vote if the candidate's member list is newer (extra request fields: %j)",
+    'the vote is granted if the candidate has a newer member list (extra request fields: %j)',
     (round) => {
       expect(asked('2/2', round)()).toBe(true);
     },
   );
 
   test.each([['2/1'], [undefined]])(
-    "is rejected unless the candidate's member list is newer (candidate's list revision: %s)",
+    'the vote request is rejected unless the candidate has a newer member list (list revision: %s)',
     (known) => {
       expect(thrownBy(asked(known, {})).code).toBe('NOT_A_VOTER');
     },
@@ -434,7 +434,7 @@ describe("a candidate that the voter's member list shows as an observer", () => 
 });
 
 describe('a peer of another cluster', () => {
-  test('cannot make a follower switch leaders, even if that peer is a leader with a newer member list', () => {
+  test('is not accepted as the leader, even with a newer member list', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed(ABC.map(voter))], { committed: '2/1' });
     const { core } = fixture.node;
@@ -446,7 +446,7 @@ describe('a peer of another cluster', () => {
     expect(fixture.node.leader).toBe(B);
   });
 
-  test('cannot depose the leader by rejecting a request with a higher term', () => {
+  test('cannot depose the leader by sending an error reply with a higher term', () => {
     const fixture = new RegistryFixture();
     const term = fixture.lead();
     const [request] = fixture.requests('beat', B);
@@ -456,7 +456,7 @@ describe('a peer of another cluster', () => {
   });
 });
 
-describe('a peer omitted by an uncommitted member list', () => {
+describe("while a member's removal is uncommitted", () => {
   /** Returns a follower whose leader, c:1, has appended the removal of `ip`. */
   function without(ip: string, committed = '0/0'): RegistryFixture {
     const fixture = new RegistryFixture({ stored: disk(1) });
@@ -472,7 +472,7 @@ describe('a peer omitted by an uncommitted member list', () => {
       ),
     );
 
-  test('is accepted as the leader, and becomes a member again when the uncommitted list is truncated from the log', () => {
+  test('followers still accept that member as the leader', () => {
     const fixture = without(B);
     expect(fixture.beat(3, '0/0', '3/1').ok).toBe(true);
     expect(fixture.node.leader).toBe(B);
@@ -480,7 +480,7 @@ describe('a peer omitted by an uncommitted member list', () => {
   });
 
   test.each([[{ preVote: true, round: 1 }], [{}]])(
-    'can receive pre-votes and votes (extra request fields: %j)',
+    'that member can still receive pre-votes and votes (extra request fields: %j)',
     (more) => {
       const fixture = without(B);
       fixture.cluster.run(2 * L);
@@ -489,7 +489,7 @@ describe('a peer omitted by an uncommitted member list', () => {
   );
 
   test.each([[{ preVote: true, round: 1 }], [{}]])(
-    'can grant pre-votes and votes (extra fields: %j)',
+    'that member can still grant pre-votes and votes (extra request fields: %j)',
     (more) => {
       const fixture = without(A);
       fixture.cluster.run(2 * L);
@@ -497,15 +497,15 @@ describe('a peer omitted by an uncommitted member list', () => {
     },
   );
 
-  test('is still rejected if the committed list omits it too', () => {
+  test('a heartbeat from a node that was never a member is still rejected', () => {
     expect(thrownBy(() => without(B).beat(3, '0/0', '3/1', { from: D })).code).toBe('UNKNOWN_PEER');
   });
 
-  test('is rejected after that list is committed', () => {
+  test('heartbeats from that member are accepted only until the removal commits', () => {
     expect(thrownBy(() => without(B, '2/1').beat(3, '0/0', '3/1')).code).toBe('UNKNOWN_PEER');
   });
 
-  test('is accepted if another uncommitted list includes it', () => {
+  test('a node that appears only in an uncommitted member list is accepted as the leader', () => {
     const fixture = without(B);
     const back = listed([voter(A), voter(C), voter(D)]);
     const gone = { ...listed([voter(A), voter(C)]), revision: rev('2/3') };
@@ -516,7 +516,7 @@ describe('a peer omitted by an uncommitted member list', () => {
 });
 
 describe('a leader whose removal is committed', () => {
-  test('is still known to its followers, but gets no votes', () => {
+  test('has its vote requests rejected with NOT_A_VOTER', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([voter(A), voter(C)])], { committed: '2/1' });
     fixture.cluster.run(2 * L);
@@ -540,7 +540,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('has its state fetched and recorded after a leader change if it was the previous leader', () => {
+  test('that was the previous leader still has its reported state recorded after a leader change', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));
@@ -556,7 +556,7 @@ describe('an unknown peer', () => {
   });
 
   test.each(['0/0', undefined])(
-    'is rejected unless its member list is newer (its list revision: %s)',
+    'has its vote request rejected unless its member list is newer (list revision: %s)',
     (known) => {
       const fixture = new RegistryFixture({ stored: disk(1) });
       const vote = { peer: candidate(D, 2), ...(known === undefined ? {} : { membersRevision: rev(known) }) };
@@ -578,7 +578,7 @@ describe('an unknown peer', () => {
 });
 
 describe('a candidate', () => {
-  test('sends its member list revision in pre-votes and votes', () => {
+  test('includes the revision of its member list in pre-vote and vote requests', () => {
     const fixture = new RegistryFixture({ stored: disk(1, [listed([voter(A), voter(B), voter(C)])]) });
     fixture.elect();
     for (const preVote of [true, undefined]) {

@@ -34,7 +34,7 @@ describe('a pinned snapshot', () => {
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('is released early, before the idle timeout, only if later batches have been trimmed from the log', () => {
+  test('is released before its idle timeout once the batches that follow it have been discarded', () => {
     const tail = empties('1/1 1/2 1/3 1/4 1/5 1/6');
     const datums = holding(tail, sizeOf(batch('1/1')));
     datums.fold(2);
@@ -49,7 +49,7 @@ describe('a pinned snapshot', () => {
     expect([datums.since.seq, base.keepSince]).toEqual([6, Number.POSITIVE_INFINITY]);
   });
 
-  test('unpins the underlying view when released', () => {
+  test('is no longer available after its release, and the next request gets a fresh snapshot', () => {
     const { datums, base } = pinned();
     const { at } = base.keys(undefined, 0, 0);
     base.drop();
@@ -58,12 +58,12 @@ describe('a pinned snapshot', () => {
     expect(thrownBy(() => base.keys(at, 0, 0)).code).toBe('GONE');
   });
 
-  test('limits key pages to the reply size', () => {
+  test('lists only as many keys per page as fit in a reply', () => {
     expect(pinned(132).base.keys(undefined, 0, 0).keys).toHaveLength(2);
     expect(pinned(131).base.keys(undefined, 0, 0).keys).toHaveLength(1);
   });
 
-  test('returns only as many values, with their keys, as fit in a reply', () => {
+  test('returns only as many key-value pairs as fit in a reply', () => {
     for (const [size, count] of [
       [6, 2],
       [5, 1],
@@ -78,7 +78,7 @@ describe('a pinned snapshot', () => {
     }
   });
 
-  test('omits unknown keys', () => {
+  test('leaves unknown keys out of its reply to a request for values', () => {
     const { base } = pinned();
     const { at } = base.keys(undefined, 0, 0);
     const asked = ['none', 'bb'].map((key) => ({ key, revision: at }));

@@ -63,7 +63,7 @@ function without(
 describe('the survivor of a quorum loss', () => {
   const left = () => without(ABC, [B, C], (cluster) => write(cluster, 'k', 'kept'));
 
-  test('cannot become the leader until it is recovered, even if it restarts', () => {
+  test('cannot become the leader without a recovery, even after a restart', () => {
     const cluster = left();
     for (let start = 0; start < 3; start++) {
       cluster.restart(A);
@@ -72,7 +72,7 @@ describe('the survivor of a quorum loss', () => {
     }
   });
 
-  test('keeps its data, leads alone and accepts writes after recovery', () => {
+  test('keeps its data and accepts writes as the only member after recovery', () => {
     const cluster = left();
     cluster.start(A, recovered(A, cluster.kill(A)));
     cluster.elect();
@@ -85,7 +85,7 @@ describe('the survivor of a quorum loss', () => {
     expect(cluster.node(A).core.peers.members.map(({ ip }) => ip)).toEqual([A]);
   });
 
-  test('keeps uncommitted batches, which may have been acknowledged', () => {
+  test('keeps uncommitted batches during recovery, because clients may have seen those writes succeed', () => {
     const cluster = without(ABC, [], () => {});
     const [leader = ''] = cluster.leaders;
     const follower = leader === A ? B : A;
@@ -99,7 +99,7 @@ describe('the survivor of a quorum loss', () => {
     expect(data?.base.datums.get('k')?.value).toBe('"told"');
   });
 
-  test('becomes a voter if it was an observer', () => {
+  test('can be recovered as a voter even if it was an observer', () => {
     const members = [{ ip: A, observer: true, priority: 0 }, B, C];
     const cluster = new CoreCluster(members, { registry: LIMITS });
     cluster.elect();
@@ -131,7 +131,7 @@ test('recovery from a quorum loss skips every term, revision and timestamp that 
   expect(base?.revision.term).toBe(after.term);
 });
 
-test('every recovery from a quorum loss raises the term, even if it runs on another node or the clock was set back', () => {
+test('repeated recovery from a quorum loss always raises the term, even if the clock was set back', () => {
   const lost = { term: 9, voteFor: B, promisedMs: 500 };
   const once = recover(A, lost, NOW).state;
   const again = recover(A, { ...once, term: once.term + 50 }, NOW + 10_000).state;
@@ -145,7 +145,7 @@ test('every recovery from a quorum loss raises the term, even if it runs on anot
     expect(after.term).toBeGreaterThan(before.term + 1_000);
 });
 
-test('successive recoveries never share timestamps or revisions', () => {
+test('successive recoveries from a quorum loss never reuse timestamps or revisions', () => {
   const revision = { term: 3, seq: 8 };
   const datums = new Map([['k', { key: 'k', value: '1', timestamp: 5, revision }]]);
   const data = { base: { revision, stampFloor: 2, datums }, tail: [] };
@@ -157,12 +157,12 @@ test('successive recoveries never share timestamps or revisions', () => {
     expect(number).toBeGreaterThan((first?.[at] ?? 0) + 1_000_000);
 });
 
-test('without a registry, recovery changes only the term', () => {
+test('on a node without a registry, recovery from a quorum loss changes only the term and the vote', () => {
   const state = { term: 7, voteFor: 'b:1', promisedMs: 500 };
   expect(recover(A, state, NOW)).toEqual({ state: { term: NOW, voteFor: A, promisedMs: 500 } });
 });
 
-test('a recovered learner becomes the only member, even if it has received no data', () => {
+test('recovery from a quorum loss makes a learner the only member, even if the learner has no data', () => {
   const { state, base } = recover(A, { term: 7, voteFor: 'b:1', promisedMs: 500, learner: 3 }, NOW);
   expect(state).toEqual({ term: NOW, voteFor: A, promisedMs: 500 });
   expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([
@@ -170,13 +170,13 @@ test('a recovered learner becomes the only member, even if it has received no da
   ]);
 });
 
-test('a recovered node without a stored member list becomes the only member', () => {
+test('recovery from a quorum loss makes the node the only member, even if no member list is stored', () => {
   const { base } = recover(A, { term: 7, voteFor: null, promisedMs: 500 }, NOW, NO_DATA);
   const members = decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '');
   expect(members).toEqual([{ ip: A, priority: 1, observer: false }]);
 });
 
-test('a recovered node keeps its priority', () => {
+test("recovery from a quorum loss preserves the node's priority", () => {
   const members = [B, A].map((ip, at) => ({ ip, priority: 5 + at, observer: false }));
   const list = { key: MEMBERS_KEY, value: encodeMembers(members), timestamp: 1, revision: NO_REVISION };
   const { base } = recover(A, IN_USE, NOW, {
@@ -186,7 +186,7 @@ test('a recovered node keeps its priority', () => {
   expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([members[1]]);
 });
 
-test("a second survivor of a quorum loss adopts the recovered node's data, even if the second survivor had newer data", () => {
+test('after recovery from a quorum loss, another survivor that rejoins replaces its newer data with the recovered data', () => {
   const cluster = without(ABCDE, [C, D, E], (it) => {
     write(it, 'k', 'old');
     it.run(L);

@@ -13,9 +13,9 @@ const FIRST = Number(process.env['SEED'] ?? 1);
 describe.each([
   { of: 'three', ips: [A, B, C] },
   { of: 'five', ips: [A, B, C, D, E] },
-])('a registry of $of nodes under random faults', ({ ips }) => {
+])('under random failures, a registry of $of nodes', ({ ips }) => {
   test.each(Array.from({ length: SEEDS }, (_, at) => FIRST + at))(
-    'converges and stays linearizable, with no acknowledged write lost and no rejected write visible (seed %i)',
+    'converges and stays linearizable (seed %i)',
     (seed) => {
       const chaos = new Chaos(seed, ips);
       chaos.run(20_000);

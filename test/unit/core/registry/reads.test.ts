@@ -36,7 +36,7 @@ describe('a linearizable read', () => {
     expect(fixture.outcome(fixture.read('k'))).toBe('read null');
   });
 
-  test("waits until a batch from the leader's term is applied", () => {
+  test('waits until a new leader has applied a batch from the current term', () => {
     const fixture = new RegistryFixture({ stored: disk(1, [batch('1/1', put('k', 'v', 1))]) });
     fixture.lead();
     const id = fixture.read('k');
@@ -45,7 +45,7 @@ describe('a linearizable read', () => {
     expect(fixture.outcome(id)).toBe('read v@1');
   });
 
-  test('waits for the first lease', () => {
+  test('waits until a new leader has obtained its lease', () => {
     const fixture = new RegistryFixture();
     fixture.elect();
     const id = fixture.read('k');
@@ -54,7 +54,7 @@ describe('a linearizable read', () => {
     expect(fixture.outcome(id)).toBe('read null');
   });
 
-  test('waits for a valid lease even if a late reply commits the first batch', () => {
+  test('waits for a valid lease, even after a new leader has committed its first batch', () => {
     const fixture = new RegistryFixture();
     fixture.elect();
     const sentAt = fixture.cluster.now;
@@ -68,7 +68,7 @@ describe('a linearizable read', () => {
     expect([id, removal].map((each) => fixture.outcome(each))).toEqual(['read null', 'ok null']);
   });
 
-  test('fails if the node loses leadership before it can answer', () => {
+  test('fails if the leader steps down before answering', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const id = fixture.read('k');

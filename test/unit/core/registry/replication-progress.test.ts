@@ -55,7 +55,7 @@ describe('replication progress', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test("accepts a follower's `match` revision that is committed but has been trimmed from the log", () => {
+  test("advances even if the acknowledged batch has already been trimmed from the leader's log", () => {
     const { datums, replication } = leader(1);
     expect(datums.at(2)).toBeUndefined();
     replication.answered('b', answer('1/2'), false);
@@ -63,7 +63,7 @@ describe('replication progress', () => {
     expect(['b', 'c'].map((ip) => replication.match(ip))).toEqual([2, 3]);
   });
 
-  test('is reset when a follower becomes a learner or stops being a learner', () => {
+  test('of a follower is reset when that follower becomes a learner or stops being a learner', () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), false);
     replication.answered('b', answer('1/1'), true);
@@ -73,7 +73,7 @@ describe('replication progress', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test('allows a retransmission only after a round trip has passed, or after a failure or rejection', () => {
+  test('tracking resends a batch only after a round-trip time, a failure or a rejection', () => {
     const sender = leader();
     expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
     expect(sent(sender, ['b'], false, 99)).toEqual([]);
@@ -85,7 +85,7 @@ describe('replication progress', () => {
     expect(sent(sender, ['b'], false, 102)).toEqual(['b 1/3: 4,5']);
   });
 
-  test('still treats batches as in flight after a reply that acknowledges nothing new', () => {
+  test('tracking does not resend in-flight batches after a reply that acknowledges nothing new', () => {
     const sender = leader();
     sender.replication.answered('b', answer('1/4'), false);
     expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
@@ -97,7 +97,7 @@ describe('replication progress', () => {
     expect(sent(sender, ['b'], false, 2)).toEqual(['b 1/5: 6']);
   });
 
-  test('sends one shared message to followers at the same position, and no batches to a follower that needs a snapshot', () => {
+  test('tracking builds one shared message for all followers at the same log position', () => {
     const sender = leader(1);
     sender.replication.answered('b', answer('1/4'), false);
     sender.replication.answered('c', answer('1/4'), false);

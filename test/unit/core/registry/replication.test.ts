@@ -24,7 +24,7 @@ function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}):
 }
 
 describe('a new leader', () => {
-  test('begins with an empty batch of its own term', () => {
+  test('first appends an empty batch in the new term', () => {
     const fixture = leader();
     expect([fixture.tail, fixture.savedTail]).toEqual(['1/1 1/2 1/3 1/4 1/5 2/6', '1/1 1/2 1/3 1/4 1/5 2/6']);
     expect(fixture.datums.after(5, 1)[0]?.ops).toEqual([]);
@@ -36,7 +36,7 @@ describe('a new leader', () => {
 });
 
 describe('a heartbeat to an up-to-date follower', () => {
-  test('has no batches, and its `prev` revision is the last revision that the follower acknowledged', () => {
+  test("carries no batches and names the follower's last acknowledged revision as `prev`", () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.ack(C, '2/6');
@@ -52,7 +52,7 @@ describe('a heartbeat to an up-to-date follower', () => {
 });
 
 describe('replication on the leader', () => {
-  test("an acknowledgement advances the follower's `match` revision, and a late reply never lowers it", () => {
+  test("a late acknowledgement never lowers a follower's recorded progress", () => {
     const fixture = leader();
     fixture.ack(B, '2/6');
     fixture.ack(B, '1/3');
@@ -62,7 +62,7 @@ describe('replication on the leader', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('2/6: ');
   });
 
-  test('a reply from another term is ignored, and does not renew the lease either', () => {
+  test('a reply from another term neither commits a batch nor renews the lease', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
     fixture.elect();
     fixture.ack(B, '2/2', { requestTerm: 1 });
@@ -71,7 +71,7 @@ describe('replication on the leader', () => {
     expect([fixture.base, fixture.node.core.isLeader(fixture.cluster.now)]).toEqual(['2/2', true]);
   });
 
-  test.each([{ last: 'an answer' }, { last: 'a local save' }])(
+  test.each([{ last: 'an acknowledgement' }, { last: 'a local save' }])(
     'after the lease has expired, $last no longer commits a batch',
     ({ last }) => {
       const fixture = leader();
@@ -80,7 +80,7 @@ describe('replication on the leader', () => {
       const [id] = fixture.write({ key: 'k', value: '1' });
       fixture.ack(C, '2/7');
       fixture.cluster.now += 2 * L;
-      if (last === 'an answer') fixture.ack(B, '2/7');
+      if (last === 'an acknowledgement') fixture.ack(B, '2/7');
       fixture.node.diskStalls = false;
       fixture.cluster.runOutputs(A);
       expect([fixture.node.self.state, fixture.outcome(id)]).toEqual(['FOLLOWER', 'OUTCOME_UNKNOWN']);
@@ -107,7 +107,7 @@ describe('replication on the leader', () => {
     expect([fixture.node.self.state, fixture.node.self.term]).toEqual(['FOLLOWER', 9]);
   });
 
-  test("after a rejection, replication resumes from the follower's last revision if the leader's log contains that revision", () => {
+  test("after a follower rejects a message, the leader resumes from the last batch in the follower's log", () => {
     const fixture = leader();
     fixture.clearSent();
     fixture.ack(B, '0/0', { ok: false, last: rev('1/3') });
@@ -115,7 +115,7 @@ describe('replication on the leader', () => {
   });
 
   test.each(['9/9', '0/3', '2/5'])(
-    "the leader resumes from the follower's snapshot if the follower's last revision (%s) is not in the leader's log",
+    "if a follower's log has diverged (last revision: %s), the leader resends everything after the follower's snapshot",
     (last) => {
       const fixture = leader();
       fixture.clearSent();
@@ -124,7 +124,7 @@ describe('replication on the leader', () => {
     },
   );
 
-  test("a rejection leaves the follower's `match` revision unchanged", () => {
+  test("a follower's recorded progress stays unchanged when the follower rejects a message", () => {
     const fixture = leader();
     fixture.ack(B, '1/4');
     fixture.clearSent();
@@ -134,7 +134,7 @@ describe('replication on the leader', () => {
     expect(fixture.base).toBe('2/6');
   });
 
-  test("no catch-up starts while the leader still has every batch after the follower's snapshot", () => {
+  test('a follower gets batches rather than a snapshot while the leader still has all the missing batches', () => {
     const fixture = leader();
     fixture.ack(C, '2/6');
     fixture.clearSent();
@@ -143,7 +143,7 @@ describe('replication on the leader', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('0/0: 1/1 1/2 1/3 1/4 1/5 2/6');
   });
 
-  test("a `match` revision that is not in the leader's log is ignored", () => {
+  test("an acknowledgement is ignored if the leader's log lacks the acknowledged revision", () => {
     const fixture = leader();
     fixture.ack(B, '3/6');
     fixture.ack(C, '2/9');
@@ -160,7 +160,7 @@ describe('replication on the leader', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('1/1: 1/2');
   });
 
-  test('the next write resends failed batches, but not those in flight', () => {
+  test('a new write makes the leader resend batches whose delivery failed, but not batches still in flight', () => {
     const fixture = leader();
     fixture.pass(H);
     const [beat] = fixture.requests('beat', B).slice(-1);
@@ -188,14 +188,14 @@ describe('replication on the leader', () => {
     expect(fixture.cluster.sent.map(({ to }) => to)).toEqual(['d:1']);
   });
 
-  test('a node that is not the leader sends nothing when it is given a write', () => {
+  test('a write submitted to a follower is not replicated', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1') });
     fixture.clearSent();
     const [id] = fixture.write({ key: 'k', value: '1' });
     expect([fixture.outcome(id), fixture.cluster.sent]).toEqual(['NO_LEADER', []]);
   });
 
-  test('lost batches are retransmitted after a round trip', () => {
+  test('unacknowledged batches are sent again after one round-trip time', () => {
     const fixture = leader();
     fixture.clearSent();
     fixture.pass(2 * H);
@@ -204,7 +204,7 @@ describe('replication on the leader', () => {
 });
 
 describe('in a three-node cluster', () => {
-  test('a write is visible on every node within one heartbeat', () => {
+  test('a write is visible on every node within one heartbeat interval', () => {
     const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     cluster.write(first, { key: 'k', value: '1' });
@@ -212,7 +212,7 @@ describe('in a three-node cluster', () => {
     for (const node of cluster.nodes.values()) expect(contents(node)).toEqual({ k: '1@1' });
   });
 
-  test('a divergent log is truncated only from the first conflict', () => {
+  test("a former leader's uncommitted write is overwritten after a partition heals", () => {
     const cluster = new CoreCluster([A, B, C], { registry: SMALL });
     const first = cluster.elect();
     cluster.run(H);

@@ -9,7 +9,7 @@ function quiet(): CoreCluster {
 }
 
 describe('sendBeatOnly', () => {
-  test('idle heartbeats carry no data but renew the lease', () => {
+  test('makes an idle leader renew its lease with heartbeats that carry no data', () => {
     const cluster = quiet();
     const first = cluster.elect();
     cluster.run(L);
@@ -21,7 +21,7 @@ describe('sendBeatOnly', () => {
     expect(cluster.leaders).toEqual([first]);
   });
 
-  test('a new leader can serve reads without a write', () => {
+  test('still lets a new leader serve reads before any write arrives', () => {
     const cluster = quiet();
     const first = cluster.elect();
     const id = cluster.read(first, 'k');
@@ -29,7 +29,7 @@ describe('sendBeatOnly', () => {
     expect(cluster.node(first).answers.get(id)).toEqual({ datum: null });
   });
 
-  test('writes still commit and reach every node', () => {
+  test('still lets writes commit and reach every node', () => {
     const cluster = quiet();
     const first = cluster.elect();
     cluster.run(L);
@@ -39,7 +39,7 @@ describe('sendBeatOnly', () => {
     for (const node of cluster.nodes.values()) expect(contents(node)).toEqual({ k: '1@1' });
   });
 
-  test('a lost write is retransmitted until it commits', () => {
+  test('still lets the leader resend an unacknowledged write', () => {
     const fixture = new RegistryFixture();
     fixture.node.core.sendBeatOnly = true;
     fixture.lead();
@@ -50,7 +50,7 @@ describe('sendBeatOnly', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('2/1: 2/2');
   });
 
-  test('a follower that missed a write receives it together with the next write', () => {
+  test("delays a follower's missed write until the next write is sent", () => {
     const cluster = quiet();
     const first = cluster.elect();
     const [missing, other] = cluster.ips.filter((ip) => ip !== first) as [string, string];
@@ -66,7 +66,7 @@ describe('sendBeatOnly', () => {
     expect(contents(cluster.node(missing))).toEqual({ a: '1@1', b: '1@1' });
   });
 
-  test('is off by default, for both the registry and Nacos datums', () => {
+  test('is off by default, in both registry mode and Nacos mode', () => {
     for (const options of [{ registry: LIMITS }, { rules: 'nacos' }] as const) {
       const { core } = new CoreNode(A, [A, B, C], IN_USE, options);
       expect(core.sendBeatOnly).toBe(false);
@@ -75,7 +75,7 @@ describe('sendBeatOnly', () => {
     }
   });
 
-  test('can be toggled at any time', () => {
+  test('can be turned off at runtime, and heartbeats then carry data again', () => {
     const cluster = quiet();
     const first = cluster.elect();
     cluster.run(L);

@@ -37,34 +37,31 @@ const CHANGES: readonly (readonly [string, readonly Op[]])[] = [
   ['was added and removed', [put('d', 1), remove('d', 1)]],
 ];
 
-test.each(CHANGES)(
-  'a pinned snapshot is unaffected by changes made before or between its pages (a key %s)',
-  (_, ops) => {
-    for (const listedBefore of [0, 1, 2, 3]) {
-      const datums = abc();
-      const snapshot = datums.pin();
-      const first = snapshot.list(0, listedBefore);
-      apply(datums, ...ops);
-      expect(snapshot.revision.seq).toBe(3);
-      expect(snapshot.total).toBe(3);
-      expect(snapshot.get('b')).toMatchObject({ value: '1', revision: { term: 1, seq: 2 } });
-      expect(snapshot.get('d')).toBeNull();
-      const all = [...first, ...snapshot.list(listedBefore, 10)];
-      expect(all.map(({ key }) => key).sort()).toEqual(['a', 'b', 'c']);
-      expect(all.every(({ timestamp }) => timestamp === 1)).toBe(true);
-      expect(snapshot.list(0, 10)).toEqual(all);
-    }
-  },
-);
+test.each(CHANGES)('a pinned snapshot stays the same when the live data changes (a key %s)', (_, ops) => {
+  for (const listedBefore of [0, 1, 2, 3]) {
+    const datums = abc();
+    const snapshot = datums.pin();
+    const first = snapshot.list(0, listedBefore);
+    apply(datums, ...ops);
+    expect(snapshot.revision.seq).toBe(3);
+    expect(snapshot.total).toBe(3);
+    expect(snapshot.get('b')).toMatchObject({ value: '1', revision: { term: 1, seq: 2 } });
+    expect(snapshot.get('d')).toBeNull();
+    const all = [...first, ...snapshot.list(listedBefore, 10)];
+    expect(all.map(({ key }) => key).sort()).toEqual(['a', 'b', 'c']);
+    expect(all.every(({ timestamp }) => timestamp === 1)).toBe(true);
+    expect(snapshot.list(0, 10)).toEqual(all);
+  }
+});
 
-test('live reads see changes while a snapshot is pinned', () => {
+test('ordinary reads see new writes while a snapshot is pinned', () => {
   const datums = abc();
   datums.pin();
   apply(datums, put('b', 2), remove('c', 1));
   expect([datums.get('b')?.timestamp, datums.get('c')]).toEqual([2, null]);
 });
 
-test('a released snapshot stops recording changes', () => {
+test('after a pinned snapshot is released, the old values of changed keys are no longer preserved', () => {
   const datums = abc();
   const snapshot = datums.pin();
   datums.unpin();

@@ -23,17 +23,17 @@ describe.each([
     { last: '2/1', granted: false, why: 'is shorter' },
     { last: '1/9', granted: false, why: 'is longer but ends in a lower term' },
   ])(
-    "is granted only if the candidate's log is at least as up to date as the voter's (the candidate's log $why, granted: $granted)",
+    "is granted only to an up-to-date candidate (compared with the voter's log, the candidate's log $why; granted: $granted)",
     ({ last, granted }) => {
       expect(asked(last, preVote)).toBe(granted);
     },
   );
 
-  test('takes uncommitted batches into account', () => {
+  test("is denied to a candidate whose log lacks the voter's uncommitted batches", () => {
     expect(asked('1/1', preVote)).toBe(false);
   });
 
-  test("is requested with the last revision in the candidate's log", () => {
+  test("request carries the last revision in the candidate's log", () => {
     const fixture = new RegistryFixture({ stored: disk(2, '1/1 2/2') });
     fixture.elect();
     const votes = fixture.requests('vote').filter((vote) => (vote.preVote === true) === preVote);
@@ -42,7 +42,7 @@ describe.each([
 });
 
 describe('elections', () => {
-  test('a node that lacks an acknowledged write loses even if it campaigns first', () => {
+  test('a node that lacks an acknowledged write loses the election, even with the highest priority', () => {
     const cluster = new CoreCluster([A, B, { ip: C, priority: 5 }], { registry: LIMITS });
     cluster.isolate(C);
     const first = cluster.elect();
@@ -72,7 +72,7 @@ describe('elections', () => {
     for (const node of cluster.nodes.values()) expect(Object.keys(contents(node))).toHaveLength(5);
   });
 
-  test('resign picks the most up-to-date voter', () => {
+  test('a leader that resigns picks the most up-to-date voter as its successor', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.ack(C, '2/1');

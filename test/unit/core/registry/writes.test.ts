@@ -30,8 +30,8 @@ function depose(fixture: RegistryFixture): void {
   fixture.beat(9, '0/0');
 }
 
-describe('timestamps', () => {
-  test('start at 1 and increase with each write to the key', () => {
+describe('the timestamp of a key', () => {
+  test('starts at 1 and increases with each write to the key', () => {
     const fixture = leader();
     const ids = [1, 2, 3].map((value) => fixture.write({ key: 'k', value: `${value}` })[0]);
     commit(fixture);
@@ -39,7 +39,7 @@ describe('timestamps', () => {
     expect(contents(fixture.node)).toEqual({ k: '3@3' });
   });
 
-  test('are not reused after a removal', () => {
+  test('keeps increasing when the key is removed and written again', () => {
     const fixture = leader();
     for (let number = 0; number < 3; number++) {
       fixture.write({ key: 'k', value: '1' });
@@ -50,7 +50,7 @@ describe('timestamps', () => {
     expect(contents(fixture.node)).toEqual({ k: '1@4', other: '1@4' });
   });
 
-  test("account for a former leader's uncommitted removal", () => {
+  test("keeps increasing when the key is recreated after a former leader's uncommitted removal", () => {
     const stored = disk(1, [batch('1/1', put('k', 'old', 41)), batch('1/2', drop('k', 41))]);
     const fixture = new RegistryFixture({ stored });
     fixture.lead();
@@ -59,7 +59,7 @@ describe('timestamps', () => {
     expect(fixture.outcome(id)).toBe('ok 42');
   });
 
-  test('account for a removal committed before a restart', () => {
+  test('keeps increasing when the key is removed, the node restarts and the key is recreated', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     fixture.write({ key: 'k', value: null });
@@ -73,7 +73,7 @@ describe('timestamps', () => {
     expect(fixture.outcome(id)).toBe('ok 2');
   });
 
-  test('account for all uncommitted writes', () => {
+  test('keeps increasing even while earlier writes to the key are uncommitted', () => {
     const fixture = leader();
     const ids = fixture.write({ key: 'k', value: '1' }, { key: 'k', value: '2' }, { key: 'k', value: null });
     const more = fixture.write({ key: 'k', value: '3' });
@@ -82,7 +82,7 @@ describe('timestamps', () => {
   });
 });
 
-describe('batches', () => {
+describe('when the leader groups writes into batches', () => {
   test('writes submitted together share a batch', () => {
     const fixture = leader();
     fixture.write({ key: 'a', value: '1' }, { key: 'b', value: '1' }, { key: 'c', value: '1' });
@@ -101,7 +101,7 @@ describe('batches', () => {
     expect([fixture.tail, ...ids.map((id) => fixture.outcome(id))]).toEqual(['', 'ok null', 'CONFLICT']);
   });
 
-  test('many small writes are split to fit the message size', () => {
+  test('many small writes are spread over several batches, so that each batch fits in a message', () => {
     const fixture = leader({ registry: { ...LIMITS, maxMessageSize: 1_000 } });
     fixture.write(...Array.from({ length: 100 }, (_, at) => ({ key: `${at}`, value: '1' })));
     const counts = fixture.datums.after(1, Number.POSITIVE_INFINITY).map(({ ops }) => ops.length);
@@ -129,21 +129,21 @@ describe('compare-and-swap', () => {
     },
   );
 
-  test('sees uncommitted writes', () => {
+  test('takes uncommitted writes into account', () => {
     const fixture = leader();
     const ids = [0, 0, 1, 1].map((ifTimestamp) => fixture.write({ key: 'k', value: '1', ifTimestamp })[0]);
     commit(fixture);
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'CONFLICT', 'ok 2', 'CONFLICT']);
   });
 
-  test('sees earlier writes in the same call', () => {
+  test('takes into account earlier writes that were submitted in the same call', () => {
     const fixture = leader();
     const ids = fixture.write({ key: 'k', value: '1' }, { key: 'k', value: '2', ifTimestamp: 0 });
     commit(fixture);
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'CONFLICT']);
   });
 
-  test('applies to removals', () => {
+  test('also works for the removal of a key', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     const ids = [2, 1, 1].map((ifTimestamp) => fixture.write({ key: 'k', value: null, ifTimestamp })[0]);
@@ -160,7 +160,7 @@ describe('compare-and-swap', () => {
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['CONFLICT', 'ok null']);
   });
 
-  test("reports a conflict with a former leader's data only after this leader's first commit", () => {
+  test('on a new leader reports a conflict only after that leader has committed its first batch', () => {
     const stored = disk(1, [batch('1/1', put('k', 'v', 1))]);
     const fixture = new RegistryFixture({ stored });
     fixture.beat(1, '1/1', '', { committed: '1/1' });
@@ -172,7 +172,7 @@ describe('compare-and-swap', () => {
     expect(fixture.outcome(id)).toBe('CONFLICT');
   });
 
-  test('reports neither a conflict nor success if the write that caused the conflict is lost', () => {
+  test('fails with NO_LEADER if the leader steps down before the conflicting write commits', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     const ids = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
@@ -196,7 +196,7 @@ describe('write outcomes', () => {
     expect([fixture.outcome(id), fixture.last]).toEqual(['NO_LEADER', '0/0']);
   });
 
-  test('a core without a registry rejects writes and reads', () => {
+  test('a node without a registry rejects writes and reads', () => {
     const fixture = new RegistryFixture({ registry: undefined });
     expect(thrownBy(() => fixture.write({ key: 'k', value: '1' })).code).toBe('UNSUPPORTED');
     expect(thrownBy(() => fixture.read('k')).code).toBe('UNSUPPORTED');
@@ -224,7 +224,7 @@ describe('write outcomes', () => {
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('a write of any size is accepted as long as the log is within `maxTailSize`', () => {
+  test('a write gets BUSY only if the uncommitted data already exceeds `maxTailSize`', () => {
     const { tailSize } = (() => {
       const fixture = leader();
       fixture.write({ key: 'k', value: '1' });
@@ -257,7 +257,7 @@ describe('write outcomes', () => {
     expect(fixture.outcome(id)).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('an appended write gets OUTCOME_UNKNOWN if it is truncated', () => {
+  test('a write gets OUTCOME_UNKNOWN if a new leader overwrites it in the log', () => {
     const fixture = leader();
     const [id] = fixture.write({ key: 'k', value: '1' });
     fixture.beat(9, '2/1', '9/2');
@@ -276,7 +276,7 @@ describe('write outcomes', () => {
     }
   });
 
-  test('the next leader may still commit a write after OUTCOME_UNKNOWN', () => {
+  test('a write that got OUTCOME_UNKNOWN may still be committed by the next leader', () => {
     const cluster = new CoreCluster([A, B, C], { registry: LIMITS });
     const first = cluster.elect();
     cluster.run(H);
@@ -312,7 +312,7 @@ describe('write outcomes', () => {
 });
 
 describe('forwarded writes', () => {
-  test('a duplicate is applied once and gets the same result', () => {
+  test('a write that arrives several times is applied once, and every copy gets the same result', () => {
     const fixture = leader();
     const ids = [1, 1].map((number) => fixture.forward(number, 2, { key: 'k', value: '1' }));
     commit(fixture);
@@ -328,7 +328,7 @@ describe('forwarded writes', () => {
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['ok 1', 'ok 2']);
   });
 
-  test('a duplicate of a rejected write is rejected too, even if it would now succeed', () => {
+  test('a duplicate of a rejected write is rejected too, even if the conflict has since disappeared', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     commit(fixture);
@@ -343,19 +343,19 @@ describe('forwarded writes', () => {
     ]);
   });
 
-  test("a write has an unknown outcome if this process was not the leader of the write's term", () => {
+  test('a leader answers OUTCOME_UNKNOWN to a write that is addressed to the leader of another term', () => {
     const fixture = leader();
     const id = fixture.forward(1, 3, { key: 'k', value: '1' });
     expect([fixture.outcome(id), fixture.tail]).toEqual(['OUTCOME_UNKNOWN', '']);
   });
 
-  test('a follower reports an unknown outcome, because an earlier process may have applied the write', () => {
+  test('a follower answers OUTCOME_UNKNOWN, because it may have applied the write before a restart', () => {
     const fixture = new RegistryFixture();
     fixture.beat(4, '0/0');
     expect(fixture.outcome(fixture.forward(1, 3, { key: 'k', value: '1' }))).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('a duplicate that arrives after the leader has stepped down gets the original result', () => {
+  test('after the leader has stepped down, a duplicate gets the same result as the original write', () => {
     const fixture = leader();
     const first = fixture.forward(1, 2, { key: 'k', value: '1' });
     depose(fixture);
@@ -364,7 +364,7 @@ describe('forwarded writes', () => {
     expect(fixture.outcome(fixture.forward(2, 2, { key: 'k', value: '1' }))).toBe('NO_LEADER');
   });
 
-  test('a duplicate that arrives after the leader is re-elected gets OUTCOME_UNKNOWN, and is not applied again', () => {
+  test('after the leader is re-elected, a duplicate gets OUTCOME_UNKNOWN and is not applied again', () => {
     const fixture = leader();
     fixture.forward(1, 2, { key: 'k', value: '1' });
     fixture.beat(3, '2/2');
@@ -376,7 +376,7 @@ describe('forwarded writes', () => {
     expect([fixture.outcome(again), contents(fixture.node)]).toEqual(['OUTCOME_UNKNOWN', { k: '1@1' }]);
   });
 
-  test('a duplicate after a leader restart is not reported as failed', () => {
+  test('after the leader restarts, a duplicate gets OUTCOME_UNKNOWN', () => {
     const fixture = leader();
     fixture.forward(1, 2, { key: 'k', value: '1' });
     fixture.cluster.restart(A);
@@ -385,7 +385,7 @@ describe('forwarded writes', () => {
     expect([tailOf(fixture.node), fixture.outcome(again)]).toEqual(['2/2', 'OUTCOME_UNKNOWN']);
   });
 
-  test('a write evicted from the outcome cache is never reapplied', () => {
+  test('a duplicate is not applied again, even after the original result has left the cache', () => {
     const fixture = leader();
     for (let number = 1; number <= 10_050; number++) {
       fixture.forward(number, 2, { key: `k${number % 10}`, value: '1' });
@@ -398,7 +398,7 @@ describe('forwarded writes', () => {
     expect(fixture.datums.last.seq).toBe(seq);
   });
 
-  test('the result includes the revision', () => {
+  test('the result of a write includes the revision at which the write was committed', () => {
     const fixture = leader();
     const id = fixture.forward(1, 2, { key: 'k', value: '1' });
     commit(fixture);
