@@ -67,7 +67,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
     });
 
-    test('waits for a job even if the caller is an event listener that the job triggered', async () => {
+    test('waits for a job even when called from an event listener that the job triggered', async () => {
       const { leader, slowJob, untilFailover } = await startCluster(create(3));
       leader.raft.on('error', () => void handOver(leader));
       const job = slowJob(L, () => leader.raft.emit('error', new RaftError('JOB_FAILED', 'a step failed')));
@@ -75,7 +75,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(job.hasEnded).toBe(true);
     });
 
-    test('waits for every job except the calling jobs, even while an earlier stop() is pending', async () => {
+    test('when called from a job during a pending stop(), still waits for the other jobs', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
@@ -87,7 +87,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([other.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test('warns if the calling job keeps running after the call has returned', async () => {
+    test('when called from a job, warns if that job keeps running afterwards', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => handOver(leader)));
       await untilFailover();
@@ -95,14 +95,14 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([job.hasEnded, warnings]).toEqual([false, ['JOB_NOT_AWAITED']]);
     });
 
-    test('also waits for the calling job if the call is wrapped in outsideJob()', async () => {
+    test('when called from a job through outsideJob(), waits for that job too', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
       await untilFailover();
       expect([job.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test('does not warn if a job calls it as its last step', async () => {
+    test('does not warn when called as the last step of a job', async () => {
       const { world, leader, untilFailover, warnings } = await startCluster(create(3));
       void leader.raft.whileLeader(() => handOver(leader));
       await untilFailover(0.6 * L);
@@ -110,7 +110,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(warnings).toEqual([]);
     });
 
-    test('does not wait for the enclosing job when a nested job calls it', async () => {
+    test('when called from a nested job, does not wait for the outer job', async () => {
       const { leader, untilFailover } = await startCluster(create(3));
       void leader.raft.whileLeader(({ signal }) =>
         leader.raft.whileLeader(() => handOver(leader), { signal }),
@@ -118,7 +118,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await untilFailover(0.6 * L);
     });
 
-    test('keeps its original deadline for a slow job, and warns only once, if stop() is called during the wait', async () => {
+    test('does not restart the wait for a slow job when a later stop() call arrives', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       slowJob(100 * L);
       await settle();
@@ -142,7 +142,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: async context`, () => {
-    test('a job runs in the async context of its whileLeader call, whereas listeners inherit no async context', async () => {
+    test('a job inherits the async context of the whileLeader() call, but event listeners inherit none', async () => {
       const { leader, others, untilFailover } = await startCluster(create(2));
       const storage = new AsyncLocalStorage<string>();
       const seen: Record<string, string | undefined> = {};
@@ -161,7 +161,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a leader`, () => {
-    test('reports a job that still hangs from an earlier term, and restarts the job after the hung run ends', async () => {
+    test('restarts a job that hangs from an earlier term only after the hung run ends', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const hang = gate();
       let runs = 0;
@@ -186,7 +186,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([runs, faultsOf(leader)]).toEqual([2, []]);
     });
 
-    test('that is re-elected after its job failed reports the failure and hands over leadership again', async () => {
+    test('hands over leadership again when re-elected after its job has failed', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const ended = leader.raft.whileLeader(fail).catch((error) => error);
       await untilFailover();
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('clears the fault of a failed bound method when that method is registered again, but not when a different method is', async () => {
+    test('reports a bound method as a failed job until the same method is registered again', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -212,7 +212,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('does not count a job that returned or was cancelled as a fault', async () => {
+    test('does not report a finished or cancelled job as failed or hung', async () => {
       const { world, leader, warnings } = await startCluster(create(1));
       const cancel = new AbortController();
       void leader.raft.whileLeader(ignore);
@@ -223,7 +223,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([leader.raft.isLeader(), warnings, faultsOf(leader)]).toEqual([true, [], []]);
     });
 
-    test('runs jobs that were registered while a start() was waiting for a stop()', async () => {
+    test('runs a job that was registered in the middle of a restart', async () => {
       const { leader, slowJob, until } = await startCluster(create(1));
       slowJob(L);
       await settle();
@@ -239,7 +239,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
 
   describe(`${name}: a failing job`, () => {
     test.each([0, 1])(
-      'moves from node to node until it reaches the only node where it works (index of that follower: %i)',
+      'moves between nodes until it reaches the only working node (follower %i)',
       async (index) => {
         const { members, others, until } = await startCluster(create(3));
         let works = false;
@@ -251,7 +251,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       },
     );
 
-    test('is reported in the health status, and has its signal aborted before it is retried', async () => {
+    test('is reported in the health status until the job is retried', async () => {
       const { leader, until } = await startCluster(create(1));
       const signals: AbortSignal[] = [];
       void leader.raft.whileLeader(({ signal }) => signals.push(signal) === 1 && fail(), { retry: true });
@@ -261,7 +261,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
     });
 
-    test('inside another job does not cause a handover until the outer job has finished', async () => {
+    test('nested in an outer job causes a failover only after the outer job has ended', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
       await untilFailover();
@@ -269,7 +269,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     });
 
     test.each([1, 3])(
-      'still lets another, healthy job run 90%% of the time (cluster size: %i)',
+      'still lets a second, healthy job run 90%% of the time (cluster size: %i)',
       async (size) => {
         const { world, members } = await startCluster(create(size));
         let signal = AbortSignal.abort();
@@ -318,7 +318,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     }
 
     test.each([0, 25])(
-      'causes no more failovers after it has failed on every node (each run fails after %i election timeouts)',
+      'stops causing failovers once every node has tried (run time: %i election timeouts)',
       async (timeouts) => {
         const { world, leader, seen } = await failEverywhere(timeouts * L);
         await world.advance(220 * L);
@@ -326,23 +326,20 @@ export function jobSuite(name: string, create: CreateCluster): void {
       },
     );
 
-    test.each([0, 1])(
-      'moves to a node that was fixed and restarted (index of that follower: %i)',
-      async (index) => {
-        const { world, others, healthy, seen, register, until } = await failEverywhere();
-        const repaired = others[index] as JobMember;
-        healthy.add(repaired);
-        void repaired.service.stop();
-        void repaired.service.start();
-        register(repaired);
-        await until(() => seen.worker === repaired, 70 * L);
-        await world.advance(5 * L);
-        expect(repaired.raft.isLeader()).toBe(true);
-      },
-    );
+    test.each([0, 1])('moves to a node that was fixed and restarted (follower %i)', async (index) => {
+      const { world, others, healthy, seen, register, until } = await failEverywhere();
+      const repaired = others[index] as JobMember;
+      healthy.add(repaired);
+      void repaired.service.stop();
+      void repaired.service.start();
+      register(repaired);
+      await until(() => seen.worker === repaired, 70 * L);
+      await world.advance(5 * L);
+      expect(repaired.raft.isLeader()).toBe(true);
+    });
 
     test.each([0, 1])(
-      'is tried on every node again if it fails after a successful run (follower index: %i)',
+      'is tried on the other nodes again after recovering and then failing again (follower %i)',
       async (index) => {
         const { world, leader, others, healthy, seen, until } = await failEverywhere();
         healthy.add(leader);

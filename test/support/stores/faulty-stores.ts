@@ -14,7 +14,7 @@ export function testAgainstFaultyStores<Fault extends string>(
 ): void {
   const allFaults = Object.keys(faults) as Fault[];
 
-  test('accepts the store without any fault', async () => {
+  test('accepts a correct store', async () => {
     expect(await failingCases(casesFor(null))).toEqual([]);
   });
 
@@ -24,7 +24,7 @@ export function testAgainstFaultyStores<Fault extends string>(
     });
   }
 
-  test('runs every case, and each case detects at least one faulty store', async () => {
+  test('every case of the store contract detects at least one faulty store', async () => {
     expect(await skippedCases(casesFor(null))).toEqual(new Map());
     const failing: string[] = [];
     for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));

@@ -47,8 +47,8 @@ function afterTransfers(hosts: readonly HostLoad[]): readonly HostLoad[] {
 const counts = (hosts: readonly HostLoad[]) => hosts.map(({ count }) => count);
 const leading = (...each: readonly number[]): readonly HostLoad[] => each.map((count) => ({ count }));
 
-describe('planned leadership transfers', () => {
-  test('spread the groups evenly when all hosts execute their transfers concurrently', () => {
+describe('the leadership balancer', () => {
+  test('spreads groups evenly even when all hosts transfer groups at the same time', () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
     fc.assert(
       fc.property(hosts, (each) => {
@@ -61,7 +61,7 @@ describe('planned leadership transfers', () => {
     );
   });
 
-  test('move as few groups as possible, and stop when leadership is balanced', () => {
+  test('moves as few groups as possible', () => {
     const hosts = fc.array(fc.nat(60), { minLength: 1, maxLength: IPS.length });
     fc.assert(
       fc.property(hosts, (each) => {
@@ -78,14 +78,14 @@ describe('planned leadership transfers', () => {
     );
   });
 
-  test('are limited to 100 per round', () => {
+  test('transfers at most 100 groups per round', () => {
     let hosts = leading(900, 0, 0);
     expect(transfersOf(hosts, 0).length).toBe(100);
     for (let round = 0; round < 6; round++) hosts = afterTransfers(hosts);
     expect(counts(hosts)).toEqual([300, 300, 300]);
   });
 
-  test('move all groups to the available hosts with the highest priority', () => {
+  test('moves all groups to the available hosts with the highest priority', () => {
     const hosts = [
       { priority: 1, count: 6 },
       { priority: 5, count: 0 },
@@ -95,7 +95,7 @@ describe('planned leadership transfers', () => {
     expect(counts(afterTransfers(hosts))).toEqual([0, 4, 4, 0]);
   });
 
-  test('do not target a lower-priority host, even if that host leads no groups', () => {
+  test('does not move groups to a lower-priority host, even if that host leads no groups', () => {
     expect(
       counts(
         afterTransfers([
@@ -106,20 +106,20 @@ describe('planned leadership transfers', () => {
     ).toEqual([0, 7]);
   });
 
-  test('never target a host with priority 0', () => {
+  test('never moves groups to a host with priority 0', () => {
     expect(counts(afterTransfers([{ count: 9 }, { priority: 0, count: 0 }, { count: 0 }]))).toEqual([
       5, 0, 4,
     ]);
   });
 
-  test('target only hosts that have been responsive for long enough', () => {
+  test('moves groups only to hosts that have been responsive for long enough', () => {
     expect(counts(afterTransfers([{ count: 9 }, { count: 0, isStable: false }, { count: 1 }]))).toEqual([
       5, 0, 5,
     ]);
     expect(transfersOf([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
-  test('skip groups that are saving their state, and groups whose current leader the target host has not yet acknowledged', () => {
+  test('skips a group while a save is pending or the target host has not acknowledged the leader', () => {
     const steady = [new RemoteFollower(B)];
     const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupDriver);
     steady[0]!.unconfirmed.add(led[1]!);
@@ -147,7 +147,7 @@ describe('leadership balancing', () => {
     expect(hosts.site(A).events.some((event) => event.includes(`makeLeader ${C}`))).toBe(false);
   });
 
-  test('gives no groups to an observer, although the observer learns the leader of every group', async () => {
+  test('gives no groups to an observer', async () => {
     const hosts = new HostCluster([A, B, { ip: C, observer: true }], options);
     await hosts.spread().catch(() => {});
     expect(hosts.isLed()).toBe(true);

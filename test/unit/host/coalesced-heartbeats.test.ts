@@ -9,8 +9,8 @@ import { beats, peer } from '../../support/virtual/requests.js';
 
 checkHosts();
 
-describe('a coalesced heartbeat', () => {
-  test("is answered with the receiver's version of the group list, and with the groups that the receiver rejected", async () => {
+describe('when one heartbeat covers many groups', () => {
+  test('the reply names the groups that the receiver rejected', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     const led = [
@@ -28,7 +28,7 @@ describe('a coalesced heartbeat', () => {
     expect(gap).toMatchObject({ version: 7, refused: [] });
   });
 
-  describe('with too many groups for one event loop turn', () => {
+  describe('and takes several event loop turns', () => {
     const led = [
       ...namesOf(2_100).map((name) => ({ group: `x-${name}`, term: 1 })),
       { group: 'g0', term: 1 },
@@ -45,7 +45,7 @@ describe('a coalesced heartbeat', () => {
       return answer;
     }
 
-    test('lets other messages be handled before it is answered', async () => {
+    test('the receiver answers other requests in between', async () => {
       const hosts = new HostCluster();
       const answer = await sent(hosts);
       expect(await hosts.network.receive(A, { type: 'state' })).toMatchObject({ ip: A });
@@ -55,7 +55,7 @@ describe('a coalesced heartbeat', () => {
       expect(hosts.group(A, 'g0').leader).toMatchObject({ ip: B, term: 1 });
     });
 
-    test('skips a group if a newer heartbeat removes that group in the meantime', async () => {
+    test('the receiver skips groups that a newer heartbeat removed', async () => {
       const hosts = new HostCluster();
       const answer = await sent(hosts);
       void hosts.network.receive(A, beats({ since: 1, version: 2, led: [], unled: ['g0'] }));
@@ -66,7 +66,7 @@ describe('a coalesced heartbeat', () => {
     });
   });
 
-  test('is rejected with the current term if it comes from an older term', async () => {
+  test('the receiver rejects a group with an outdated term, and returns the current term', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1 });
     hosts.site(A).store.states.set('g0', { ...IN_USE, term: 9 });
     await hosts.start();
@@ -75,7 +75,7 @@ describe('a coalesced heartbeat', () => {
     });
   });
 
-  test('carries the full list of groups to a restarted host without delay', async () => {
+  test("a restarted host learns the sender's groups within one heartbeat interval", async () => {
     const hosts = new HostCluster([A, B, C], { groups: 9, balance: false });
     await hosts.elect();
     const [first] = hosts.sites.filter(({ raft }) => leads(raft).length > 0);
@@ -106,7 +106,7 @@ test('a restarted host learns every leader even if the list of groups spans seve
   expect(back.raft.groups.map(({ leader }) => leader?.ip)).toEqual(Array(1_500).fill(A));
 });
 
-test('a heartbeat rejection with a higher term deposes the leader of that group only', async () => {
+test('when a heartbeat reply shows a higher term for one group, the leader steps down in that group only', async () => {
   const hosts = new HostCluster();
   await hosts.spread();
   const { leader, others } = hosts.rolesOf('g0');

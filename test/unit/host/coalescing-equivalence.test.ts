@@ -260,8 +260,8 @@ const draws = fc.record({
   theirs: fc.constantFrom(L / 2, L, 3 * L),
 });
 
-describe('when messages are deferred and only the latest is delivered, a Raft core', () => {
-  test('behaves as if it had received every heartbeat', () => {
+describe('when a host delivers only the latest message to a group', () => {
+  test('the group behaves as if it had received every heartbeat', () => {
     let skipped = 0;
     fc.assert(
       fc.property(draws, stepsOf(beats), ({ random, own, theirs }, all) => {
@@ -274,7 +274,7 @@ describe('when messages are deferred and only the latest is delivered, a Raft co
     expect(skipped).toBeGreaterThan(100);
   });
 
-  test('behaves as if it had received every heartbeat reply, even across wall clock jumps', () => {
+  test('the leader behaves as if it had received every heartbeat reply', () => {
     let skipped = 0;
     fc.assert(
       fc.property(draws, stepsOf(answers), ({ random, own, theirs }, all) => {

@@ -19,7 +19,7 @@ function driverOf(core: object, driver: object = {}): GroupDriver {
   );
 }
 
-describe('a Raft core that throws on a coalesced heartbeat', () => {
+describe('when a host delivers a deferred heartbeat to a group', () => {
   const failures: RaftError[] = [];
   const driver = {
     options: { random: Math.random },
@@ -28,7 +28,7 @@ describe('a Raft core that throws on a coalesced heartbeat', () => {
   };
   const heartbeats = new CoalescedHeartbeats(driver as unknown as HostDriver, ['b:1']);
 
-  test('makes the host stop with an INTERNAL error, which is not thrown to the caller', () => {
+  test('an exception in the Raft core stops the host with an INTERNAL error', () => {
     const core = {
       peers: { self: { state: 'LEADER' } },
       receivedBeat: () => {
@@ -43,7 +43,7 @@ describe('a Raft core that throws on a coalesced heartbeat', () => {
     expect(failures).toMatchObject([{ code: 'INTERNAL', cause: { code: 'OUT_OF_DATE' } }]);
   });
 
-  test('receives no further input after its group has stopped', async () => {
+  test('later input is rejected if the delivery stops the group', async () => {
     const host: { groupDriver: GroupDriver | null } = { groupDriver: null };
     let inputs = 0;
     host.groupDriver = driverOf(

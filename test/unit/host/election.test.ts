@@ -26,7 +26,7 @@ describe('newly started hosts', () => {
     expect(await hosts.until(() => hosts.isLed())).toBeLessThan(2 * L);
   });
 
-  test('balance leadership until the numbers of groups that they lead differ by at most one', async () => {
+  test('end up leading the same number of groups, give or take one', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     expect(hosts.sites.map(({ raft }) => leads(raft).length).toSorted()).toEqual([13, 13, 14]);
@@ -55,7 +55,7 @@ test('a host batches the saves of one event loop turn into a single write', asyn
   }
 });
 
-describe('while its save is pending, a host', () => {
+describe('while a write to the store is pending, a host', () => {
   test('sends no vote requests and grants no votes', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     for (const { store } of hosts.sites) store.hangs = true;
@@ -131,7 +131,7 @@ describe('groups that start simultaneously', () => {
       'three hosts and two observers',
       [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
     ],
-  ])('campaign in batches, so that their elections do not time out (cluster: %s)', async (_, members) => {
+  ])('hold their elections in batches to limit the requests in flight (cluster: %s)', async (_, members) => {
     const hosts = new HostCluster(members, { groups: GROUPS });
     const peaks = watch(hosts);
     await hosts.start();
@@ -140,7 +140,7 @@ describe('groups that start simultaneously', () => {
     for (const peak of peaks.values()) expect(peak).toBeLessThan(1_300);
   });
 
-  test('are not delayed by one unresponsive host', async () => {
+  test('all elect a leader even if one host is unresponsive', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1_500 });
     hosts.network.treat((from, to) => (from === C || to === C ? LOSE : null));
     await hosts.start();

@@ -28,7 +28,7 @@ describe('a host with an empty store', () => {
     expect(wiped.store.states.size).toBe(3);
   });
 
-  test('forms a cluster with other hosts that have empty stores when bootstrap is set', async () => {
+  test('forms a cluster with other empty hosts when `bootstrap` is set', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 5, empty: true, bootstrap: true });
     await Promise.all([A, B].map((ip) => hosts.site(ip).raft.start()));
     await hosts.until(() => hosts.isLed([hosts.site(A), hosts.site(B)]));

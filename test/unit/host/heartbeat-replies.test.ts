@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { A, L } from '../../support/constants.js';
 
-describe('a reply to a coalesced heartbeat', () => {
+describe('when a follower host replies to a heartbeat', () => {
   const answer = (fields: { process?: number; sentAt?: number; version?: number }) => ({
     process: 1,
     sentAt: 10,
@@ -22,14 +22,14 @@ describe('a reply to a coalesced heartbeat', () => {
     return host;
   }
 
-  test('counts as an acknowledgement only if it arrives in order and has the expected version of the group list', () => {
+  test('the leader needs an in-order reply with the expected group list version as acknowledgement', () => {
     expect(acknowledged().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
     expect(acknowledged().onReply(answer({ sentAt: 9 }), 5, 21)).toBe(false);
   });
 
-  test('updates the group list version that is recorded for the follower, unless the reply arrives out of order', () => {
+  test("the leader records the follower's group list version, unless the reply is out of order", () => {
     const host = acknowledged();
     host.onReply(answer({ sentAt: 11, version: 3 }), 5, 21);
     expect(host.version).toBe(3);
@@ -37,14 +37,14 @@ describe('a reply to a coalesced heartbeat', () => {
     expect(host.version).toBe(3);
   });
 
-  test('that arrives out of order from a restarted follower updates the recorded version of the group list, but is not an acknowledgement', () => {
+  test('a restarted follower can reset the group list version even with an out-of-order reply', () => {
     const host = acknowledged();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);
     expect(acknowledged().onReply(answer({ process: 2, sentAt: 9 }), 5, 22)).toBe(false);
   });
 
-  test('is used to track how long the replying host has been responsive', () => {
+  test('the leader tracks how long the follower has been responsive', () => {
     const host = acknowledged();
     expect(host.upSince).toBe(20);
     host.onReply(answer({ sentAt: 30 }), 5, 31);
@@ -55,7 +55,7 @@ describe('a reply to a coalesced heartbeat', () => {
     expect(host.upSince).toBe(41);
   });
 
-  test('marks the replying host as stable after two election timeouts of uninterrupted replies', () => {
+  test('the follower counts as stable after two election timeouts of uninterrupted replies', () => {
     const host = acknowledged();
     expect(host.isStable(20 + 2 * L, L)).toBe(false);
     host.record(30, 21 + L, 2);
@@ -68,7 +68,7 @@ describe('a reply to a coalesced heartbeat', () => {
     expect(host.isStable(22 + 2 * L, L)).toBe(false);
   });
 
-  test("is converted to a per-group reply with that group's term", () => {
+  test("each group receives a copy of the reply with the group's own term", () => {
     expect(acknowledged().replyFor(7)).toMatchObject({
       ip: A,
       term: 7,

@@ -35,7 +35,7 @@ test('as long as all hosts respond, idle groups keep their leases without any pe
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
-test('when the host that leads idle groups is partitioned, hosts on both sides of the partition emit leaderLost within one election timeout', async () => {
+test('when the leader of idle groups is partitioned, both sides emit `leaderLost` within one election timeout', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);
@@ -54,7 +54,7 @@ test.each([
   expect(lostAt(A)).toEqual(led);
 });
 
-test('the leader of an idle group loses its lease when the other hosts leave that group but stay in other groups', async () => {
+test('when all followers leave one idle group, the leader loses the lease for that group only', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   await Promise.all([B, C].map((ip) => hosts.group(ip, led[0]).leave()));
   const acknowledged = hosts.sent(A, 'beats').at(-1)!;
@@ -62,7 +62,7 @@ test('the leader of an idle group loses its lease when the other hosts leave tha
   expect(lostAt(A)).toEqual([led[0]]);
 });
 
-test("an idle group loses its leader when the leader's heartbeats stop listing the group", async () => {
+test("a follower emits `leaderLost` for an idle group when the leader's heartbeats stop listing that group", async () => {
   const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
   await hosts.group(A, led[0]).leave();

@@ -31,7 +31,7 @@ async function signalsOf(
 }
 
 describe('a host', () => {
-  test('loses all its groups at the first isLeader() call after a stall longer than the lease', async () => {
+  test('stops leading all groups as soon as a process pause has outlasted the lease', async () => {
     const { hosts, site, led } = await balancedHosts();
     const signals = await signalsOf(hosts, site, led);
     site.process.stall();
@@ -45,7 +45,7 @@ describe('a host', () => {
     expect(signals.every(({ aborted }) => aborted)).toBe(true);
   });
 
-  test('loses all its groups at the first isLeader() call after a suspend that stopped its monotonic clock', async () => {
+  test('stops leading all groups after a long system sleep, even though the monotonic clock stood still', async () => {
     const { hosts, site, led } = await balancedHosts();
     const signals = await signalsOf(hosts, site, led);
     site.process.suspend();
@@ -55,7 +55,7 @@ describe('a host', () => {
     expect(signals.every(({ aborted }) => aborted)).toBe(true);
   });
 
-  test('loses all its groups and aborts their jobs at lease expiry if no peer responds', async () => {
+  test('aborts the jobs of all groups at lease expiry if no peer responds', async () => {
     const { hosts, site, led } = await balancedHosts();
     const signals = await signalsOf(hosts, site, led);
     hosts.network.isolate(B);
@@ -68,7 +68,7 @@ describe('a host', () => {
     expect(site.raft.groups.some(({ state }) => state === 'LEADER')).toBe(false);
   });
 
-  test('loses all its groups in a network partition, and no group ever has two leaders', async () => {
+  test('stops leading all groups when partitioned, so no group ever has two leaders', async () => {
     const { hosts, site } = await balancedHosts(20);
     hosts.network.isolate(B);
     for (let time = 0; time < 3 * L; time += 7) {
@@ -80,7 +80,7 @@ describe('a host', () => {
   });
 });
 
-describe('replies that arrive after lease expiry', () => {
+describe('heartbeat replies that arrive after lease expiry', () => {
   test.each(['stalled', 'suspended'] as const)(
     'do not revive the lease after the host was %s',
     async (how) => {
@@ -132,7 +132,7 @@ describe('replies that arrive after lease expiry', () => {
   });
 });
 
-test('if the replies to its first heartbeat arrive too late, a new leader gets its lease from the next reply', async () => {
+test('if the first heartbeat replies arrive too late, a new leader gets a lease from the next reply', async () => {
   const clockDrift = 0.4;
   const leaseMs = (L * (1 - clockDrift)) / (1 + clockDrift);
   const hosts = new HostCluster([A, B, C], { groups: 1, clockDrift });
@@ -163,7 +163,7 @@ test('a backward wall clock jump does not end a lease', async () => {
   expect(leads(site.raft)).toEqual(led);
 });
 
-test('a host can lead groups that are opened after a forward wall clock jump', async () => {
+test('after the wall clock jumps forward, a host can still lead newly opened groups', async () => {
   const { hosts, site } = await balancedHosts();
   site.process.stepWall(10 * L);
   await hosts.advance(5 * L);
@@ -193,7 +193,7 @@ test('leadership survives one lost heartbeat or reply', async () => {
   expect(hosts.sites.map((site) => site.events.length)).toEqual(events);
 });
 
-test('duplicated and delayed heartbeats are harmless', async () => {
+test('duplicated heartbeats and delayed replies do not cost a host its leadership', async () => {
   const { hosts, led } = await balancedHosts();
   let count = 0;
   hosts.network.treat((_, __, { type }) => {
@@ -205,7 +205,7 @@ test('duplicated and delayed heartbeats are harmless', async () => {
   expect(leads(hosts.site(B).raft)).toEqual(led);
 });
 
-test('leadership survives any stall shorter than the remaining lease', async () => {
+test('leadership survives a process pause that is shorter than the remaining lease', async () => {
   const { hosts, site } = await balancedHosts();
   const events = hosts.sites.map((one) => one.events.length);
   for (let time = 0; time < 15; time++) {

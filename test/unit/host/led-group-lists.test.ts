@@ -22,8 +22,8 @@ function beats(fields: Partial<Beats>): Beats {
 
 const led = (...names: readonly string[]) => names.map((group) => ({ group, term: 1 }));
 
-describe('the list of groups that a host leads', () => {
-  test('is capped at 100,000 groups by the host that receives it', () => {
+describe('when heartbeats list the groups that a host leads', () => {
+  test('the receiver stores at most 100,000 groups', () => {
     const host = new RemoteLeader(A);
     const names = Array.from({ length: 100_001 }, (_, at) => `group ${at}`);
     host.applyChanges(beats({ led: led(...names) }), (group) => group);
@@ -38,7 +38,7 @@ describe('the list of groups that a host leads', () => {
   const answer = (version: number) => ({ process: 1, sentAt: version, version, refused: [] });
   const termOf = (group: string): number | null => (group === 'a' ? null : 7);
 
-  test('is sent in full the first time, and afterwards as deltas with one entry per group', () => {
+  test('the first heartbeat lists all groups, and later heartbeats list only changes', () => {
     const host = new RemoteFollower(A);
     for (const [at, group] of ['a', 'b', 'c', 'a'].entries()) host.changed(group, at + 1);
     const led = ['b', 'c'].map((group) => ({ group, term: 7 }));
@@ -49,7 +49,7 @@ describe('the list of groups that a host leads', () => {
     expect(host.changes(4, termOf)).toEqual({ since: 4, version: 4, led: [], unled: [] });
   });
 
-  test('is split into messages under 1 MiB, regardless of the number of groups and the characters in their names', () => {
+  test('a long list is split into messages under 1 MiB', () => {
     const host = new RemoteFollower(A);
     const names = Array.from({ length: 5_000 }, (_, at) => `${at}${'\u7d44'.repeat(250)}`);
     for (const [at, name] of names.entries()) host.changed(name, at + 1);
@@ -65,7 +65,7 @@ describe('the list of groups that a host leads', () => {
   });
 });
 
-describe("a follower's copy of the list of groups that another host leads", () => {
+describe('when a follower tracks which groups a host leads', () => {
   /**
    * Returns a follower's copy of the leader's group list. The copy is at version 3, and the groups `a` and
    * `b` are confirmed.
@@ -91,7 +91,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     return { counts, left, terms, unconfirmed: [...host.unconfirmed], version: host.version };
   }
 
-  test('marks a group as unconfirmed until the core of that group accepts a heartbeat', () => {
+  test('newly listed groups start out as unconfirmed', () => {
     const host = new RemoteLeader(A);
     expect(apply(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
@@ -102,7 +102,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('is unchanged by a heartbeat without a delta', () => {
+  test('a heartbeat without changes leaves the tracked groups as they are', () => {
     expect(apply(confirmedCopy(), { since: 3, version: 3 })).toEqual({
       counts: true,
       left: [],
@@ -112,7 +112,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('calls the `detach` callback only for the groups that a heartbeat changes', () => {
+  test('the `detach` callback runs only for groups that a heartbeat changes', () => {
     const change = { since: 3, version: 6, led: [{ group: 'b', term: 2 }, ...led('c')], unled: ['a'] };
     expect(apply(confirmedCopy(), change)).toEqual({
       counts: true,
@@ -124,7 +124,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     expect(apply(confirmedCopy(), { since: 3, version: 4, led: led('c') }).left).toEqual(['c']);
   });
 
-  test('keeps a group that one heartbeat both removes and adds', () => {
+  test('a group stays tracked if one heartbeat both removes and adds it', () => {
     const change = { since: 3, version: 5, led: [{ group: 'a', term: 2 }], unled: ['a'] };
     expect(apply(confirmedCopy(), change)).toMatchObject({
       counts: true,
@@ -133,7 +133,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('accepts a resent delta that is based on an earlier version', () => {
+  test('the follower accepts an update that repeats earlier changes', () => {
     expect(apply(confirmedCopy(), { since: 2, version: 4, led: led('b', 'c') })).toMatchObject({
       counts: true,
       left: ['c'],
@@ -141,7 +141,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('ignores a heartbeat with a version gap', () => {
+  test('the follower ignores an update if the previous update is missing', () => {
     expect(apply(confirmedCopy(), { since: 4, version: 5, led: led('c') })).toMatchObject({
       counts: false,
       left: [],
@@ -150,7 +150,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('ignores an older version, whether it arrives as a full list or as a delta', () => {
+  test('the follower ignores outdated updates', () => {
     for (const since of [0, 1])
       expect(apply(confirmedCopy(), { since, version: 2, led: led('c'), unled: ['a'] })).toMatchObject({
         counts: false,
@@ -160,7 +160,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
       });
   });
 
-  test('is replaced by a newer full list, without disturbing unchanged groups', () => {
+  test('a newer full list affects only the groups that changed', () => {
     expect(apply(confirmedCopy(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
       counts: true,
       left: ['a', 'c'],
@@ -170,7 +170,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test('is discarded when that host restarts, regardless of the version in its next heartbeat', () => {
+  test('the follower forgets those groups when the host restarts', () => {
     for (const version of [2, 3, 4])
       expect(apply(confirmedCopy(), { process: 2, since: 0, version, led: led('b') })).toEqual({
         counts: true,
@@ -187,7 +187,7 @@ describe("a follower's copy of the list of groups that another host leads", () =
     });
   });
 
-  test("matches the leader's list whenever a heartbeat is accepted, despite loss, duplication and reordering", () => {
+  test('both sides agree despite lost, duplicated and reordered heartbeats', () => {
     // Two of these names fill a message, so the list is sent in several parts.
     const names = ['a', 'b', 'c', 'd', 'e'].map((name) => name.repeat(100_000));
     const change = fc.record({

@@ -28,7 +28,7 @@ describe('RaftHost.stop()', () => {
     expect(rest.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test("settles the whileLeader and waitForLeader calls of every group, and aborts the jobs' signals", async () => {
+  test('settles the pending whileLeader() and waitForLeader() calls of every group', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader } = hosts.rolesOf('g0');
@@ -47,7 +47,7 @@ describe('RaftHost.stop()', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('rejects pending elect() calls, and aborts the signal that an earlier elect() call returned', async () => {
+  test('rejects pending elect() calls, and aborts the signals of resolved calls', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
@@ -62,7 +62,7 @@ describe('RaftHost.stop()', () => {
     expect(signal.aborted).toBe(true);
   });
 
-  test('leaves no timers, open store, leadership or traffic', async () => {
+  test('clears all timers, closes the store and stops sending messages', async () => {
     const hosts = new HostCluster();
     await hosts.spread();
     const site = hosts.site(A);
@@ -77,7 +77,7 @@ describe('RaftHost.stop()', () => {
     expect(hosts.network.sent.slice(from).filter((sent) => sent.from === A)).toEqual([]);
   });
 
-  test('is not delayed by groups whose elections cannot succeed', async () => {
+  test('does not wait for groups that cannot elect a leader', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     const site = hosts.site(A);
     for (let at = 0; at < 300; at++) site.raft.group(`only here ${at}`);
@@ -91,7 +91,7 @@ describe('RaftHost.stop()', () => {
     expect(hosts.now - from).toBeLessThanOrEqual(L);
   });
 
-  test('is not delayed by recovering groups that poll a dead host', async () => {
+  test('does not wait for groups that are polling a dead host', async () => {
     const hosts = new HostCluster();
     await hosts.spread();
     const [site, gone] = [hosts.site(A), hosts.site(C)];
@@ -117,8 +117,8 @@ describe('RaftHost.stop()', () => {
   });
 });
 
-describe('a restarted host', () => {
-  test('gets back an equal number of groups after it has been responsive for two election timeouts', async () => {
+describe('with leadership balancing', () => {
+  test('a restarted host regains its share of groups after responding for two election timeouts', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const site = hosts.site(A);
@@ -132,7 +132,7 @@ describe('a restarted host', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test('gets back an equal number of groups even if each host also has groups that lack a quorum', async () => {
+  test('a restarted host regains its share of groups even if many other groups lack a quorum', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     for (const { ip, raft, store } of hosts.sites) {
       for (let at = 0; at < 300; at++) {
@@ -151,7 +151,7 @@ describe('a restarted host', () => {
     expect(hosts.now - from).toBeLessThan(8 * L);
   });
 
-  test('causes no more transfers after leadership is balanced', async () => {
+  test('transfers stop once the groups are evenly spread', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const events = hosts.sites.map((site) => site.events.length);
@@ -171,8 +171,8 @@ test('all groups of a crashed host fail over within two election timeouts', asyn
   expect(leads(site.raft)).toEqual([]);
 });
 
-describe('a failed save', () => {
-  test('stops the host, ends its leadership of every group, and is reported only once', async () => {
+describe('when a write to the store fails', () => {
+  test('the host stops and reports STORE_FAILED once', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.spread();
     const { leader: site } = hosts.rolesOf('g0');
@@ -198,7 +198,7 @@ describe('a failed save', () => {
     await hosts.until(() => hosts.isLed(others(hosts, site)));
   });
 
-  test('does not prevent the host from restarting after the store works again', async () => {
+  test('the host can be restarted once the store works again', async () => {
     const hosts = new HostCluster();
     await hosts.site(A).raft.start();
     hosts.site(A).store.saveFault = new Error('the disk is full');
@@ -212,7 +212,7 @@ describe('a failed save', () => {
     expect(hosts.site(A).errors.map(({ code }) => code)).toEqual(['STORE_FAILED']);
   });
 
-  test('discards the messages that were waiting for it', async () => {
+  test('the host drops the messages that were waiting for that write', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.site(A).raft.start();
     const site = hosts.site(A);
@@ -249,28 +249,25 @@ test('a save that is still queued when the host stops is never written', async (
 });
 
 describe('RaftHost.start()', () => {
-  test.each(['store', 'transport'] as const)(
-    'cleans up if the %s fails, and can be retried',
-    async (what) => {
-      const hosts = new HostCluster();
-      const site = hosts.site(A);
-      const cause = new Error('no');
-      if (what === 'store') site.store.openFault = cause;
-      else site.transport.startFault = { how: 'reject', cause };
-      const waiting = site.raft.group('g0').waitForLeader();
-      await expect(site.raft.start()).rejects.toBe(cause);
-      expect([site.store.isOpen, site.process.timers, site.raft.group('g0').term]).toEqual([false, 0, 0]);
-      await expect(site.raft.group('g0').resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
-      site.store.openFault = null;
-      site.transport.startFault = null;
-      await hosts.elect();
-      expect((await waiting).ip).toBe(site.raft.group('g0').leader?.ip);
-    },
-  );
+  test.each(['store', 'transport'] as const)('can be retried after the %s fails to start', async (what) => {
+    const hosts = new HostCluster();
+    const site = hosts.site(A);
+    const cause = new Error('no');
+    if (what === 'store') site.store.openFault = cause;
+    else site.transport.startFault = { how: 'reject', cause };
+    const waiting = site.raft.group('g0').waitForLeader();
+    await expect(site.raft.start()).rejects.toBe(cause);
+    expect([site.store.isOpen, site.process.timers, site.raft.group('g0').term]).toEqual([false, 0, 0]);
+    await expect(site.raft.group('g0').resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
+    site.store.openFault = null;
+    site.transport.startFault = null;
+    await hosts.elect();
+    expect((await waiting).ip).toBe(site.raft.group('g0').leader?.ip);
+  });
 });
 
 describe('RaftGroup.resign()', () => {
-  test('transfers one group to the requested host without affecting others', async () => {
+  test('transfers one group to the requested host without affecting other groups', async () => {
     const hosts = new HostCluster([A, B, C], { balance: false });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
@@ -294,7 +291,7 @@ describe('RaftGroup.resign()', () => {
   });
 });
 
-test('events are emitted on both the group and its host', async () => {
+test("a group's leadership events are emitted on both the group and the host", async () => {
   const hosts = new HostCluster([A, B, C], { groups: 2 });
   const groupEvents: string[] = [];
   for (const group of hosts.site(A).raft.groups) {
@@ -320,9 +317,9 @@ test('events are emitted on both the group and its host', async () => {
   }
 });
 
-describe('when a host leaves and reopens a group while start() is pending, the group', () => {
+describe('when a host leaves and reopens a group during start()', () => {
   test.each([false, true])(
-    'runs only the job that was registered after the reopening (restart: %s)',
+    'only the job registered after the reopening runs (restart: %s)',
     async (isRestart) => {
       const hosts = new HostCluster([A], { groups: 0 });
       const { raft } = hosts.sites[0]!;

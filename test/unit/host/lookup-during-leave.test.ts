@@ -13,7 +13,7 @@ const CALLBACKS: Record<string, (group: RaftGroup, callback: () => void) => unkn
 };
 
 describe.each(Object.entries(CALLBACKS))(
-  'while a host is leaving a group, calling host.group() from the %s of that group',
+  "when a group's %s calls host.group() during leave()",
   (_, register) => {
     async function groupsAfterLeave(use: (group: RaftGroup) => unknown): Promise<number> {
       const hosts = new HostCluster([A, B], { groups: 1 });
@@ -30,12 +30,12 @@ describe.each(Object.entries(CALLBACKS))(
       return raft.groups.length;
     }
 
-    test('does not undo leave()', async () => {
+    test('the host still leaves the group', async () => {
       let reads = 0;
       expect([await groupsAfterLeave(() => reads++), reads]).toEqual([0, 1]);
     });
 
-    test('rejoins the group if the caller registers a new job', async () => {
+    test('the host rejoins the group if a new job is registered', async () => {
       let runs = 0;
       expect([await groupsAfterLeave((group) => group.whileLeader(() => runs++)), runs]).toEqual([1, 1]);
     });

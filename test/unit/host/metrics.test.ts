@@ -29,7 +29,7 @@ test('host metrics aggregate all groups', async () => {
   expect(JSON.parse(JSON.stringify(all))).toEqual(all);
 });
 
-test('host metrics count how often leadership was lost, and show unresponsive hosts', async () => {
+test('host metrics report lost leaderships and unresponsive peers', async () => {
   const hosts = new HostCluster();
   await hosts.elect();
   const before = hosts.site(A).raft.metrics();
@@ -42,7 +42,7 @@ test('host metrics count how often leadership was lost, and show unresponsive ho
   expect(after.sent.beats?.timedOut).toBeGreaterThan(0);
 });
 
-test('host metrics count errors, and remain available after stop()', async () => {
+test('host metrics include error counts, even after a fatal error has stopped the host', async () => {
   const hosts = new HostCluster();
   const { raft, store } = hosts.site(A);
   raft.on('makeLeader', () => {
@@ -68,7 +68,7 @@ test('a host answers a metrics request', async () => {
   expect(hosts.site(A).raft.metrics().received.unknown).toEqual({ answered: 0, refused: 1 });
 });
 
-test('a single host counts the groups that it leads', async () => {
+test('the metrics of a one-host cluster include the number of groups that the host leads', async () => {
   const cluster = new Deployment({ members: [A] }, 'group');
   await cluster.start([A]);
   await cluster.leader();

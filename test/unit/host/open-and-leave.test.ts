@@ -20,8 +20,8 @@ async function leftDuringSave() {
   return { raft, store, granted, left };
 }
 
-describe('leaving and reopening a group', () => {
-  test("preserves the group's term and vote", async () => {
+describe('when a host leaves a group', () => {
+  test('reopening the group restores the previous term', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { others } = hosts.rolesOf('g0');
@@ -34,7 +34,7 @@ describe('leaving and reopening a group', () => {
     expect(again.term).toBe(before);
   });
 
-  test('preserves the state that was being saved during leave()', async () => {
+  test('a pending save completes, and reopening the group restores the saved term', async () => {
     const { raft, store, granted, left } = await leftDuringSave();
     store.release();
     await left;
@@ -42,7 +42,7 @@ describe('leaving and reopening a group', () => {
     expect(raft.group('g0').term).toBe(7);
   });
 
-  test('does not keep leave() waiting for a pending save if the host stops', async () => {
+  test('leave() stops waiting for a pending save if the host stops', async () => {
     const { raft, store, granted, left } = await leftDuringSave();
     const stopped = raft.stop();
     await left;
@@ -51,7 +51,7 @@ describe('leaving and reopening a group', () => {
     expect(await granted).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('does not let the group vote before it has recovered from an empty store', async () => {
+  test('reopening the group does not allow voting before recovery from an empty store', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1, empty: true });
     await hosts.site(A).raft.start();
     await hosts.advance(H);
@@ -61,7 +61,7 @@ describe('leaving and reopening a group', () => {
     expect(await hosts.ask(A, 'g0', vote(B, 1))).toMatchObject({ code: 'REJOINING' });
   });
 
-  test('is not undone by calling leave() on the old RaftGroup object', async () => {
+  test('a second leave() on the old RaftGroup object does not affect the reopened group', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { others } = hosts.rolesOf('g0');
@@ -74,7 +74,7 @@ describe('leaving and reopening a group', () => {
     await hosts.until(() => again.leader !== null);
   });
 
-  test('creates a new RaftGroup object after leave() has completed, even if leave() was called twice', async () => {
+  test('host.group() returns a new object afterwards, even if leave() was called twice', async () => {
     const hosts = new HostCluster();
     await hosts.elect();
     const { leader } = hosts.rolesOf('g0');
@@ -85,7 +85,7 @@ describe('leaving and reopening a group', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('during start() activates the group, whereas leaving without reopening does not', async () => {
+  test('a pending start() activates the group only if the group was reopened', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
     const { shut, open } = gate();

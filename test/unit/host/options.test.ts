@@ -42,7 +42,7 @@ describe('host options', () => {
     ['sendBeatOnly', true],
     ['releaseOnDisconnect', false],
     ['colour', 'red'],
-  ])('reject %s set to %j, with an error that names the option', (name, value) => {
+  ])('are rejected if %s is %j, and the error names the option', (name, value) => {
     const error = thrownBy(() => new RaftHost({ ...GIVEN, [name]: value }));
     expect(error.code).toBe('BAD_OPTION');
     expect(error.message).toContain(name);
@@ -53,7 +53,7 @@ describe('host options', () => {
       expect(thrownBy(() => new RaftHost(options as unknown as RaftHostOptions)).code).toBe('BAD_OPTION');
   });
 
-  test('default to balancing, a memory store, the lan preset, and stagger and jitter of one election timeout', () => {
+  test('default to leadership balancing, a memory store and the `lan` preset', () => {
     const { balance, store, timing, bootstrap, rejoin } = resolveHostOptions(GIVEN);
     expect({ balance, bootstrap, rejoin, durable: store.durable }).toEqual({
       balance: true,
@@ -95,7 +95,7 @@ describe('RaftHost.group()', () => {
     expect(host.group('a')).not.toBe(group);
   });
 
-  test('accepts only a boolean for bootstrap', () => {
+  test('rejects a `bootstrap` option that is not a boolean', () => {
     const host = new RaftHost(GIVEN);
     expect(thrownBy(() => host.group('a', { bootstrap: 1 as unknown as boolean })).code).toBe('BAD_OPTION');
     expect(host.groups).toEqual([]);

@@ -54,8 +54,8 @@ async function busyOutbox(isAnyDown = false) {
   return { outbox, messages, ask, receivedAt, answer, fail, later };
 }
 
-describe('when two messages to a host are already in flight, further requests', () => {
-  test('are queued until a reply arrives, and are then sent together in one message', async () => {
+describe('when two messages to a host are already in flight', () => {
+  test('further requests wait for a reply and are then sent together', async () => {
     const { ask, answer, later } = await busyOutbox();
     await ask('x');
     await ask('y');
@@ -65,7 +65,7 @@ describe('when two messages to a host are already in flight, further requests', 
     expect(later()).toEqual(['x,y in 500 ms']);
   });
 
-  test('are sent with the next heartbeat, and their time in the queue counts toward their deadline', async () => {
+  test('queued requests go out with the next heartbeat and keep their original deadline', async () => {
     const { ask, receivedAt, later } = await busyOutbox();
     await ask('x');
     await receivedAt(80);
@@ -73,7 +73,7 @@ describe('when two messages to a host are already in flight, further requests', 
     expect(later()).toEqual(['x in 420 ms', 'y in 500 ms']);
   });
 
-  test('are dropped if their election ends while they are queued', async () => {
+  test('a queued vote request is dropped if the election ends', async () => {
     const { ask, receivedAt, later } = await busyOutbox();
     const groupDriver = await ask('x');
     await ask('y');
@@ -83,7 +83,7 @@ describe('when two messages to a host are already in flight, further requests', 
     expect(groupDriver.pendingRequests).toBe(0);
   });
 
-  test('fail without being sent if the process pauses past their deadline', async () => {
+  test('a queued request fails unsent if its deadline passes', async () => {
     const { ask, receivedAt, later } = await busyOutbox();
     const groupDriver = await ask('x');
     await receivedAt(500);
@@ -96,7 +96,7 @@ test.each([
   ['UNREACHABLE', 'only after the next heartbeat', ['y in 500 ms']],
   ['TIMEOUT', 'without delay', ['x in 500 ms', 'y in 500 ms']],
 ] as const)(
-  'after a request fails with %s, vote requests to that host resume %s',
+  'after a request to a host fails with %s, vote requests to that host resume %s',
   async (code, _, expected) => {
     const { ask, receivedAt, fail, later } = await busyOutbox();
     fail(new RaftError(code, 'no answer'));
@@ -107,7 +107,7 @@ test.each([
   },
 );
 
-test('a dead host gets only periodic heartbeats, no matter how many groups hold elections', async () => {
+test('a host sends only one heartbeat per interval to a dead peer, even while many groups hold elections', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -117,7 +117,7 @@ test('a dead host gets only periodic heartbeats, no matter how many groups hold 
   expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
 });
 
-test('if one peer is dead and the other is overloaded, groups postpone their elections until the overloaded peer can accept more requests', async () => {
+test('when one peer is dead and the other is overloaded, a host postpones further elections', async () => {
   const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
   await hosts.start();
@@ -132,7 +132,7 @@ test('if one peer is dead and the other is overloaded, groups postpone their ele
   expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
 });
 
-test('a host that does not answer heartbeats is sent no `vote` or `peer` requests', async () => {
+test('a host sends no per-group requests, such as vote requests, to a peer that has stopped answering heartbeats', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -161,7 +161,7 @@ test('a host that has missed two heartbeats still gets vote requests', async () 
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
 
-test('elections that a host wins while a large heartbeat is in flight are announced together after the reply to that heartbeat', async () => {
+test('while a large heartbeat is unanswered, a host collects newly won groups and then announces them together', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);
@@ -188,7 +188,7 @@ test('elections that a host wins while a large heartbeat is in flight are announ
 test.each([
   [1_000, 'all hosts are up', false],
   [2_500, 'another host is down', true],
-])('a responsive host gets up to %i concurrent requests while %s', async (most, _, isAnyDown) => {
+])('a host sends up to %i concurrent requests to a responsive peer while %s', async (most, _, isAnyDown) => {
   const { outbox, messages, ask, receivedAt } = await busyOutbox(isAnyDown);
   await Promise.all(namesOf(2_500).map(ask));
   await receivedAt(0);
@@ -210,7 +210,7 @@ function stubRpcClient() {
   return { sent, requests: { begin } as unknown as RpcClient };
 }
 
-describe('requests in an outbox', () => {
+describe('requests queued for the same host', () => {
   const stubGroup = () => ({ name: 'g', isRunning: true, pendingRequests: 0 }) as unknown as GroupDriver;
 
   test('are sent together at the end of the event loop turn, unless the host has stopped', async () => {

@@ -8,14 +8,14 @@ import { beat, beats, peer, vote } from '../../support/virtual/requests.js';
 checkHosts();
 
 describe('a host', () => {
-  test('rejects heartbeats from an unknown peer or from its own id', async () => {
+  test("rejects a heartbeat if the sender is unknown or uses the receiver's id", async () => {
     const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.network.receive(A, beats({ ip: 'x:1' }))).toMatchObject({ code: 'UNKNOWN_PEER' });
     expect(await hosts.network.receive(A, beats({ ip: A }))).toMatchObject({ code: 'DUPLICATE_PEER' });
   });
 
-  test('rejects group requests from an unknown peer or from its own id', async () => {
+  test("rejects a vote request if the sender is unknown or uses the receiver's id", async () => {
     const hosts = new HostCluster();
     await hosts.start();
     expect(await hosts.ask(A, 'g0', vote('x:1', 1))).toMatchObject({ code: 'UNKNOWN_PEER' });
@@ -23,7 +23,7 @@ describe('a host', () => {
     expect(hosts.site(A).errors.map(({ code }) => code)).toEqual(['DUPLICATE_PEER']);
   });
 
-  test('rejects requests for groups that are not open, but answers the rest of the batch', async () => {
+  test('answers a batch of requests, rejecting only the requests for unknown groups', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     const requests = ['x', 'g0', 'y'].map((group) => ({ group, request: { type: 'peer' } as const }));
@@ -32,7 +32,7 @@ describe('a host', () => {
     });
   });
 
-  test('rejects request types that only nodes support', async () => {
+  test('rejects request types that only a RaftNode supports', async () => {
     const hosts = new HostCluster();
     await hosts.start();
     const requests: readonly RaftRequest[] = [
@@ -62,14 +62,14 @@ describe('a host', () => {
   });
 });
 
-test('a node rejects request types that only hosts support', async () => {
+test('a RaftNode rejects request types that only a RaftHost supports', async () => {
   const nodes = new NodeCluster();
   await nodes.start();
   for (const request of [beats(), { type: 'groups', requests: [] }])
     expect(await nodes.network.receive(A, request)).toMatchObject({ code: 'UNSUPPORTED' });
 });
 
-test('a host reports the number of its open groups and the number of groups that it leads', async () => {
+test('a host reports how many groups it has open and how many it leads', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 30 });
   await hosts.spread();
   expect(await hosts.network.receive(A, { type: 'state' })).toEqual({

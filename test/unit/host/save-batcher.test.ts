@@ -49,7 +49,7 @@ describe('SaveBatcher', () => {
     expect(written(store).at(-1)).toBe('a 4');
   });
 
-  test('resolves each save only when its own write is durable', async () => {
+  test('resolves a save only after the batch containing that save is durable', async () => {
     const { store, saveBatcher, first } = await writing();
     const second = saveBatcher.save('b', state(2));
     expect([await outcome(first), await outcome(second)]).toEqual(['pending', 'pending']);
@@ -61,33 +61,30 @@ describe('SaveBatcher', () => {
   });
 });
 
-describe('a failed write', () => {
+describe('when a batched write fails', () => {
   test.each([
     ['rejects', false],
     ['throws synchronously', true],
-  ])(
-    'rejects every save in the batch with STORE_FAILED and the original cause if the store %s',
-    async (_, throws) => {
-      const store = new TestGroupStore();
-      const saveBatcher = new SaveBatcher(store);
-      const cause = new Error('the disk is full');
-      Object.assign(store, { saveFault: cause, throws });
-      const saves = await Promise.allSettled([
-        saveBatcher.save('a', state(1)),
-        saveBatcher.save('b', state(2)),
-      ]);
-      for (const save of saves)
-        expect(save).toMatchObject({ status: 'rejected', reason: { code: 'STORE_FAILED', cause } });
-    },
-  );
+  ])('every save in the batch rejects with STORE_FAILED (the store %s)', async (_, throws) => {
+    const store = new TestGroupStore();
+    const saveBatcher = new SaveBatcher(store);
+    const cause = new Error('the disk is full');
+    Object.assign(store, { saveFault: cause, throws });
+    const saves = await Promise.allSettled([
+      saveBatcher.save('a', state(1)),
+      saveBatcher.save('b', state(2)),
+    ]);
+    for (const save of saves)
+      expect(save).toMatchObject({ status: 'rejected', reason: { code: 'STORE_FAILED', cause } });
+  });
 
-  test('passes a RaftError through unchanged', async () => {
+  test('a RaftError from the store reaches the caller unchanged', async () => {
     const store = new TestGroupStore();
     store.saveFault = new RaftError('STORE_CORRUPT', 'what is this?');
     await expect(new SaveBatcher(store).save('a', state(1))).rejects.toBe(store.saveFault);
   });
 
-  test('does not block the next write', async () => {
+  test('the next batch is still written', async () => {
     const { store, saveBatcher, first } = await writing();
     const second = saveBatcher.save('b', state(2));
     store.fail(new Error('once'));

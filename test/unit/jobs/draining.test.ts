@@ -14,7 +14,7 @@ const handoverOf = (running: RunningJobs) =>
     { ip: 'a', clock: frozen, handoverMs: 60_000, timing: resolveTiming() },
   );
 
-test('a job that requests a handover is not waited for until its request has settled', async () => {
+test('when a job requests a handover, the node does not wait for that job while the request is pending', async () => {
   const running = new RunningJobs(frozen);
   await running.run(async () => {
     const call = running.exemptCaller(Promise.resolve());
@@ -24,7 +24,7 @@ test('a job that requests a handover is not waited for until its request has set
   });
 });
 
-test('a node still waits for its own job when that job stops another node', async () => {
+test('when a job on node A stops node B, a handover on node A still waits for that job', async () => {
   const [own, other] = [new RunningJobs(frozen), new RunningJobs(frozen)];
   await own.run(() => {
     void other.exemptCaller(gate().shut);
@@ -32,7 +32,7 @@ test('a node still waits for its own job when that job stops another node', asyn
   });
 });
 
-test('a handover does not finish until every leadership transfer that it started has ended', async () => {
+test('a handover with two leadership transfers finishes only after both transfers have ended', async () => {
   const handover = handoverOf(new RunningJobs(frozen));
   const finished = vi.fn();
   handover.beginTransfer();

@@ -39,7 +39,7 @@ function watchExit(): () => readonly string[] {
   };
 }
 
-test('a process that exits prints a warning if a handover is still waiting for a job, but not if the handover has finished', async () => {
+test('a process prints a warning on exit only if a handover is still waiting for a job', async () => {
   const exit = watchExit();
   const listeners = process.listenerCount('exit');
   const finish = await stopDuringJob(new RaftNode({ ip: 'a', ...TIMING }));
@@ -48,7 +48,7 @@ test('a process that exits prints a warning if a handover is still waiting for a
   expect([exit(), process.listenerCount('exit')]).toEqual([[], listeners]);
 });
 
-test('a process that exits prints one warning for each handover that is still waiting', async () => {
+test('a process prints one warning on exit for each unfinished handover', async () => {
   const exit = watchExit();
   const finishA = await stopDuringJob(new RaftNode({ ip: 'a', ...TIMING }));
   const finishB = await stopDuringJob(new RaftNode({ ip: 'b', ...TIMING }));
@@ -58,7 +58,7 @@ test('a process that exits prints one warning for each handover that is still wa
   await finishB();
 });
 
-test('the exit warning names a replica by its label', async () => {
+test('when a process exits during a handover, the warning identifies the replica by its `label` option', async () => {
   const exit = watchExit();
   const finish = await stopDuringJob(
     new Replica({ record: new MemoryRecord(), label: 'web 1', leaderTimeoutMs: 400 }),

@@ -17,25 +17,20 @@ test.each([
   { failedAfter: 30, needs: 60 },
   { failedAfter: 1_000, needs: 600 },
 ])(
-  'if a job failed $failedAfter s into a run, its next run must last more than $needs s to count as successful',
+  'after a job ran for $failedAfter s and failed, the next run counts as successful only after $needs s',
   ({ failedAfter, needs }) => {
     const results = [needs * L, needs * L + 1].map((ms) => isGoodRun(ms, failedAfter * L, timing));
     expect(results).toEqual([false, true]);
   },
 );
 
-describe('a failover round, in which each node tries a failing job once,', () => {
+describe('when nodes take turns trying a failing job', () => {
   const takenIn = (turns: Turns) => [A, B, C].filter((ip) => turns.has(ip));
 
   test.each([
-    ['continues after a peer has led briefly', B, 20 * L, [A, B, C]],
-    ['starts over after a peer has led for a long time', B, 21 * L, [C]],
-    [
-      'continues after this node has led for a long time, because this node knows whether its own job succeeded',
-      A,
-      21 * L,
-      [A, C],
-    ],
+    ['a peer that leads only briefly does not reset the rotation', B, 20 * L, [A, B, C]],
+    ['a peer that leads for a long time resets the rotation', B, 21 * L, [C]],
+    ['the local node does not reset the rotation merely by leading for a long time', A, 21 * L, [A, C]],
   ])('%s', (_, previous, ledMs, taken) => {
     const turns = new Turns(A, timing);
     turns.onFailure(0, true);
@@ -45,8 +40,8 @@ describe('a failover round, in which each node tries a failing job once,', () =>
   });
 
   test.each([
-    ['starts over when the job fails for the first time since its last success', true, [A]],
-    ['continues when the job fails again', false, [A, B]],
+    ['the first failure after a success resets the rotation', true, [A]],
+    ['a repeated failure does not reset the rotation', false, [A, B]],
   ])('%s', (_, isFirst, taken) => {
     const turns = new Turns(A, timing);
     turns.onLeader(B, 0);
@@ -55,8 +50,8 @@ describe('a failover round, in which each node tries a failing job once,', () =>
   });
 });
 
-describe('the successor of a leader whose job has failed', () => {
-  test('is the peer that has gone longest without being the leader', () => {
+describe('after a job has failed on the leader', () => {
+  test('leadership moves to the peer that led least recently', () => {
     const { owner, failover } = newFailover();
     owner.successors = [B, C, D];
     for (const ip of [B, C, D, B, A]) failover.onLeader(ip);
@@ -64,7 +59,7 @@ describe('the successor of a leader whose job has failed', () => {
     expect(owner.transfers).toEqual([C, D, B, C]);
   });
 
-  test('is a peer without a job fault, even if that peer was the leader more recently than the others', () => {
+  test('leadership moves to a peer with healthy jobs, even if that peer led recently', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, A, C]) failover.onLeader(ip);
     owner.peersWithFault.add(B);
@@ -72,7 +67,7 @@ describe('the successor of a leader whose job has failed', () => {
     expect(owner.transfers).toEqual([C]);
   });
 
-  test('is a peer that has restarted since it last led, rather than a peer on which the job still fails', () => {
+  test('the leader prefers a restarted peer to a peer where the job still fails', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, C, A]) failover.onLeader(ip);
     owner.peersWithFailedJob.add(B);
@@ -81,8 +76,8 @@ describe('the successor of a leader whose job has failed', () => {
   });
 });
 
-describe('a failover for a job with the `retry` option', () => {
-  test('is skipped if every peer has already tried the job and failed', () => {
+describe('after a job with `retry` has failed', () => {
+  test('there is no further failover once the job has failed on every peer', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, C]) {
       expect(failover.tryBegin(owner)).toBe(true);
@@ -95,7 +90,7 @@ describe('a failover for a job with the `retry` option', () => {
   test.each([
     [100, 4 * L],
     [5 * L, 60 * L],
-  ])('that took %i ms is followed by a cooldown of %i ms', async (tookMs, cooldownMs) => {
+  ])('a failover that takes %i ms blocks the next failover for %i ms', async (tookMs, cooldownMs) => {
     const { owner, world, failover } = newFailover();
     failover.tryBegin(owner);
     await world.advance(tookMs);
@@ -107,8 +102,8 @@ describe('a failover for a job with the `retry` option', () => {
   });
 });
 
-describe('a re-elected leader whose job failed without the `retry` option', () => {
-  test('hands over after one election timeout, and then at intervals of 20, 40 and 80 election timeouts', async () => {
+describe('when a node is re-elected after a job without `retry` has failed', () => {
+  test('the node retries the handover with exponential backoff', async () => {
     const { owner, world, failover } = newFailover();
     failover.onLeader(A);
     const times: number[] = [];
@@ -117,7 +112,7 @@ describe('a re-elected leader whose job failed without the `retry` option', () =
     expect(times).toEqual([1, 21, 61, 141]);
   });
 
-  test('skips the backoff between handovers if the job has failed again', async () => {
+  test('another job failure resets the backoff between handovers', async () => {
     const { owner, world, failover } = newFailover();
     failover.onLeader(A);
     await world.advance(L);
@@ -126,7 +121,7 @@ describe('a re-elected leader whose job failed without the `retry` option', () =
     expect(failover.tryRepeat(owner)).toBe(true);
   });
 
-  test('stays the leader while no peer is live', async () => {
+  test('the node stays the leader while all peers are down', async () => {
     const { owner, world, failover } = newFailover();
     owner.successors = [];
     await world.advance(L);

@@ -16,8 +16,8 @@ function untilAborted({ signal }: LeaderContext): Promise<void> {
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
 }
 
-describe('a job that throws on the leader', () => {
-  test('fails over to another node before whileLeader rejects with its error', async () => {
+describe('when a job throws on the leader', () => {
+  test("leadership moves to another node, and whileLeader() rejects with the job's error", async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const workers: string[] = [];
@@ -35,7 +35,7 @@ describe('a job that throws on the leader', () => {
     expect([leader.node.isLeader(), leader.errors]).toEqual([false, []]);
   });
 
-  test("ends the node's other jobs before the next leader starts", async () => {
+  test("the leader's other jobs end before a new leader takes over", async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     let working = true;
@@ -50,7 +50,7 @@ describe('a job that throws on the leader', () => {
     expect(working).toBe(false);
   });
 
-  test('is reported if no other node can lead', async () => {
+  test('a single-node cluster reports JOB_FAILED and keeps its leader', async () => {
     const cluster = new NodeCluster([A]);
     const { node, errors } = cluster.peer(A);
     await node.start();
@@ -63,7 +63,7 @@ describe('a job that throws on the leader', () => {
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('is reported with JOB_FAILED if its node is re-elected and the job was not registered again', async () => {
+  test('the node reports JOB_FAILED when re-elected without a replacement job', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
@@ -74,7 +74,7 @@ describe('a job that throws on the leader', () => {
     expect(leader.errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('is retried in the same term with exponential backoff if no other node can lead', async () => {
+  test('a single-node cluster retries the job with exponential backoff', async () => {
     const cluster = new NodeCluster([A]);
     await cluster.start();
     const { node, errors } = cluster.peer(A);
@@ -97,7 +97,7 @@ describe('a job that throws on the leader', () => {
     expect(await outcome(ended)).toBe('resolved');
   });
 
-  test('is retried with the minimum backoff after a long successful run', async () => {
+  test('the retry backoff is reset if the job had run for a long time', async () => {
     const cluster = new NodeCluster([A]);
     const { node } = (await cluster.elect()).leader;
     const ended: number[] = [];
@@ -114,7 +114,7 @@ describe('a job that throws on the leader', () => {
     expect(pauses.slice(1)).toEqual([2, 4, 8, 2, 4]);
   });
 
-  test('is retried under the Nacos rules too', async () => {
+  test('the `retry` option also works under the Nacos rules', async () => {
     const cluster = new NodeCluster([A], { rules: 'nacos' });
     const { node, errors } = cluster.peer(A);
     await node.start();
@@ -130,7 +130,7 @@ describe('a job that throws on the leader', () => {
     expect(errors.map(({ code }) => code)).toEqual(['JOB_FAILED', 'JOB_FAILED', 'JOB_FAILED']);
   });
 
-  test('waits out its full `retry` backoff, even if its node is re-elected during the backoff', async () => {
+  test('a quick re-election does not shorten the retry backoff', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const startedAt: number[] = [];
@@ -149,7 +149,7 @@ describe('a job that throws on the leader', () => {
   });
 });
 
-test('an error does not count as a job failure if the job throws it right after a process pause that outlasted the lease', async () => {
+test('if the lease expires during a process pause, an error thrown afterwards does not count as a job failure', async () => {
   const cluster = new NodeCluster();
   const { leader } = await cluster.elect();
   let wake = (): void => {};
@@ -167,8 +167,8 @@ test('an error does not count as a job failure if the job throws it right after 
   expect(leader.errors).toMatchObject([{ code: 'LISTENER_FAILED', cause: failure }]);
 });
 
-describe('a node stopped by a failure', () => {
-  test('rejects a pending whileLeader call after handoverMs, even if the job never ends', async () => {
+describe('after a fatal error has stopped a node', () => {
+  test('whileLeader() rejects after `handoverMs`, even if the job never ends', async () => {
     const cluster = new NodeCluster([A], { registry: true, handoverMs: L });
     const { node, store } = (await cluster.elect()).leader;
     const ended = node.whileLeader(() => new Promise(() => {}));
@@ -181,7 +181,7 @@ describe('a node stopped by a failure', () => {
     await rejected;
   });
 
-  test('resolves a whileLeader call whose signal was aborted before the failure', async () => {
+  test('whileLeader() still resolves if the job was cancelled before the error', async () => {
     const cluster = new NodeCluster([A], { registry: true, handoverMs: L });
     const { node, store } = (await cluster.elect()).leader;
     const aborter = new AbortController();
@@ -196,7 +196,7 @@ describe('a node stopped by a failure', () => {
     expect(await result).toBeUndefined();
   });
 
-  test('rejects a pending whileLeader call even if the job has already returned', async () => {
+  test('whileLeader() rejects even if the job has already returned', async () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store } = cluster.peer(A);
     await node.start();
@@ -209,7 +209,7 @@ describe('a node stopped by a failure', () => {
     await rejected;
   });
 
-  test('rejects pending and new calls that wait for leadership, until the node is restarted', async () => {
+  test('whileLeader(), elect() and waitForLeader() reject until the node is restarted', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store, errors } = cluster.peer(A);
     store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -226,7 +226,7 @@ describe('a node stopped by a failure', () => {
   });
 });
 
-test('without an `error` listener, errors are printed with their code and advice, and repeats are suppressed', async () => {
+test('without an `error` listener, a node prints errors to the console and suppresses repeats', async () => {
   const printed: string[] = [];
   const { error } = console;
   console.error = (text: string) => void printed.push(text);
@@ -246,8 +246,8 @@ test('without an `error` listener, errors are printed with their code and advice
   expect(printed[0]).toMatch(/^raftbeat a:1: STORE_FAILED: the store could not save term 7\. What to do: /);
 });
 
-describe.each(PEER_CLUSTERS)('%s: a job that failed without the `retry` option', (_, create) => {
-  test('is reported as a fault until a function with the same source code is registered', async () => {
+describe.each(PEER_CLUSTERS)('%s: after a job without `retry` has failed', (_, create) => {
+  test('the health status shows the failure until the same code is registered again', async () => {
     const { world, leader, others, untilFailover, warnings } = await startCluster(create(2));
     const faults = () => leader.service.metrics().health.jobFaults.map(({ state }) => state);
     const errors: string[] = [];
@@ -275,7 +275,7 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
     ['is late', L / 2],
     ['times out', 2 * L],
   ])(
-    'keeps leadership if it is re-elected right after resigning, even though the reply to its transfer request %s',
+    'stays the leader after resigning and being re-elected, even if the old transfer reply %s',
     async (_, delayMs) => {
       const cluster = create(2);
       const { world, leader, others } = await startCluster(cluster);
@@ -308,7 +308,7 @@ test('a failing job moves to another node even under the Nacos rules, which have
   expect(cluster.leaders).toEqual([expect.not.stringMatching(leader.ip)]);
 });
 
-test('balancing keeps a group away from the host on which its job failed, until the job is replaced', async () => {
+test("after a group's job fails on a host, balancing avoids that host until the job is replaced", async () => {
   const hosts = new HostCluster([A, B, C], { groups: 3, heartbeatMs: L / 4 });
   const { raft, events } = hosts.site(A);
   for (const group of raft.groups) group.whileLeader(() => Promise.reject(new Error('down'))).catch(() => {});

@@ -17,8 +17,8 @@ function loneLeader(handoverMs?: number): FakeOwner {
   return owner;
 }
 
-describe('the fault of a job that failed without the `retry` option', () => {
-  test("is cleared by aborting the job's signal", async () => {
+describe('after a job without `retry` has failed', () => {
+  test('aborting the signal passed to whileLeader() clears the reported failure', async () => {
     const owner = loneLeader();
     const controller = new AbortController();
     await owner.runner.whileLeader(fail, { signal: controller.signal }).catch(() => {});
@@ -27,14 +27,14 @@ describe('the fault of a job that failed without the `retry` option', () => {
     expect(owner.faults).toEqual([]);
   });
 
-  test('is cleared when the node stops', async () => {
+  test('stopping the node clears the reported failure', async () => {
     const owner = loneLeader();
     await owner.runner.whileLeader(fail).catch(() => {});
     owner.runner.onStopped();
     expect(owner.faults).toEqual([]);
   });
 
-  test('is cleared when the job is registered again, without clearing the fault of another job that has the same source code', async () => {
+  test('registering the job again does not clear the failure of an identical second job', async () => {
     const owner = loneLeader();
     const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
     await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
@@ -44,7 +44,7 @@ describe('the fault of a job that failed without the `retry` option', () => {
     expect(owner.runner.faults()).toMatchObject([{ message: expect.stringContaining('first') }]);
   });
 
-  test('is cleared by registering a function with the same source code but a different name', async () => {
+  test('registering the same code under another function name clears the reported failure', async () => {
     const owner = loneLeader();
     const before = () => fail();
     const after = () => fail();
@@ -55,8 +55,8 @@ describe('the fault of a job that failed without the `retry` option', () => {
   });
 });
 
-describe('the fault of a `retry` job', () => {
-  test('makes a follower avoid leadership until the fault expires, after ten times the retry backoff', async () => {
+describe('after a job with `retry` has failed', () => {
+  test('a follower avoids leadership for ten times the retry backoff', async () => {
     const owner = loneLeader();
     void owner.runner.whileLeader(fail, { retry: true });
     await settle();
@@ -67,7 +67,7 @@ describe('the fault of a `retry` job', () => {
     expect([owner.faults, owner.runner.shouldAvoidLeadership]).toEqual([[], false]);
   });
 
-  test('is not reported when the node is re-elected after the backoff', async () => {
+  test('a node that is re-elected after the backoff reruns the job without a warning', async () => {
     const owner = loneLeader();
     let runs = 0;
     void owner.runner.whileLeader(() => (runs++ === 0 ? fail() : undefined), { retry: true });
@@ -81,7 +81,7 @@ describe('the fault of a `retry` job', () => {
   });
 });
 
-describe('a `retry` job that fails again after a short run', () => {
+describe('when a job with `retry` keeps failing after short runs', () => {
   async function failingAfter(ms: number) {
     const owner = loneLeader();
     const starts: number[] = [];
@@ -95,13 +95,13 @@ describe('a `retry` job that fails again after a short run', () => {
     return { owner, starts };
   }
 
-  test('keeps doubling its backoff', async () => {
+  test('the backoff doubles each time', async () => {
     const { owner, starts } = await failingAfter(L);
     await owner.world.advance(17 * L);
     expect(starts).toEqual([0, 3, 8, 17]);
   });
 
-  test('is not handed to a peer on which it has already failed', async () => {
+  test('the leader does not hand over to a peer where the job already failed', async () => {
     const { owner } = await failingAfter(L);
     owner.successors = [B];
     await owner.world.advance(L);
@@ -113,7 +113,7 @@ describe('a `retry` job that fails again after a short run', () => {
   });
 });
 
-test('a healthy `retry` job causes no failover', async () => {
+test('a healthy job with the `retry` option causes no failover', async () => {
   const owner = new FakeOwner();
   void owner.runner.whileLeader(() => gate().shut, { retry: true });
   owner.elect();
@@ -121,7 +121,7 @@ test('a healthy `retry` job causes no failover', async () => {
   expect(owner.transfers).toEqual([]);
 });
 
-test("a failed attempt's signal is aborted with the job's error as the cause", async () => {
+test("when a job throws, the job's signal is aborted with the thrown error as the cause", async () => {
   const owner = loneLeader();
   const signals: AbortSignal[] = [];
   void owner.runner.whileLeader(({ signal }) => signals.push(signal) && fail(), { retry: true });
@@ -133,7 +133,7 @@ test.each([
   [3 * L, 3 * L],
   [0, L],
 ])(
-  'with a handoverMs of %i, a job that ignores its signal is reported as hung after %i ms',
+  'with `handoverMs: %i`, a job that ignores the abort signal is reported as hung after %i ms',
   async (handoverMs, ms) => {
     const owner = loneLeader(handoverMs);
     void owner.runner.whileLeader(() => gate().shut);
@@ -146,7 +146,7 @@ test.each([
   },
 );
 
-describe('a task other than a job, such as a schedule', () => {
+describe('a background task, such as a schedule', () => {
   const LATE = { state: 'failed', message: 'late' } as const;
 
   function addTask(owner: FakeOwner, overrides: Partial<Task> = {}) {
@@ -159,7 +159,7 @@ describe('a task other than a job, such as a schedule', () => {
     return { hooks, end: () => Promise.all([done.open(), ended]) };
   }
 
-  test('reports a late run as a fault until the task ends, but does not make the node avoid leadership', async () => {
+  test('can report a late run without making the node avoid leadership', async () => {
     const owner = loneLeader();
     const task = addTask(owner, { runFault: () => LATE });
     expect([owner.runner.faults(), owner.runner.shouldAvoidLeadership]).toEqual([[LATE], false]);
@@ -168,7 +168,7 @@ describe('a task other than a job, such as a schedule', () => {
   });
 
   test.each(['fault', 'runFault'])(
-    'has the faults from its %s() method listed in the health status, up to a total of 100',
+    'adds the result of %s() to the health status, which lists at most 100 problems',
     (method) => {
       const owner = new FakeOwner();
       for (let count = 0; count < 101; count++) addTask(owner, { [method]: () => LATE });
@@ -176,7 +176,7 @@ describe('a task other than a job, such as a schedule', () => {
     },
   );
 
-  test('can report a fault to the node that owns it, and check whether that node is running', () => {
+  test('can notify the node of a failure, and check whether the node is running', () => {
     const owner = new FakeOwner();
     const { hooks } = addTask(owner);
     hooks.onFault();

@@ -29,7 +29,7 @@ async function atWork(stepMs: number) {
   return { hosts, steps, together };
 }
 
-describe("a group's handover waits for its job", () => {
+describe("a group's job never runs on two hosts at once", () => {
   test('when a host stops', async () => {
     const { hosts, steps, together } = await atWork(L);
     const site = hosts.sites.find(({ raft }) => raft.groups.some((group) => group.isLeader()));
@@ -62,7 +62,7 @@ describe("a group's handover waits for its job", () => {
   });
 });
 
-test('resign() resolves if the successor takes over but its reply times out', async () => {
+test('resign() resolves if the successor becomes the leader, even though the transfer request times out', async () => {
   const cluster = groupCluster(3);
   const { world, leader, untilFailover } = await startCluster(cluster);
   delayTransferReplies(cluster.network, () => 5 * L);

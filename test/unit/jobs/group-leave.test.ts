@@ -15,7 +15,7 @@ test('calling stop() right after leave() does not abort the leadership transfer'
   expect(hosts.sent(leader.ip, 'groups').at(-1)?.signal.aborted).toBe(false);
 });
 
-describe('a group that is opened again during leave()', () => {
+describe('when a group is reopened with a new job during leave()', () => {
   async function reopened() {
     const hosts = new HostCluster([A], { groups: 1 });
     await hosts.elect();
@@ -35,20 +35,20 @@ describe('a group that is opened again during leave()', () => {
     return { raft: hosts.site(A).raft, tokens, second, finish };
   }
 
-  test('is rejoined, and runs its new job after the old job has ended', async () => {
+  test('the new job runs after the old job has ended', async () => {
     const { raft, tokens, finish } = await reopened();
     await finish();
     expect([tokens, leads(raft)]).toEqual([[2], ['g0']]);
   });
 
-  test('is not rejoined if leave() is called again', async () => {
+  test('a second leave() call cancels the reopening', async () => {
     const { raft, tokens, second, finish } = await reopened();
     void raft.group('g0').leave();
     await finish();
     expect([tokens, raft.groups, await outcome(second)]).toEqual([[], [], 'resolved']);
   });
 
-  test('resolves the new whileLeader call without running its job if the host stops', async () => {
+  test('stopping the host resolves whileLeader() without running the new job', async () => {
     const { raft, tokens, second, finish } = await reopened();
     void raft.stop();
     await finish();

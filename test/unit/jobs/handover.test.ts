@@ -38,7 +38,7 @@ describe.each([
   ['resign()', ({ node }: Peer) => node.resign()],
   ['stop()', ({ node }: Peer) => node.stop()],
 ])('%s', (_, handOver) => {
-  test('aborts the running job immediately, but lets it finish its current step before another node leads', async () => {
+  test("aborts the job's signal immediately, but waits for the job to end before another node leads", async () => {
     const { cluster, seen, leader } = await atWork(3 * L);
     const { signal } = seen.last as LeaderContext;
     const done = handOver(leader);
@@ -51,7 +51,7 @@ describe.each([
     expect(seen.together).toBe(false);
   });
 
-  test('waits at most handoverMs for a job, and names that option in the warning', async () => {
+  test('waits at most `handoverMs` for a job, and then emits a warning', async () => {
     const { cluster, leader } = await atWork(100 * L);
     const { node } = leader;
     const warnings: string[] = [];
@@ -64,7 +64,7 @@ describe.each([
     expect(warnings).toEqual([expect.stringContaining('handoverMs')]);
   });
 
-  test('does not wait at all with a handoverMs of 0', async () => {
+  test('does not wait for a job if `handoverMs` is 0', async () => {
     const { cluster, leader } = await atWork(100 * L, { handoverMs: 0 });
     const done = handOver(leader);
     await cluster.until(() => cluster.leaders.length === 1, H);
@@ -72,7 +72,7 @@ describe.each([
     expect(leader.events.filter((event) => event.startsWith('warning'))).toEqual([]);
   });
 
-  test('does not wait for the job that calls it', async () => {
+  test('when called from a job, does not wait for that job', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const ended = leader.node.whileLeader(async () => {
@@ -85,7 +85,7 @@ describe.each([
   });
 });
 
-test('stop() during a resign() also lets the job finish its current step', async () => {
+test('stop() waits for the running job even if resign() is already in progress', async () => {
   const { cluster, seen, leader } = await atWork(L);
   const resigned = leader.node.resign().catch(() => {});
   const stopped = leader.node.stop();
@@ -113,7 +113,7 @@ test('a resigning leader steps down even if its chosen successor is removed whil
   expect(cluster.leaders).not.toContain(leader.ip);
 });
 
-test('a leader that removes itself from the cluster waits for its job to end before appending the membership change', async () => {
+test('a leader that is being removed waits for its job to end before changing the membership', async () => {
   const { cluster, seen, leader } = await atWork(4 * L, { registry: true });
   const others = cluster.peers.filter((peer) => peer !== leader);
   const removed = others[0]?.node.removePeer(leader.ip);
@@ -136,7 +136,7 @@ test('a rejected removePeer() call does not abort the running job', async () => 
   expect(seen.last?.signal.aborted).toBe(false);
 });
 
-describe('a leader that removes itself', () => {
+describe('when a leader removes itself from the cluster', () => {
   async function elected() {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { leader } = await cluster.elect();
@@ -144,7 +144,7 @@ describe('a leader that removes itself', () => {
     return { cluster, ...leader };
   }
 
-  test('waits for its job even if removePeer spells its id differently', async () => {
+  test('removePeer() waits for the job even if the id is given in uppercase', async () => {
     const { cluster, ip, node, host } = await elected();
     void node.whileLeader(async (context) => {
       await untilAborted(context);
@@ -156,7 +156,7 @@ describe('a leader that removes itself', () => {
   });
 
   test.each(['after', 'during'])(
-    'completes the leadership transfer even if stop() is called %s the removal',
+    'the leadership transfer completes even if stop() is called %s the removal',
     async (when) => {
       const { cluster, ip, node } = await elected();
       const removed = node.removePeer(ip);
@@ -168,7 +168,7 @@ describe('a leader that removes itself', () => {
     },
   );
 
-  test('waits for its job even if the removal was queued behind another membership change', async () => {
+  test('the job keeps running if removePeer() rejects with BUSY', async () => {
     const { cluster, ip, node, store } = await elected();
     const { signal } = await node.elect();
     void node.removePeer(ip === A ? B : A);

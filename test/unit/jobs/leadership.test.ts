@@ -9,7 +9,7 @@ import { beat } from '../../support/virtual/requests.js';
 forbidUnhandledRejections();
 
 describe('leadership', () => {
-  test('does not exist before start()', () => {
+  test('is not claimed by a node before start()', () => {
     const { node } = new NodeCluster().peer(A);
     expect([node.ip, node.state, node.term, node.leader, node.fencingToken, node.isLeader()]).toEqual([
       A,
@@ -22,7 +22,7 @@ describe('leadership', () => {
     expect(node.peers.map(({ ip }) => ip)).toEqual([A, B, C]);
   });
 
-  test('belongs to one node that all nodes agree on, and the fencing token is the term', async () => {
+  test('goes to exactly one node, and all nodes agree on the leader', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     expect(cluster.leaders).toEqual([leader.ip]);
@@ -35,7 +35,7 @@ describe('leadership', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('is stable without failures', async () => {
+  test('stays with the same node as long as nothing fails', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(50 * L);
@@ -44,7 +44,7 @@ describe('leadership', () => {
     expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('does not begin until the winner holds a lease', async () => {
+  test('does not begin until the election winner holds a lease', async () => {
     const cluster = new NodeCluster();
     cluster.network.treat((_from, _to, { type }) => (type === 'beat' ? HOLD : null));
     await cluster.start();
@@ -67,7 +67,7 @@ describe('leadership', () => {
     expect((await waiting).ip).toBe(winner.ip);
   });
 
-  test('ends when the lease expires, counted from when the last quorum-acknowledged heartbeat was sent', async () => {
+  test('ends one lease duration after the leader sent the last heartbeat that a quorum acknowledged', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(5 * H);
@@ -92,7 +92,7 @@ describe('leadership', () => {
     expect(leader.node.leaseLeftMs).toBe(0);
   });
 
-  test('has no time left (leaseLeftMs is 0) on a follower, before start() and after stop()', async () => {
+  test('is reported as `leaseLeftMs: 0` on followers and on nodes that are not running', async () => {
     const cluster = new NodeCluster();
     expect(cluster.node(A).leaseLeftMs).toBe(0);
     const { leader, followers } = await cluster.elect();
@@ -129,7 +129,7 @@ describe('leadership', () => {
     expect(cluster.node(A).leaseLeftMs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('needs no lease under the Nacos rules, so a partitioned leader keeps it', async () => {
+  test('stays with a partitioned leader under the Nacos rules, which have no leases', async () => {
     let draws = 0;
     const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.37) % 1 });
     const { leader } = await cluster.elect();
@@ -153,7 +153,7 @@ test('under the Nacos rules, a candidate that gets no replies waits at least one
   await cluster.until(() => node.term === 2, H);
 });
 
-describe('waitForLeader', () => {
+describe('waitForLeader()', () => {
   test('resolves at once when the leader is known', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
@@ -164,7 +164,7 @@ describe('waitForLeader', () => {
     }
   });
 
-  test('resolves all pending calls, including those made before start()', async () => {
+  test('resolves for every waiting caller once a leader is elected, even if called before start()', async () => {
     const cluster = new NodeCluster();
     const { node } = cluster.peer(B);
     const waiting = [node.waitForLeader(), node.waitForLeader({ signal: new AbortController().signal })];
@@ -214,7 +214,7 @@ describe('waitForLeader', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
   });
 
-  test('removes its abort listener when it settles', async () => {
+  test("removes its listener from the caller's abort signal after resolving", async () => {
     const cluster = new NodeCluster();
     const listening = new Set<unknown>();
     const { signal } = new AbortController();
@@ -236,7 +236,7 @@ describe('waitForLeader', () => {
   });
 });
 
-describe('resign', () => {
+describe('resign()', () => {
   const broken = new Error('broken');
   const throwing = {
     get ip(): never {
@@ -244,7 +244,7 @@ describe('resign', () => {
     },
   };
 
-  test('resolves with the successor, which leads the next term', async () => {
+  test('resolves with the id of the new leader', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(2 * H);
@@ -274,7 +274,7 @@ describe('resign', () => {
   });
 
   test.each([undefined, 0, 1])(
-    'works as an admin command and returns the successor (index of the target follower: %s)',
+    'can be sent as an admin command, which returns the new leader (target follower: %s)',
     async (at) => {
       const cluster = new NodeCluster();
       const { leader, followers } = await cluster.elect();
@@ -287,7 +287,7 @@ describe('resign', () => {
     },
   );
 
-  test('rejects an admin command that reaches a follower or names an unknown target', async () => {
+  test('fails as an admin command if the receiver is a follower or the target is unknown', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const answers = await Promise.all([
@@ -308,14 +308,14 @@ describe('resign', () => {
     await expect(new NodeCluster().node(A).resign()).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('rejects in a single-node cluster, which keeps its leader', async () => {
+  test('rejects in a single-node cluster, and the node stays the leader', async () => {
     const cluster = new NodeCluster([A]);
     const { leader } = await cluster.elect();
     await expect(leader.node.resign()).rejects.toMatchObject({ code: 'BAD_TARGET' });
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('rejects if the target is the leader itself, an unknown node, an observer or a node with priority 0, and the leader stays', async () => {
+  test('rejects an ineligible target, such as an observer, without giving up leadership', async () => {
     const cluster = new NodeCluster([
       { ip: A, priority: 9 },
       { ip: B, priority: 0 },
@@ -348,21 +348,24 @@ describe('resign', () => {
       { does: 'answer', reply: throwing },
       { code: 'INTERNAL', cause: broken },
     ],
-  ] as const)('rejects but still steps down if the transfer request is %s', async (_, treatment, error) => {
-    const cluster = new NodeCluster();
-    const { leader } = await cluster.elect();
-    const heal = cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? treatment : null));
-    const resigned = leader.node.resign();
-    resigned.catch(() => {});
-    await cluster.advance(DEADLINE);
-    await expect(resigned).rejects.toMatchObject(error);
-    expect(leader.node.isLeader()).toBe(false);
-    heal();
-    await cluster.until(() => cluster.leaders.length === 1);
-    expect(cluster.leaders).not.toContain(leader.ip);
-  });
+  ] as const)(
+    'rejects if the transfer request is %s, but the leader still steps down',
+    async (_, treatment, error) => {
+      const cluster = new NodeCluster();
+      const { leader } = await cluster.elect();
+      const heal = cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? treatment : null));
+      const resigned = leader.node.resign();
+      resigned.catch(() => {});
+      await cluster.advance(DEADLINE);
+      await expect(resigned).rejects.toMatchObject(error);
+      expect(leader.node.isLeader()).toBe(false);
+      heal();
+      await cluster.until(() => cluster.leaders.length === 1);
+      expect(cluster.leaders).not.toContain(leader.ip);
+    },
+  );
 
-  test('steps down only once if it is called twice concurrently', async () => {
+  test('sends only one transfer request when called twice concurrently', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const [first, second] = [leader.node.resign(), leader.node.resign()];
@@ -372,7 +375,7 @@ describe('resign', () => {
     expect(cluster.sent(leader.ip, 'transfer')).toHaveLength(1);
   });
 
-  test('makes a subsequent stop() wait until the transfer has been answered or has timed out', async () => {
+  test('delays a later stop() until the pending transfer request times out', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
@@ -388,7 +391,7 @@ describe('resign', () => {
   });
 });
 
-test('a node returns copies of its peer objects, so modifying them does not affect the node', async () => {
+test('modifying the objects returned by `node.peers` and `node.leader` does not affect the node', async () => {
   const cluster = new NodeCluster();
   const { leader } = await cluster.elect();
   for (const known of [...leader.node.peers, leader.node.leader] as {
@@ -402,7 +405,7 @@ test('a node returns copies of its peer objects, so modifying them does not affe
   expect(leader.node.peers.map(({ term }) => term)).toEqual([1, 1, 1]);
 });
 
-test('elect() does not resolve if the lease expired during a pause after the election', async () => {
+test('elect() stays pending if a process pause right after the election outlasts the lease', async () => {
   const cluster = new NodeCluster();
   let blocked = '';
   for (const { ip, node, host } of cluster.peers)

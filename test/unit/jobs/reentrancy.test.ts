@@ -8,7 +8,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-test('resign() waits for a job even when it is called by a registry listener that the job triggered with publish()', async () => {
+test("when a job's publish() triggers a listener that calls resign(), the handover still waits for the job", async () => {
   const { leader, slowJob, untilFailover } = await startCluster(nodeCluster(3));
   leader.registry?.listen('progress', () => leader.raft.resign());
   const job = slowJob(L, () => leader.registry?.publish('progress', 1));
@@ -46,7 +46,7 @@ test('the store is closed only once if an abort listener calls stop() while the 
   expect(store.closes).toBe(1);
 });
 
-test('waitForLeader() called right after a restart does not reject with the failure that stopped the node', async () => {
+test('after a failed node is restarted, waitForLeader() does not reject with the old error', async () => {
   const cluster = new NodeCluster([A]);
   const { node, store, errors } = cluster.peer(A);
   store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -58,7 +58,7 @@ test('waitForLeader() called right after a restart does not reject with the fail
   expect(await outcome(restarted)).toBe('resolved');
 });
 
-test('a node that is elected while its transport is still starting runs its job', async () => {
+test('a node runs its job even if it was elected before the transport finished starting', async () => {
   const cluster = new NodeCluster();
   const { leader, followers } = await cluster.elect();
   const [{ ip, node, transport }] = followers;

@@ -20,10 +20,10 @@ async function leaderWithJob() {
   return { owner, runner: owner.runner, step, tokens };
 }
 
-describe('a handover', () => {
+describe('during a handover', () => {
   const rejected = () => Promise.reject(new Error('unreachable'));
 
-  test('makes the leader step down if the transfer fails, and the job runs again at the next election', async () => {
+  test('a failed transfer makes the leader step down, and jobs run again after re-election', async () => {
     const { owner, runner, step, tokens } = await leaderWithJob();
     step.open();
     await expect(runner.handOver(owner, rejected)).rejects.toThrow('unreachable');
@@ -33,7 +33,7 @@ describe('a handover', () => {
     expect(tokens).toEqual([1, 2]);
   });
 
-  test('continues if one of two concurrent leadership transfers fails', async () => {
+  test('the leader does not step down when only one of two concurrent transfers has failed', async () => {
     const { owner, runner, step } = await leaderWithJob();
     const reply = gate();
     const failed = runner.handOver(owner, rejected).catch(() => {});
@@ -43,7 +43,7 @@ describe('a handover', () => {
     expect([owner.stepDowns, runner.isHandingOver]).toEqual([0, true]);
   });
 
-  test('that is waiting for a job keeps other jobs from starting, even if the node is re-elected', async () => {
+  test('no new job starts while an old job is still ending, even if the node is re-elected', async () => {
     const { owner, runner } = await leaderWithJob();
     const tokens: number[] = [];
     void runner.handOver(owner, () => owner.transfer());
@@ -53,7 +53,7 @@ describe('a handover', () => {
     expect([tokens, runner.isHandingOver]).toEqual([[], true]);
   });
 
-  test('is not cancelled by a late announcement that the node won the current term', async () => {
+  test('a delayed `makeLeader` event for the current term does not restart jobs', async () => {
     const { owner, runner, step, tokens } = await leaderWithJob();
     step.open();
     void runner.handOver(owner, () => gate().shut);
@@ -64,41 +64,41 @@ describe('a handover', () => {
     expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
   });
 
-  test.each(['before', 'after'])(
-    'that begins %s stop() does not let jobs run again when it completes',
-    async (when) => {
-      const { owner, runner, step, tokens } = await leaderWithJob();
-      if (when === 'after') void runner.beginStop();
-      const handedOver = runner.handOver(owner, () => owner.transfer());
-      if (when === 'before') void runner.beginStop();
-      step.open();
-      await handedOver;
-      owner.elect();
-      await settle();
-      expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
-    },
-  );
+  test.each(['before', 'after'])('jobs do not restart if the handover began %s stop()', async (when) => {
+    const { owner, runner, step, tokens } = await leaderWithJob();
+    if (when === 'after') void runner.beginStop();
+    const handedOver = runner.handOver(owner, () => owner.transfer());
+    if (when === 'before') void runner.beginStop();
+    step.open();
+    await handedOver;
+    owner.elect();
+    await settle();
+    expect([tokens, runner.isHandingOver]).toEqual([[1], true]);
+  });
 
   test.each([
     [0, H],
     [H / 4, H],
     [2 * H, 2 * H],
-  ])('with a handoverMs of %i waits %i ms for a schedule to save its state', async (handoverMs, ms) => {
-    const owner = new FakeOwner(handoverMs);
-    owner.elect();
-    void owner.runner.runTask(undefined, ({ running }) => {
-      running.hold();
-      return { run: () => gate().shut, update() {}, close() {}, fault: () => null };
-    });
-    void owner.runner.handOver(owner, () => owner.transfer());
-    await settle();
-    await owner.world.advance(ms - 1);
-    expect(owner.transfers).toHaveLength(0);
-    await owner.world.advance(1);
-    expect(owner.transfers).toHaveLength(1);
-  });
+  ])(
+    'a leader with `handoverMs: %i` waits %i ms for a schedule to save its state',
+    async (handoverMs, ms) => {
+      const owner = new FakeOwner(handoverMs);
+      owner.elect();
+      void owner.runner.runTask(undefined, ({ running }) => {
+        running.hold();
+        return { run: () => gate().shut, update() {}, close() {}, fault: () => null };
+      });
+      void owner.runner.handOver(owner, () => owner.transfer());
+      await settle();
+      await owner.world.advance(ms - 1);
+      expect(owner.transfers).toHaveLength(0);
+      await owner.world.advance(1);
+      expect(owner.transfers).toHaveLength(1);
+    },
+  );
 
-  test('that timed out emits only SLOW_JOB, even if the slow job later calls stop()', async () => {
+  test('a job that overruns `handoverMs` and then calls stop() causes only the SLOW_JOB warning', async () => {
     const owner = new FakeOwner();
     const step = gate();
     void owner.runner.whileLeader(async () => {
@@ -116,28 +116,28 @@ describe('a handover', () => {
   });
 });
 
-describe('stopping a node', () => {
-  test('does not wait for a job on a follower', async () => {
+describe('when a node stops', () => {
+  test('stop() does not wait for a job if the node has already lost leadership', async () => {
     const { owner, runner } = await leaderWithJob();
     owner.elect(B);
     expect(await outcome(runner.beginStop())).toBe('resolved');
   });
 
-  test('waits for the jobs if a handover is in progress, even after the lease has expired', async () => {
+  test('stop() waits for jobs during a handover, even after the lease has expired', async () => {
     const { owner, runner } = await leaderWithJob();
     void runner.handOver(owner, () => owner.transfer());
     owner.hasLease = false;
     expect(runner.drainsOnStop).toBe(true);
   });
 
-  test('during a pending start keeps jobs blocked after the start completes', async () => {
+  test('jobs stay blocked even if an earlier start() completes afterwards', async () => {
     const { runner } = await leaderWithJob();
     void runner.beginStop();
     runner.onStarted();
     expect(runner.isHandingOver).toBe(true);
   });
 
-  test('or leaving a group gives the job runner a new, unique `generation`', () => {
+  test('the job runner gets a new `generation` value, as it does when a group is left', () => {
     const { runner } = new FakeOwner();
     const generations = [runner.generation];
     for (const end of [() => runner.cancelPending(), () => runner.beginStop()]) {
@@ -148,7 +148,7 @@ describe('stopping a node', () => {
   });
 });
 
-describe('while a start is pending,', () => {
+describe('while start() is pending', () => {
   async function finishStart(owner: FakeOwner): Promise<void> {
     const { start } = owner;
     owner.start = null;
@@ -158,7 +158,7 @@ describe('while a start is pending,', () => {
     await settle();
   }
 
-  test('a new elect() call is not rejected when the preceding stop completes', async () => {
+  test('a new elect() call is not rejected when an earlier stop() completes', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     const elected = owner.runner.elect();
@@ -167,7 +167,7 @@ describe('while a start is pending,', () => {
     expect((await elected).fencingToken).toBe(1);
   });
 
-  test('a new whileLeader() call resolves without running its job if the group is left before the start completes', async () => {
+  test('leaving the group resolves a new whileLeader() call without running the job', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     let runs = 0;
@@ -178,7 +178,7 @@ describe('while a start is pending,', () => {
   });
 });
 
-test('whileLeader rejects with the error of a job only after the handover has finished', async () => {
+test('when a job throws, whileLeader() rejects only after the handover has finished', async () => {
   const { runner, step } = await leaderWithJob();
   const ended = runner.whileLeader(() => Promise.reject(new Error('down')));
   expect(await outcome(ended)).toBe('pending');
@@ -186,14 +186,14 @@ test('whileLeader rejects with the error of a job only after the handover has fi
   expect(await outcome(ended)).toBe('rejected');
 });
 
-test('throwIfAborted() does not throw while the lease is valid', async () => {
+test("signal.throwIfAborted() does not throw while the leader's lease is valid", async () => {
   const { runner } = await leaderWithJob();
   const { signal } = await runner.elect();
   expect(() => signal.throwIfAborted()).not.toThrow();
 });
 
-describe('a job that is cancelled through the signal passed to whileLeader', () => {
-  test('is not reported as hung later, even if it keeps running', async () => {
+describe('when the caller aborts the signal passed to whileLeader()', () => {
+  test('the job is never reported as hung, even if it keeps running', async () => {
     const owner = new FakeOwner();
     const controller = new AbortController();
     void owner.runner.whileLeader(() => gate().shut, { signal: controller.signal });
@@ -204,7 +204,7 @@ describe('a job that is cancelled through the signal passed to whileLeader', () 
     expect([owner.faultReports, owner.faults]).toEqual([0, []]);
   });
 
-  test('has its existing `hung` fault cleared', async () => {
+  test('a hung job disappears from the health status', async () => {
     const owner = new FakeOwner();
     const controller = new AbortController();
     void owner.runner.whileLeader(() => gate().shut, { signal: controller.signal });
@@ -217,7 +217,7 @@ describe('a job that is cancelled through the signal passed to whileLeader', () 
     expect(owner.faults).toEqual([]);
   });
 
-  test('has its whileLeader call resolved, even if the cancellation happens while that call is checking the lease', async () => {
+  test('the call resolves even if the abort happens during a lease check', async () => {
     const { owner, runner } = await leaderWithJob();
     const controller = new AbortController();
     (await runner.elect()).signal.addEventListener('abort', () => controller.abort());
@@ -227,7 +227,7 @@ describe('a job that is cancelled through the signal passed to whileLeader', () 
   });
 });
 
-test('a job that awaits both resign() and stop() gets no JOB_NOT_AWAITED warning while only resign() has returned', async () => {
+test('when a job awaits resign() and stop() together, no JOB_NOT_AWAITED warning is emitted while stop() is pending', async () => {
   const owner = new FakeOwner();
   const { runner } = owner;
   void runner.whileLeader(() =>

@@ -7,7 +7,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-test('a signal aborts only once on a runtime whose abort() reads signal.aborted, such as Deno', () => {
+test("a job's signal aborts only once, even on Deno, where abort() reads `signal.aborted`", () => {
   const { abort } = AbortController.prototype;
   vi.spyOn(AbortController.prototype, 'abort').mockImplementation(function (this: AbortController, reason) {
     if (!this.signal.aborted) abort.call(this, reason);
@@ -20,7 +20,7 @@ test('a signal aborts only once on a runtime whose abort() reads signal.aborted,
   expect(listener).toHaveBeenCalledOnce();
 });
 
-describe('the signal of a job', () => {
+describe("a leader's abort signal", () => {
   const READS = {
     aborted: (signal: AbortSignal) => expect(signal.aborted).toBe(true),
     reason: (signal: AbortSignal) => expect(signal.reason).toMatchObject({ code: 'NOT_LEADER', term: 1 }),
@@ -38,9 +38,9 @@ describe('the signal of a job', () => {
 
   // The first read through any accessor ends a leadership whose lease has expired. Each accessor is therefore
   // tested on a new cluster.
-  describe.each(Object.entries(SOURCES))('from %s', (_, contextOf) => {
+  describe.each(Object.entries(SOURCES))('provided by %s', (_, contextOf) => {
     test.each(Object.entries(READS))(
-      'reports the abort through `%s` immediately after a process pause that outlasts the lease',
+      'shows the abort in `%s` as soon as a process pause has outlasted the lease',
       async (_, read) => {
         const cluster = new NodeCluster();
         const { leader } = await cluster.elect();
@@ -53,7 +53,7 @@ describe('the signal of a job', () => {
     );
   });
 
-  test('fires its abort event at lease expiry, even while a hung save blocks the queue', async () => {
+  test('fires at lease expiry, even while a write to the store hangs', async () => {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { leader } = await cluster.elect();
     const { signal } = await leader.node.elect();
@@ -73,7 +73,7 @@ describe('the signal of a job', () => {
 });
 
 describe('a Leadership object', () => {
-  test('aborts its signal on the first end() call only, with a reason that includes the term', () => {
+  test('keeps the original abort reason when end() is called twice', () => {
     const leadership = new Leadership(7);
     expect([leadership.fencingToken, leadership.signal.aborted]).toEqual([7, false]);
     leadership.end();

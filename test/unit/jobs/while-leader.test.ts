@@ -33,7 +33,7 @@ class Job {
   }
 }
 
-describe('a job', () => {
+describe('a whileLeader() job', () => {
   test('runs only on the current leader, with the term as its fencing token', async () => {
     const cluster = new NodeCluster();
     const jobs = cluster.peers.map(({ node }) => {
@@ -78,7 +78,7 @@ describe('a job', () => {
     expect([cluster.leaders, job.runs]).toEqual([[], []]);
   });
 
-  test('does not start on an election winner until that node holds a lease', async () => {
+  test('does not start until the election winner holds a lease', async () => {
     const cluster = new NodeCluster();
     const jobs = cluster.peers.map(({ node }) => {
       const job = new Job();
@@ -140,7 +140,7 @@ describe('a job', () => {
   });
 
   test.each([1, 3])(
-    'is aborted by stop(), and its whileLeader call resolves (cluster size: %i)',
+    'is aborted by stop(), and the returned promise resolves (cluster size: %i)',
     async (size) => {
       const cluster = new NodeCluster([A, B, C].slice(0, size));
       const { leader } = await cluster.elect();
@@ -157,7 +157,7 @@ describe('a job', () => {
     },
   );
 
-  test('is aborted as soon as the node sees a higher term, even while a save hangs', async () => {
+  test('is aborted as soon as the node sees a higher term, even while the store hangs', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const job = new Job();
@@ -180,7 +180,7 @@ describe('a job', () => {
     expect(leader.events).toContain(`leaderLost ${leader.ip} 1`);
   });
 
-  test('is aborted when the node fails, and whileLeader rejects with that error', async () => {
+  test('is aborted by a fatal node error, and the returned promise rejects with that error', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const job = new Job();
@@ -243,7 +243,7 @@ describe('a job', () => {
     expect(tokens).toEqual([1, 3]);
   });
 
-  test('that returns early is not run again until its node is re-elected', async () => {
+  test('does not run again after returning, until the node is re-elected', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const tokens: number[] = [];
@@ -261,7 +261,7 @@ describe('a job', () => {
     expect(tokens).toEqual([1, 3]);
   });
 
-  test('runs alongside the jobs of other whileLeader calls', async () => {
+  test('runs concurrently with other jobs on the same leader', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const jobs = [new Job(), new Job(), new Job()];
@@ -274,7 +274,7 @@ describe('a job', () => {
   });
 });
 
-describe('whileLeader', () => {
+describe('whileLeader()', () => {
   test('may be called before start(), and again after a restart', async () => {
     const cluster = new NodeCluster([A]);
     const { node } = cluster.peer(A);
@@ -302,7 +302,7 @@ describe('whileLeader', () => {
     expect(job.runs).toEqual([]);
   });
 
-  test('resolves after stop() only when the job has ended, if the job ignores its signal', async () => {
+  test('stays pending after stop() until the job has actually ended', async () => {
     const cluster = new NodeCluster([A, B, C], { handoverMs: 0 });
     const { leader } = await cluster.elect();
     const finish = gate();
@@ -329,7 +329,7 @@ describe('whileLeader', () => {
     expect(job.tokens).toEqual([1]);
   });
 
-  test('resolves if its signal is aborted before the call, while it waits for leadership, or while the job runs', async () => {
+  test('resolves when the caller aborts the `signal` option, whether or not the job has started', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const before = new Job();
@@ -355,7 +355,7 @@ describe('whileLeader', () => {
     expect(leader.node.isLeader()).toBe(true);
   });
 
-  test('reports an error that the job throws after leadership has ended, and keeps the job registered', async () => {
+  test('keeps the job registered if the job throws after leadership has ended', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const failure = new Error('broken pipe');
@@ -375,7 +375,7 @@ describe('whileLeader', () => {
   });
 
   test.each([
-    ['the reason of its signal', (signal: AbortSignal) => signal.reason],
+    ['`signal.reason`', (signal: AbortSignal) => signal.reason],
     ['an AbortError', () => new DOMException('aborted', 'AbortError')],
   ])('reports no error if an aborted job throws %s', async (_, cause) => {
     const cluster = new NodeCluster();
@@ -407,7 +407,7 @@ describe('whileLeader', () => {
   });
 });
 
-test('whileLeader resolves after its job has stopped the node', async () => {
+test('whileLeader() resolves when the job itself calls stop()', async () => {
   const cluster = new NodeCluster([A]);
   const { node, store } = cluster.peer(A);
   await node.start();

@@ -5,20 +5,20 @@ import { expectTypeOf, test } from 'vitest';
 
 declare const elector: Elector;
 
-test('a node, a group and a replica are all electors', () => {
+test('RaftNode, RaftGroup and Replica all implement the Elector interface', () => {
   expectTypeOf<RaftNode>().toExtend<Elector>();
   expectTypeOf<RaftGroup>().toExtend<Elector>();
   expectTypeOf<Replica>().toExtend<Elector>();
 });
 
-test('the listeners of an elector are typed by the event name', () => {
+test("Elector.on() infers the listener's argument type from the event name", () => {
   elector
     .on('makeLeader', (event) => expectTypeOf(event).toEqualTypeOf<MakeLeaderEvent>())
     .once('leaderLost', (event) => expectTypeOf(event).toEqualTypeOf<LeaderLostEvent>())
     .off('error', (error) => expectTypeOf(error).toEqualTypeOf<RaftError>());
 });
 
-test('an elector rejects events that a group does not emit, and listeners for another event', () => {
+test('Elector.on() does not compile with an unsupported event or a mismatched listener', () => {
   // @ts-expect-error: a group's warnings are emitted by its host
   elector.on('warning', () => {});
   // @ts-expect-error: this listener takes an error

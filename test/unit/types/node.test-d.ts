@@ -19,20 +19,20 @@ import { describe, expectTypeOf, test } from 'vitest';
 declare const raft: RaftNode;
 
 describe('node options', () => {
-  test('require only ip', () => {
+  test('require only `ip`', () => {
     expectTypeOf<{ ip: 'a:1' }>().toExtend<RaftNodeOptions>();
     // @ts-expect-error: ip is required
     new RaftNode({ members: ['a:1'] });
   });
 
-  test('reject unknown names and presets', () => {
+  test('do not compile with an unknown option name or preset', () => {
     // @ts-expect-error: the option is called leaderTimeoutMs
     new RaftNode({ ip: 'a:1', electionTimeoutMs: 500 });
     // @ts-expect-error: there is no such preset
     new RaftNode({ ip: 'a:1', preset: 'man' });
   });
 
-  test('accept a readonly array of ids and member objects', () => {
+  test('allow `members` to be a readonly array of ids and member objects', () => {
     expectTypeOf<readonly ['a:1', { readonly ip: 'b:1'; readonly observer: true }]>().toExtend<
       NonNullable<RaftNodeOptions['members']>
     >();
@@ -61,11 +61,11 @@ describe('A node', () => {
     raft.whileLeader(({ leader }) => leader);
   });
 
-  test('can be used by `await using`', () => {
+  test('supports `await using`', () => {
     expectTypeOf(raft).toExtend<AsyncDisposable>();
   });
 
-  test("types each listener's payload", () => {
+  test("infers each listener's argument type from the event name", () => {
     raft.on('makeLeader', (event) => expectTypeOf(event).toEqualTypeOf<MakeLeaderEvent>());
     raft.on('leaderLost', (event) => expectTypeOf(event).toEqualTypeOf<LeaderLostEvent>());
     raft.on('leaderElectFinished', (event) => expectTypeOf(event).toEqualTypeOf<LeaderElectFinishedEvent>());
@@ -97,8 +97,8 @@ describe('The registry', () => {
   });
 });
 
-describe('An error', () => {
-  test('has a code from a closed union', () => {
+describe('RaftError', () => {
+  test('has a `code` typed as a fixed union of strings', () => {
     expectTypeOf(new RaftError('BUSY', '').code).toEqualTypeOf<RaftErrorCode>();
     expectTypeOf<'NOT_LEADER'>().toExtend<RaftErrorCode>();
     expectTypeOf<string>().not.toExtend<RaftErrorCode>();

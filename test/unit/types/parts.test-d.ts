@@ -10,13 +10,13 @@ import { storeContract, transportContract } from 'raftbeat/testing';
 import type { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expectTypeOf, test } from 'vitest';
 
-describe('Transport', () => {
+describe('the Transport interface', () => {
   test('is implemented by the built-in transports', () => {
     expectTypeOf<HttpTransport | NacosTransport | WebSocketTransport>().toExtend<Transport>();
     expectTypeOf(new MemoryNetwork().transport()).toExtend<Transport>();
   });
 
-  test('needs only three methods, which may treat messages as opaque', () => {
+  test('requires only start(), request() and stop()', () => {
     class OfOnesOwn {
       async start(_local: string, _receive: Receive) {}
       async request(_to: string, _request: object, _options: { signal: AbortSignal }) {}
@@ -30,18 +30,18 @@ describe('Transport', () => {
   });
 });
 
-describe('RaftStore', () => {
+describe('the RaftStore interface', () => {
   test('is implemented by the built-in stores', () => {
     expectTypeOf<FileStore | LmdbStore | MemoryStore>().toExtend<RaftStore>();
     expectTypeOf<FileGroupStore>().not.toExtend<RaftStore>();
   });
 
-  test('does not require fold()', () => {
+  test('makes the fold() method optional', () => {
     expectTypeOf<Omit<RaftStore, 'fold'>>().toExtend<RaftStore>();
   });
 });
 
-describe('The core', () => {
+describe('RaftCore', () => {
   const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b', 'c'] });
   const core = new RaftCore({ peers, random: () => 0 });
   const peer = {
@@ -68,7 +68,7 @@ describe('The core', () => {
 });
 
 describe('A host', () => {
-  test('has groups that offer the same leadership API as a node, but no registry', () => {
+  test('returns groups that have a fencing token but no registry methods', () => {
     const group = new RaftHost({ ip: 'a:1' }).group('billing');
     expectTypeOf(group).toEqualTypeOf<RaftGroup>();
     expectTypeOf(group.fencingToken).toEqualTypeOf<number | null>();
@@ -78,8 +78,8 @@ describe('A host', () => {
   });
 });
 
-describe('The contracts', () => {
-  test('provide test cases for any runner', () => {
+describe('the store and transport contracts', () => {
+  test('return plain test cases that work with any test runner', () => {
     for (const contract of [storeContract, transportContract]) {
       expectTypeOf(contract).returns.toExtend<readonly { name: string; run: () => Promise<void> }[]>();
     }
