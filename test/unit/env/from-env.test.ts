@@ -25,7 +25,7 @@ beforeEach(() => {
   };
 });
 
-test('if RAFTBEAT_MEMBERS is misspelled, the node runs alone and warns about both the unknown variable and the missing members', async () => {
+test('if RAFTBEAT_MEMBERS is misspelled, the node runs alone and warns about the unknown variable', async () => {
   vi.stubEnv('RAFTBEAT_MEMBER', 'a:1');
   const codes: string[] = [];
   const logger = { info() {}, error() {}, warn: ({ code }: { code: string }) => codes.push(code) };
@@ -68,7 +68,7 @@ describe.each([
     await expect(create(options()).start()).rejects.toMatchObject({ code });
   });
 
-  test('succeeds under pm2 after the other process stops, and runs a job that was registered during the wait', async () => {
+  test('waits under pm2, and succeeds once that process stops', async () => {
     const { node, outcome } = await waitingWorker();
     const ran = new Promise((resolve) => node.whileLeader(resolve));
     await old.stop();

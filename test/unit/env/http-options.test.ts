@@ -29,7 +29,7 @@ test.each([
   ['TLS that accepts any certificate', REMOTE, { tls: { ...MUTUAL_TLS, rejectUnauthorized: false } }],
   ['TLS options that a shared server ignores', REMOTE, { server: createServer(), tls: MUTUAL_TLS }],
   ['a public http.bind', { MEMBERS: '127.0.0.1:1' }, { bind: { host: '::' } }],
-])('requires a secret with %s', (_, env, http) => {
+])('fromEnv requires a secret with %s', (_, env, http) => {
   expect(() => create(env, { http })).toThrow(/^RAFTBEAT_SECRET is required because/);
   expect(() => create({ ...env, SECRET }, { http })).not.toThrow();
   expect(() => create(env, { http: { ...http, secret: SECRET } })).not.toThrow();
@@ -38,11 +38,11 @@ test.each([
 test.each([
   ['b is not a loopback address', { MEMBERS: '127.0.0.1:1,b:1', ADDRESS: '127.0.0.1:1' }, {}],
   ['http.address may return any address', NAMED, { address }],
-])('says that a secret is required because %s', (reason, env, http) => {
+])('fromEnv explains that a secret is required because %s', (reason, env, http) => {
   expect(() => create(env, { http })).toThrow(`RAFTBEAT_SECRET is required because ${reason}.`);
 });
 
-test('requires no secret if the node listens on loopback, even if http.address is a function', () => {
+test('fromEnv requires no secret if the node listens on loopback, even if http.address is a function', () => {
   expect(create({ ...NAMED, BIND: '127.0.0.1' }, { http: { address } }).ip).toBe('a');
 });
 
@@ -50,7 +50,7 @@ test.each([
   ['2', ["ignoring RAFTBEAT_BIND because the node shares the application's server"]],
   ['', []],
 ])(
-  'with http.server, warns about RAFTBEAT_BIND only if the variable is set (its value: %j)',
+  'with `http.server`, fromEnv warns about RAFTBEAT_BIND only if the variable is set (value: %j)',
   (RAFTBEAT_BIND, messages) => {
     const env = { RAFTBEAT_MEMBERS: '127.0.0.1:1', RAFTBEAT_BIND };
     const { warnings } = readSettings(env, { http: { server: createServer() } });
@@ -58,7 +58,7 @@ test.each([
   },
 );
 
-test('requires no secret with mutual TLS', () => {
+test('fromEnv requires no secret with mutual TLS', () => {
   expect(create(REMOTE, { http: { tls: MUTUAL_TLS } }).ip).toBe('a:1');
 });
 
@@ -70,10 +70,10 @@ test.each([
   [{ http: { path: 'raft' } }, /^path: /],
   [{ tls: MUTUAL_TLS }, /^tls: .*http: \{ tls }/],
   [{ server: null }, /^server: .*http: \{ server }/],
-])('names the invalid or misplaced HTTP option in its error (case %#)', (options, message) => {
+])('the error from fromEnv names the invalid or misplaced HTTP option (case %#)', (options, message) => {
   expect(() => create({ ...REMOTE, SECRET }, options as never)).toThrow(message);
 });
 
-test.each([null, 'a:1'])('rejects %j in place of an options object', (options) => {
+test.each([null, 'a:1'])('fromEnv rejects %j in place of an options object', (options) => {
   expect(() => fromEnv(options as never)).toThrow(/^options: /);
 });

@@ -22,7 +22,7 @@ function create(env: Record<string, string>, options: Parameters<typeof fromEnv>
 
 const stateAt = async (address: string) => (await fetch(`http://${address}/raft/state`)).json();
 
-test('named nodes find each other through http.address, and use the secrets from the environment', async () => {
+test('nodes whose ids are names reach each other through `http.address`, using secrets from the environment', async () => {
   const addresses = await freeAddresses(3);
   const http = { address: (id: string) => addresses['abc'.indexOf(id)]! };
   const start = async (ADDRESS: string, secrets: Record<string, string>) => {
@@ -38,7 +38,7 @@ test('named nodes find each other through http.address, and use the secrets from
   await expect.poll(problem).toBe('UNAUTHORIZED');
 });
 
-test('the port in RAFTBEAT_BIND and the host in http.bind take precedence over the address that http.address returns', async () => {
+test('a node listens on the `http.bind` host and the RAFTBEAT_BIND port, whatever `http.address` returns', async () => {
   const [address = ''] = await freeAddresses(1);
   const env = { MEMBERS: 'a', ADDRESS: 'a', BIND: `127.0.0.2:${address.split(':')[1]}` };
   const http = { address: () => '127.0.0.3:1', bind: { host: '127.0.0.1' } };

@@ -30,7 +30,7 @@ describe('a byte order mark', () => {
     expect(ignoredVariables(env)).toEqual([]);
   });
 
-  test('before a variable name gives that variable lower precedence than the same name without the mark', () => {
+  test('on a duplicate variable name makes the unmarked variable take precedence', () => {
     const env = {
       '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
       '\uFEFFRAFTBEAT_BIND': '2',
@@ -42,7 +42,7 @@ describe('a byte order mark', () => {
   });
 
   test.each(markedNames('RAFTBEAT_DATA_DIR'))(
-    'in the variable name %j causes a warning, and the store stays in the default directory',
+    'in the variable name %j causes the variable to be ignored with a warning',
     (name) => {
       const env = { [name]: '/data' };
       expect(readSettings(env, {}).options.store).toMatchObject({ path: resolve('.raftbeat/raft-local') });
@@ -125,7 +125,7 @@ test.each([
   expect(warningsOf({ RAFTBEAT_SECRET })).toEqual([]),
 );
 
-test('the error for a short secret names an unexpanded variable as the cause', () => {
+test('when a secret is too short because a variable was not expanded, the error says so', () => {
   expect(() => readSecrets({ RAFTBEAT_SECRET: braced('SECRET') })).toThrow(
     /^RAFTBEAT_SECRET: .*16 characters, but it has an unexpanded variable$/,
   );
@@ -153,7 +153,7 @@ test.each(['/data/c#', '/my data/100%', '//server/c$/data'])(
   },
 );
 
-test('warns if the store is in the build output of Next.js', () => {
+test('fromEnv warns if the store is inside the Next.js build output', () => {
   expect(warningsOf({ RAFTBEAT_DATA_DIR: '/app/.next/standalone/.raftbeat' })).toEqual([
     { code: 'SUSPICIOUS_VALUE', message: expect.stringMatching(/next build erases.*RAFTBEAT_DATA_DIR/) },
   ]);
@@ -170,7 +170,7 @@ test('RAFTBEAT_SECRET causes no warning with a transport that the application cr
   expect(warningsOf({ RAFTBEAT_SECRET: SECRET }, { transport: new MemoryNetwork().transport() })).toEqual([]);
 });
 
-describe('with RAFTBEAT_SECRETS and RAFTBEAT_SECRET', () => {
+describe('when both RAFTBEAT_SECRETS and RAFTBEAT_SECRET are set', () => {
   const env = { RAFTBEAT_SECRETS: JSON.stringify([SECRET]), RAFTBEAT_SECRET: SECRET };
 
   test('RAFTBEAT_SECRET is ignored with a warning', () => {
@@ -179,7 +179,7 @@ describe('with RAFTBEAT_SECRETS and RAFTBEAT_SECRET', () => {
     ]);
   });
 
-  test('fromEnv warns that it does not pass the secrets to a transport that the application created', () => {
+  test('fromEnv warns that a custom transport does not receive the secrets', () => {
     expect(warningsOf(env, { transport: new MemoryNetwork().transport() })).toEqual([
       {
         code: 'UNKNOWN_OPTION',

@@ -20,35 +20,41 @@ test.each([
   '[a:1, b:2]',
   '"[\\"a:1\\",\\"b:2\\"]"',
   '\uFEFFa:1,\u00a0b:2',
-])('reads the member list %j', (text) => {
+])('parseMembers() accepts the member list %j', (text) => {
   expect(parseMembers('LIST', text)).toEqual(['a:1', 'b:2']);
 });
 
-test.each(['[::1]:1,[::1]:2', '["[::1]:1","[::1]:2"]'])('keeps the IPv6 brackets in %s', (text) => {
-  expect(parseMembers('LIST', text)).toEqual(['[::1]:1', '[::1]:2']);
-});
+test.each(['[::1]:1,[::1]:2', '["[::1]:1","[::1]:2"]'])(
+  'parseMembers() keeps the IPv6 brackets in %s',
+  (text) => {
+    expect(parseMembers('LIST', text)).toEqual(['[::1]:1', '[::1]:2']);
+  },
+);
 
-test('reads member objects from a JSON array', () => {
+test('parseMembers() reads member objects from a JSON array', () => {
   expect(parseMembers('LIST', `'["a:1", {"ip": "w:1", "priority": 0},]'`)).toEqual([
     'a:1',
     { ip: 'w:1', priority: 0 },
   ]);
 });
 
-test('accepts trailing commas in and after a JSON array of member objects', () => {
+test('parseMembers() accepts trailing commas in and after a JSON array of member objects', () => {
   expect(parseMembers('LIST', '[{"ip":"a:1"},{"ip":"b:1"}, ],')).toEqual([{ ip: 'a:1' }, { ip: 'b:1' }]);
 });
 
 test.each(['[{"ip": "a:1"', '{"ip": "a:1"}', '[{"ip": "a:1", "priority": -1}]', '[{}]'])(
-  'names the variable in the error for the invalid member list %s',
+  'the error for the invalid member list %s names the environment variable',
   (text) => {
     expect(() => parseMembers('LIST', text)).toThrow(/^LIST/);
   },
 );
 
-test.each(['5000', ' "5000" ', '5_000', '5,000', '5000ms', '5 s', '5e3'])('reads the duration %j', (text) => {
-  expect(parseDuration('TIME', text, 10)).toBe(5_000);
-});
+test.each(['5000', ' "5000" ', '5_000', '5,000', '5000ms', '5 s', '5e3'])(
+  'parseDuration() reads %j as five seconds',
+  (text) => {
+    expect(parseDuration('TIME', text, 10)).toBe(5_000);
+  },
+);
 
 test.each([
   ['10', 10],
@@ -57,19 +63,19 @@ test.each([
   ['1,500ms', 1_500],
   ['1_000_000', 1_000_000],
   ['2147483647', 2 ** 31 - 1],
-])('reads the duration %j as %d ms', (text, ms) => {
+])('parseDuration() reads %j as %d ms', (text, ms) => {
   expect(parseDuration('TIME', text, 10)).toBe(ms);
 });
 
 test.each(['soon', '5', '-5000', '1,5s', '5m', '30m', '10.000 ms', '2147483648'])(
-  'rejects the duration %j',
+  'parseDuration() rejects %j',
   (text) => {
     expect(() => parseDuration('TIME', text, 10)).toThrow(/^TIME/);
   },
 );
 
 test.each([' "quoted, with spaces" ', '["looks like", "a JSON list"]'])(
-  'keeps the secret %j verbatim',
+  'readSecrets() keeps the secret %j verbatim',
   (secret) => {
     const directory = mkdtempSync(join(tmpdir(), 'raftbeat-'));
     onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -83,11 +89,11 @@ test.each([' "quoted, with spaces" ', '["looks like", "a JSON list"]'])(
   },
 );
 
-test('keeps the line breaks inside a secret', () => {
+test('readSecrets() keeps the line breaks inside a secret', () => {
   expect(readSecrets({ RAFTBEAT_SECRET: 'first line\nsecond line\n' })).toEqual(['first line\nsecond line']);
 });
 
-test('accepts a secret of 16 characters, and rejects one of 15', () => {
+test('readSecrets() requires a secret of at least 16 characters', () => {
   expect(readSecrets({ RAFTBEAT_SECRET: 'x'.repeat(16) })).toEqual(['x'.repeat(16)]);
   expect(() => readSecrets({ RAFTBEAT_SECRET: 'x'.repeat(15) })).toThrow(/at least 16 characters$/);
 });
@@ -99,7 +105,7 @@ test.each([
   ['RAFTBEAT_SECRETS', '[]'],
   ['RAFTBEAT_SECRETS', '[12345678901234567890]'],
   ['RAFTBEAT_SECRET_FILE', 'no/such/file'],
-])('rejects %s=%s without showing a secret', async (name, value) => {
+])('readSecrets() rejects %s=%s without showing a secret in the error', async (name, value) => {
   const error = await (async () => readSecrets({ [name]: value }))().catch((thrown) => thrown);
   expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringContaining(name) });
   expect(inspect(error)).not.toContain('hunter2');

@@ -12,7 +12,7 @@ const RAFTBEAT_SECRET = 'a secret of some length';
 const CLUSTER = { RAFTBEAT_MEMBERS: 'a:1,b:1,c:1', RAFTBEAT_ADDRESS: 'b:1', RAFTBEAT_SECRET };
 const read = (env: object, given = {}) => resolveOptions(readSettings({ ...env }, given).options);
 
-test('defaults to HTTP, a file store, a 5 s timeout and graceful shutdown', () => {
+test('fromEnv defaults to HTTP, a file store, a 5 s timeout and graceful shutdown', () => {
   expect(read({ ...CLUSTER, RAFTBEAT_TIMEOUT_MS: '' }, { preset: undefined })).toMatchObject({
     ip: 'b:1',
     members: ['a:1', 'b:1', 'c:1'],
@@ -23,14 +23,14 @@ test('defaults to HTTP, a file store, a 5 s timeout and graceful shutdown', () =
   });
 });
 
-test('reads the data directory and the timeout', () => {
+test('fromEnv reads RAFTBEAT_DATA_DIR and RAFTBEAT_TIMEOUT_MS', () => {
   expect(read({ ...CLUSTER, RAFTBEAT_DATA_DIR: ' "my data"\n', RAFTBEAT_TIMEOUT_MS: '2s' })).toMatchObject({
     store: { path: resolve('my data/raft-b_1') },
     timing: { leaderTimeoutMs: 2_000 },
   });
 });
 
-test('expands ~ in the data directory', () => {
+test('fromEnv expands ~ in the data directory', () => {
   expect(read({ RAFTBEAT_DATA_DIR: '~/data' }).store).toMatchObject({
     path: resolve(homedir(), 'data/raft-local'),
   });
@@ -42,11 +42,11 @@ test.each([
   ['" /data "', '/data'],
   ["/bob's/jobs'", "/bob's/jobs'"],
   ["'a'/data", "'a'/data"],
-])('resolves RAFTBEAT_DATA_DIR=%s to the right directory', (RAFTBEAT_DATA_DIR, directory) => {
+])('fromEnv resolves RAFTBEAT_DATA_DIR=%s to the right directory', (RAFTBEAT_DATA_DIR, directory) => {
   expect(read({ RAFTBEAT_DATA_DIR }).store).toMatchObject({ path: resolve(directory, 'raft-local') });
 });
 
-test('lets leaderTimeoutMs override RAFTBEAT_TIMEOUT_MS', () => {
+test('the `leaderTimeoutMs` option overrides RAFTBEAT_TIMEOUT_MS', () => {
   expect(read({ RAFTBEAT_TIMEOUT_MS: '9000' }, { leaderTimeoutMs: 700 }).timing.leaderTimeoutMs).toBe(700);
 });
 
@@ -56,7 +56,7 @@ test.each([
   [{ NODE_ENV: 'production-like' }, {}],
   [{}, { registry: true }],
 ])(
-  'runs as a single node with a warning when there are no members (environment: %j, options: %j)',
+  'without members, fromEnv creates a single node and warns (environment: %j, options: %j)',
   (env, given) => {
     const { options, warnings } = readSettings(env, given);
     expect([options.members, warnings.map(({ code }) => code)]).toEqual([['local'], ['NO_MEMBERS']]);
@@ -64,7 +64,7 @@ test.each([
 );
 
 test.each([{ ip: 'laptop' }, { ip: 'laptop', members: ['laptop'] }])(
-  'opens no port for a single node (options: %j)',
+  'fromEnv opens no port for a single node (options: %j)',
   (given) => {
     expect(read({}, given)).toMatchObject({ ip: 'laptop', members: ['laptop'] });
     expect(readSettings({}, given).options.transport).toBeUndefined();
@@ -75,13 +75,13 @@ test.each([
   ['ip', { ip: 'b' }],
   ['members', { members: ['a', 'b:1'] }],
 ])(
-  'the error for an invalid %s option names the option, not the environment variable that the option overrides',
+  'when an invalid `%s` option overrides an environment variable, the error names the option',
   (name, given) => {
     expect(() => read(CLUSTER, given)).toThrow(new RegExp(`^${name}\\b`));
   },
 );
 
-test('lets options override the environment', () => {
+test('options passed to fromEnv override the environment', () => {
   const given = {
     ip: 'x',
     members: ['x', 'y'],
@@ -111,7 +111,7 @@ test.each([
   ['a:1,b:1', { HOSTNAME: 'b', NODE_APP_INSTANCE: '0' }, 'b:1'],
   ['a:1,b:1', { HOSTNAME: 'a', RAFTBEAT_ADDRESS: 'b' }, 'b:1'],
   ['http://a:1/,http://b:1', { RAFTBEAT_ADDRESS: '"http://B:1/",' }, 'b:1'],
-])('finds its own address in the member list %s (environment: %j)', (RAFTBEAT_MEMBERS, env, ip) => {
+])('a node finds its own address in the member list %s (environment: %j)', (RAFTBEAT_MEMBERS, env, ip) => {
   expect(read({ RAFTBEAT_MEMBERS, RAFTBEAT_SECRET, ...env }).ip).toBe(ip);
 });
 
@@ -134,7 +134,7 @@ test.each([
   ['RAFTBEAT_BIND', { ...CLUSTER, RAFTBEAT_BIND: 'b:70000' }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '10.000' }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '5' }],
-])('names %s in the error for the environment %j', (name, env) => {
+])('the error from fromEnv names %s for the invalid environment %j', (name, env) => {
   expect(() => read(env)).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
   );
@@ -144,15 +144,15 @@ test.each([
   ['RAFTBEAT_ADDRESS (d:1) is not in RAFTBEAT_MEMBERS', { ...CLUSTER, RAFTBEAT_ADDRESS: 'd:1' }],
   ['this host', { RAFTBEAT_MEMBERS: 'other.invalid:1' }],
   ['several of RAFTBEAT_MEMBERS', { RAFTBEAT_MEMBERS: '127.0.0.1:1,127.0.0.1:2', NODE_APP_INSTANCE: ' ' }],
-])('explains why it cannot find its own address: %s', (reason, env) => {
+])('when fromEnv cannot determine the address of this node, the error contains "%s"', (reason, env) => {
   expect(() => read(env)).toThrow(reason);
 });
 
-test('requires RAFTBEAT_ADDRESS to join a running cluster that has the registry enabled', () => {
+test('a node needs RAFTBEAT_ADDRESS to join a running cluster that has the registry enabled', () => {
   expect(() => read({ RAFTBEAT_MEMBERS: '[]' }, { registry: true })).toThrow(/^RAFTBEAT_ADDRESS is required/);
 });
 
-test('with the registry enabled, joins a running cluster as an observer if the member list is []', () => {
+test('with the registry enabled, a node joins a running cluster as an observer if the member list is []', () => {
   const env = { ...CLUSTER, NODE_ENV: 'production', RAFTBEAT_MEMBERS: '[]' };
   expect(read(env, { registry: true }).members).toEqual([{ ip: 'b:1', observer: true }]);
 });
@@ -183,12 +183,12 @@ test.each([
   ['RAFTBEAT_DATA', 'mean RAFTBEAT_DATA_DIR'],
   ['raftbeat_datadir', 'mean RAFTBEAT_DATA_DIR'],
   ['RAFTBEAT_PORT', 'RAFTBEAT_BIND'],
-])('warns that %s is ignored', (name, hint) => {
+])('fromEnv warns about the unknown variable %s, and suggests the right name', (name, hint) => {
   const message = expect.stringMatching(`${name}.*${hint}`);
   expect(ignoredVariables({ ...CLUSTER, [name]: 'x' })).toEqual([{ code: 'UNKNOWN_OPTION', message }]);
 });
 
-test('does not warn about variables that Kubernetes sets for a Service', () => {
+test('fromEnv does not warn about variables that Kubernetes sets for a Service', () => {
   expect(
     ignoredVariables({ RAFTBEAT_SERVICE_HOST: 'x', RAFTBEAT_PORT: 'x', RAFTBEAT_PORT_7001_TCP: 'x' }),
   ).toEqual([]);

@@ -91,7 +91,7 @@ test('outside pm2, start() fails at once if the store is in use', async () => {
   expect((await start(STORE_IN_USE, 1)).outcome).toBe('STORE_IN_USE');
 });
 
-test('start() emits the warnings about the environment', async () => {
+test('start() emits the warnings that fromEnv collected about environment variables', async () => {
   vi.stubEnv('RAFTBEAT_MEMBER', 'a:1');
   const { warnings } = await start(STORE_IN_USE, 0);
   expect(warnings.slice(0, 2).map(({ code }) => code)).toEqual(['UNKNOWN_OPTION', 'NO_MEMBERS']);

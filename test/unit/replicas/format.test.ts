@@ -9,7 +9,7 @@ const format1 = (state: string): string =>
 test.each([
   ['held', 'http://10.0.3.7:3000'],
   ['vacant', undefined],
-])('honors the timeout and term of a %s lease in format 1', async (state, leader) => {
+])('a replica honors the timeout and term of a %s lease stored in format 1', async (state, leader) => {
   const world = new ReplicaCluster();
   world.record.value = format1(state);
   const { replica } = world.start();
@@ -20,7 +20,7 @@ test.each([
   expect(replica.fencingToken).toBeGreaterThan(4_000_000_000_000);
 });
 
-test('acquires a released lease in format 1 with a term higher than the stored term', async () => {
+test('a replica raises the term when acquiring a released lease stored in format 1', async () => {
   const world = new ReplicaCluster();
   world.record.value = format1('released');
   const { replica } = world.start();

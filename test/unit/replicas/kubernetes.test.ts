@@ -53,7 +53,7 @@ function fakeServer({ ignoresUid = false } = {}) {
   return Object.assign(server, { get, put, open: () => inKubernetes('billing', { directory }) });
 }
 
-describe('the stored Lease', () => {
+describe('the Kubernetes Lease', () => {
   const ENTRY: LeaseEntry = {
     state: 'held',
     term: 4e12,
@@ -70,7 +70,7 @@ describe('the stored Lease', () => {
   });
 
   // Every later release must be able to read this Lease: add samples, but never edit one.
-  test('keeps the value of the record in an annotation, and the holder in its spec', () => {
+  test('stores the value of the record in an annotation, and the holder in `spec`', () => {
     const value = encodeEntry(ENTRY);
     const time = expect.stringMatching(/^\d{4}-.*T.*\.\d{6}Z$/);
     const sample = {
@@ -114,7 +114,7 @@ describe('the stored Lease', () => {
     [{ leaseDurationSeconds: 2 ** 31 - 1 }, 2 ** 31 - 1],
     [{}, 15_000],
   ])(
-    'is treated as renewed whenever a non-raftbeat holder changes it (spec: %j, resulting timeout: %d ms)',
+    'counts as renewed after any update by a non-raftbeat holder (spec: %j, resulting timeout: %d ms)',
     (spec, timeoutMs) => {
       const released = written(newLease('billing'), { state: 'released' });
       const value = readValue(heldBy(released, spec));
@@ -123,14 +123,14 @@ describe('the stored Lease', () => {
     },
   );
 
-  test('counts as held by a non-raftbeat holder even if no replica has ever written to it', () => {
+  test('counts as held if a non-raftbeat client acquired the Lease before any replica wrote a value', () => {
     expect(decodeEntry(readValue(heldBy(newLease('billing'), {}))!)).toMatchObject({
       state: 'held',
       term: 0,
     });
   });
 
-  test('keeps unrelated annotations, and names no holder if its value is not a raftbeat lease', () => {
+  test('keeps unrelated annotations and names no holder when storing data other than a leader lease', () => {
     const lease = withValue({ metadata: { name: 'billing', annotations: { team: 'a' } } }, '{"version":1}');
     expect(lease).toEqual({
       metadata: { name: 'billing', annotations: { team: 'a', 'raftbeat/record': '{"version":1}' } },
@@ -152,7 +152,7 @@ describe('the stored Lease', () => {
 
 describe('inKubernetes', () => {
   test.each([false, true])(
-    'fails the record contract only if the server lets an update recreate a deleted Lease (server allows it: %s)',
+    'the contract test for deletion fails only if an update can recreate a deleted Lease (can recreate: %s)',
     async (ignoresUid) => {
       const server = fakeServer({ ignoresUid });
       const remove = () => Object.assign(server, { lease: null });
@@ -168,7 +168,7 @@ describe('inKubernetes', () => {
     },
   );
 
-  test('a swap normally takes one request, and rereads an outdated cached Lease before reporting a mismatch', async () => {
+  test('swap() uses the cached Lease, but rereads the Lease before reporting a mismatch', async () => {
     const server = fakeServer();
     const [record, other] = [server.open(), server.open()];
     expect([await record.swap(null, 'a', call), await record.swap('a', 'b', call)]).toEqual([true, true]);
@@ -177,7 +177,7 @@ describe('inKubernetes', () => {
     expect([await record.swap('c', 'd', call), await other.swap('c', 'e', call)]).toEqual([true, false]);
   });
 
-  test('a swap makes up to five attempts if it gets a 409 Conflict although the value is unchanged', async () => {
+  test('when the value is unchanged but the server answers 409 Conflict, swap() tries up to five times', async () => {
     const server = fakeServer();
     server.put.mockResolvedValueOnce(reply(409));
     expect(await server.open().swap(null, 'a', call)).toBe(true);
@@ -186,7 +186,7 @@ describe('inKubernetes', () => {
     expect(server.put).toHaveBeenCalledTimes(5);
   });
 
-  test('reads obey a Retry-After header for up to 30 s, but swaps ignore the header', async () => {
+  test('read() obeys a Retry-After header for up to 30 s, but swap() ignores the header', async () => {
     const server = fakeServer();
     const record = server.open();
     const now = vi.spyOn(performance, 'now').mockReturnValue(0);
@@ -253,7 +253,7 @@ describe('inKubernetes', () => {
     await expect(server.open().read(call)).rejects.toThrow('answered 404');
   });
 
-  test('a dedicated connection checks its permissions with a dry run on its first read, and retries if the check is briefly denied', async () => {
+  test('the first read checks write permission with a dry run, and retries after a brief denial', async () => {
     const server = fakeServer();
     const dedicated = server.open().dedicated!();
     server.put.mockResolvedValueOnce(DENIED);
@@ -263,13 +263,13 @@ describe('inKubernetes', () => {
     expect(await dedicated.swap(null, 'a', call)).toBe(true);
   });
 
-  test('a dedicated connection closes its sockets', () => {
+  test('closing a dedicated connection closes the Kubernetes API client', () => {
     const close = vi.spyOn(LeaseApi.prototype, 'close');
     fakeServer().open().dedicated!().close();
     expect(close).toHaveBeenCalledOnce();
   });
 
-  test('an error reply to a read is not mistaken for a Lease, although a Kubernetes Status object also has metadata', async () => {
+  test('read() does not mistake an error reply with `metadata` for a Lease', async () => {
     const server = fakeServer();
     server.get.mockResolvedValue(reply(500, { kind: 'Status', reason: 'NotFound', metadata: {} }));
     await expect(server.open().read(call)).rejects.toThrow('answered 500');

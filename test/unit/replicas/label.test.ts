@@ -4,7 +4,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { World } from '../../support/virtual/time.js';
 
-test("a follower's resign() rejects with an error that names its label", async () => {
+test("resign() on a follower rejects with an error that includes the follower's label", async () => {
   const replica = new Replica({ record: new MemoryRecord(), label: 'web $& 1', clock: new World().host() });
   await replica.start();
   await expect(replica.resign()).rejects.toMatchObject({
@@ -28,6 +28,6 @@ test("a stopped replica's resign() rejects with a message that omits the replica
   });
 });
 
-test('the default label is the host name and the process id', () => {
+test('the default label of a replica is the host name and the process id', () => {
   expect(new Replica({ record: new MemoryRecord() }).label).toBe(`${hostname()}/${process.pid}`);
 });

@@ -63,7 +63,7 @@ describe('a lease', () => {
   });
 
   test.each(['acquire', 'renew', 'release'] as const)(
-    "fails to %s, and leaves the record alone, if another replica's write came first",
+    '%s() returns false and changes nothing if another replica wrote to the record first',
     async (action) => {
       const { lease, record, see, hold, stored } = setUp();
       await (action === 'acquire' ? see({ state: 'released' }) : hold());
@@ -79,7 +79,7 @@ describe('a lease', () => {
     expect([await lease.renew(6), swap.mock.calls.length]).toEqual([false, 2]);
   });
 
-  test('forgets the term that it tried to write if the compare-and-swap fails', async () => {
+  test('does not adopt the proposed term if the compare-and-swap fails', async () => {
     const { lease, record, state, see } = setUp();
     await see({ state: 'released' });
     record.value = encodeEntry({ ...OTHER, term: 6 });
@@ -99,7 +99,7 @@ describe('a lease', () => {
 });
 
 describe('when a job has failed', () => {
-  test('the leader offers its lease to other replicas with each renewal, and clears the offer on release', async () => {
+  test('the leader marks the lease as offered to other replicas until the lease is released', async () => {
     const { lease, state, hold, stored } = setUp();
     await hold();
     state.hasFailedJob = true;
@@ -123,7 +123,7 @@ describe('when a job has failed', () => {
     },
   );
 
-  test('a request to take over applies only to the term in which it was made', async () => {
+  test('a request to take over the lease expires when the term changes', async () => {
     const { lease, state, see, hold, stored } = setUp();
     await hold();
     await see({ ...stored(), turn: 'requested' });
@@ -132,7 +132,7 @@ describe('when a job has failed', () => {
     expect([await lease.acquire(7), lease.isTurnRequested]).toEqual([true, false]);
   });
 
-  test('a replica waits two heartbeat intervals before it takes a released lease', async () => {
+  test('the affected replica waits two heartbeat intervals before acquiring a released lease', async () => {
     const { lease, state, see } = setUp();
     state.hasFailedJob = true;
     await see({ state: 'released' });
@@ -143,7 +143,7 @@ describe('when a job has failed', () => {
   });
 });
 
-describe('the rollback warning', () => {
+describe('the warning about a rolled-back lease record', () => {
   test.each<[string, (Partial<LeaseEntry> | null)[], string[]]>([
     ['is not emitted for a record that never existed', [null], []],
     ['reports a deleted record', [{}, null], ['was deleted after term 5']],
@@ -178,14 +178,14 @@ test.each([
   );
 });
 
-test('a stopping Arbiter rejects a heartbeat that it has not yet written to the shared record', async () => {
+test('when an `Arbiter` stops, a heartbeat that is not yet written to the shared record is rejected', async () => {
   const peer = snapshotOf('replica', 'LEADER', 6);
   const arbiter = new Arbiter({ ...setUp().options, node: () => peer, onChange() {} }, vi.fn());
   const reply = arbiter.request({ type: 'beat', peer, datums: [] }, new AbortController().signal);
   await Promise.all([arbiter.stop(), expect(reply).rejects.toThrow('the shared record was not updated')]);
 });
 
-test('a finished call leaves no listener on its abort signal', async () => {
+test('a call to the lease record removes its abort listener when the call finishes', async () => {
   const { signal } = new AbortController();
   await abortable(signal, async () => {});
   expect(getEventListeners(signal, 'abort')).toEqual([]);

@@ -11,7 +11,7 @@ function fake() {
 }
 
 // Every later release must be able to read a document of this shape.
-test('stores { _id, value } with majority writes, primary reads and exact matches', async () => {
+test('the MongoDB record writes with majority write concern and reads from the primary', async () => {
   const { record, findOne, insertOne, updateOne } = fake();
   findOne.mockResolvedValueOnce(null).mockResolvedValue({ _id: 'billing', value: 'a' });
   updateOne.mockResolvedValueOnce({ matchedCount: 1 }).mockResolvedValue({ matchedCount: 0 });
@@ -45,26 +45,26 @@ test.each([
   [{ code: 121 }, 'STORE_FAILED'],
   [{ name: 'MongoTopologyClosedError' }, 'STORE_FAILED'],
   [{ code: 189 }, 189],
-])('if the insert fails with %j, the outcome of the swap is %s', async (error, outcome) => {
+])('when a MongoDB insert fails with %j, swap() ends with %s', async (error, outcome) => {
   const { record, insertOne } = fake();
   insertOne.mockRejectedValue(error);
   expect(await record.swap(null, 'a', call).catch(({ code }) => code)).toBe(outcome);
 });
 
-test('read() rejects a document whose value is not a string', async () => {
+test('read() rejects a MongoDB document whose value is not a string', async () => {
   const { record, findOne } = fake();
   findOne.mockResolvedValue({ _id: 'billing', value: 7 });
   await expect(record.read(call)).rejects.toMatchObject({ code: 'STORE_MISMATCH' });
   await expect(record.read(call)).rejects.toThrow('"billing" holds other data');
 });
 
-test("read() rejects a document whose _id matches only under the collection's collation", async () => {
+test("read() rejects a MongoDB document whose `_id` matches the name only under the collection's collation", async () => {
   const { record, findOne } = fake();
   findOne.mockResolvedValue({ _id: 'Billing', value: 'a' });
   await expect(record.read(call)).rejects.toThrow(/"billing" has the same _id as "Billing"/);
 });
 
-test('each read by a replica also checks the update privilege, until the first check succeeds', async () => {
+test('a dedicated MongoDB connection checks the update privilege on every read until one check succeeds', async () => {
   const { record, findOne, updateOne } = fake();
   findOne.mockResolvedValue(null);
   updateOne.mockRejectedValueOnce({ code: 13 }).mockResolvedValue({ matchedCount: 0 });
@@ -81,13 +81,13 @@ test('each read by a replica also checks the update privilege, until the first c
 test.each([
   [{ name: 'MongoTopologyClosedError' }, 'call `await client.connect()` before start()'],
   [Object.assign(new Error('not authorized'), { code: 13 }), 'not authorized'],
-])("explains the driver's error %j, and keeps it as the cause", async (cause, text) => {
+])('the MongoDB record wraps the driver error %j in an error with an explanation', async (cause, text) => {
   const { record, findOne } = fake();
   findOne.mockRejectedValue(cause);
   await expect(record.read(call)).rejects.toMatchObject({ message: expect.stringContaining(text), cause });
 });
 
-test('an aborted call rejects even if the driver never answers', async () => {
+test('an aborted call rejects even if the MongoDB driver never answers', async () => {
   const { record, updateOne } = fake();
   updateOne.mockReturnValue(new Promise(() => {}));
   const controller = new AbortController();
@@ -101,12 +101,15 @@ test.each([
   ['a database', { collection() {} }],
   ['a Mongoose model', Object.assign(() => {}, fake())],
   ['null', null],
-])('rejects %s as the collection, and omits it from the error', (_, collection) => {
-  expect(() => inMongo(collection as never, 'billing')).toThrow(
-    /^collection must be a Collection(?!.*password)/,
-  );
-});
+])(
+  'the MongoDB record rejects %s as the collection, without showing the value in the error',
+  (_, collection) => {
+    expect(() => inMongo(collection as never, 'billing')).toThrow(
+      /^collection must be a Collection(?!.*password)/,
+    );
+  },
+);
 
-test.each(['', { $ne: null }])('rejects the name %j', (name) => {
+test.each(['', { $ne: null }])('the MongoDB record rejects the name %j', (name) => {
   expect(() => inMongo(fake(), name as never)).toThrow(/^name: /);
 });

@@ -64,7 +64,7 @@ describe('a replica that cannot reach its record', () => {
     expect(replica.leader).toBeNull();
   });
 
-  test("retries only once per heartbeat interval after a candidate's entry in the record has expired", async () => {
+  test("retries only once per heartbeat interval after another replica's candidacy has expired", async () => {
     const { world, process } = await follow({ candidate: true, timeoutMs: 20 });
     process.link = () => ({ fails: 'before' });
     await world.run(TIMEOUT / 2);
@@ -73,7 +73,7 @@ describe('a replica that cannot reach its record', () => {
     expect(process.calls).toBe(5);
   });
 
-  test("does not set timers in a loop after the leader's lease has expired", async () => {
+  test("does not busy-loop after the leader's lease has expired", async () => {
     const { world, process } = await follow({ timeoutMs: 20 });
     process.link = () => ({ fails: 'before' });
     const schedule = vi.spyOn(world.scheduler, 'after');
@@ -109,7 +109,7 @@ describe('a leading replica', () => {
     expect(leader.replica.leader).toBeNull();
   });
 
-  test('emits the error of a job that is retried', async () => {
+  test('emits an error event when a job with `retry` fails', async () => {
     const world = new ReplicaCluster();
     const [{ replica }] = await world.pair();
     const [onError, cause] = [vi.fn(), new Error('no invoices')];
@@ -121,14 +121,14 @@ describe('a leading replica', () => {
 });
 
 describe('a following replica', () => {
-  test('notices when the lease holder changes within a term, as can happen with a non-raftbeat elector', async () => {
+  test('notices a new lease holder even if the term stays the same', async () => {
     const { world, replica } = await follow();
     world.record.value = encodeEntry({ ...OTHER, label: 'scheduler' });
     await world.run(TIMEOUT / 4);
     expect(replica.leader?.ip).toBe('scheduler');
   });
 
-  test("reports its own term while it is a candidate, and the record's term after it loses the election", async () => {
+  test("that loses an election switches from its proposed term to the winner's term", async () => {
     const { world, process, replica } = await follow({ timeoutMs: 100 });
     const changes: [string, number][] = [];
     replica.on('stateChange', ({ to, term }) => changes.push([to, term]));
@@ -153,7 +153,7 @@ describe('a following replica', () => {
 });
 
 describe("a replica's metrics", () => {
-  test('report its status (stopped, waiting for a leader, or with a leader) and when that status began', async () => {
+  test('show since when the replica has been stopped, waiting for a leader, or aware of a leader', async () => {
     const { world, replica } = await follow({ timeoutMs: TIMEOUT });
     const quorum = { failuresTolerated: null, missing: [], nonVoting: [] };
     const { health, leaderSinceMs, changes } = replica.metrics();

@@ -31,10 +31,10 @@ async function timeOut(record: SharedRecord): Promise<void> {
 
 describe.each([
   ['a lease', () => new LendingPool(), dedicated],
-  ['a record that borrows from the pool', () => new LendingPool(), pooled],
+  ['a record that uses pooled connections', () => new LendingPool(), pooled],
   ['a record that connects outside the pool', () => new FakePool(), pooled],
 ])('%s', (_, newPool, open) => {
-  test('closes its connection after an SQL error, so that it can reach the new primary after a failover', async () => {
+  test('reconnects after a read-only error, in order to reach the new PostgreSQL primary', async () => {
     const pool = newPool();
     const record = open(pool);
     pool.answer = (client) => client === pool.clients[0] && failing(READ_ONLY)();
@@ -51,8 +51,8 @@ describe.each([
   });
 });
 
-describe('a record that borrows from the pool', () => {
-  test('gives its connection back for reuse, without leaving a listener on it', async () => {
+describe('a record that uses pooled connections', () => {
+  test('returns the connection to the pool with no listener left attached', async () => {
     const pool = new LendingPool();
     for (const _ of [1, 2]) await pooled(pool).read(call);
     expect(pool.clients).toHaveLength(1);
@@ -78,7 +78,7 @@ describe('a record that borrows from the pool', () => {
     await expect(pooled(pool).read(call)).rejects.toMatchObject({ code: 'ECONNRESET' });
   });
 
-  test('opens its own connection if the borrowed connection breaks while a connect listener is running a query', async () => {
+  test('opens a separate connection if the borrowed connection breaks during a query by a pool listener', async () => {
     const pool = new LendingPool();
     pool.on('acquire', (client: FakeClient) => {
       client.readyForQuery = false;
@@ -88,7 +88,7 @@ describe('a record that borrows from the pool', () => {
     expect([pool.idle, pool.open]).toEqual([[], []]);
   });
 
-  test('adds one error listener to a pool that has none', async () => {
+  test('adds one `error` listener if the pool has no such listener', async () => {
     const pool = new LendingPool();
     for (const _ of [1, 2]) await pooled(pool).read(call);
     expect(pool.listenerCount('error')).toBe(1);
@@ -99,7 +99,7 @@ describe('a record that borrows from the pool', () => {
     await expect(pooled(pool).read(call)).rejects.toThrow('after calling end()');
   });
 
-  test('bypasses a full pool after a checkout times out, until the pool completes that checkout', async () => {
+  test('bypasses the pool while a timed-out request for a connection is still pending', async () => {
     const pool = new LendingPool();
     let makeRoom = (): void => {};
     pool.beforeLending = () => new Promise<void>((resolve) => (makeRoom = resolve));
@@ -113,7 +113,7 @@ describe('a record that borrows from the pool', () => {
     expect([await pooled(pool).read(call), pool.requests]).toEqual([null, 2]);
   });
 
-  test('bypasses the pool after a connection failure, and uses the pool again 10 s after the server becomes reachable', async () => {
+  test('bypasses the pool after a connection failure, until the server has been reachable for 10 s', async () => {
     const now = vi.spyOn(performance, 'now');
     const pool = new LendingPool();
     const requestsAfterReadAt = async (ms: number): Promise<number> => {
@@ -133,7 +133,7 @@ describe('a record that borrows from the pool', () => {
 describe('a connection outside the pool', () => {
   type Done = (error?: unknown) => void;
 
-  test("runs the pool's hooks in order before its first query, and emits remove once when it closes", async () => {
+  test("runs the pool's hooks in order before the first query, and emits `remove` once on closing", async () => {
     const steps: string[] = [];
     const pool = new FakePool({
       onConnect: (client: FakeClient) => client.query('onConnect'),
@@ -148,7 +148,7 @@ describe('a connection outside the pool', () => {
     expect(steps).toEqual(['onConnect', 'connect', 'verify', 'read', 'remove']);
   });
 
-  test('does not emit remove if its login failed', async () => {
+  test('does not emit `remove` after a failed login', async () => {
     const onRemove = vi.fn();
     const pool = new FakePool().on('remove', onRemove);
     pool.logIn = failing('ECONNREFUSED');
@@ -190,7 +190,7 @@ describe('a connection outside the pool', () => {
     );
 
     test.each(['08006', '57P01', 'EPIPE', 'EHOSTUNREACH'])(
-      'the connection error %s fails the call instead of reaching the listener, which might crash on it',
+      'the connection error %s fails the call and never reaches the listener',
       async (code) => {
         expect(await readWhileListenerFails(code)).toEqual({ outcome: code, listenerSaw: [] });
       },
@@ -252,7 +252,7 @@ describe('PostgreSQL errors', () => {
   });
 });
 
-describe('after a lease has found the table,', () => {
+describe('after one lease has found the PostgreSQL table in a schema,', () => {
   /**
    * Lets a lease find the table in the schema `public`, and then changes the search path. Then calls `open`
    * to get a record, and returns the schema in which that record runs its queries.
@@ -277,12 +277,12 @@ describe('after a lease has found the table,', () => {
     expect(await schemaOf(pool, () => open(pool))).toBe('public');
   });
 
-  test('a pooled record follows its own search path if the pool has an acquire listener', async () => {
+  test('a pooled record searches again if the pool has an `acquire` listener', async () => {
     const pool = new LendingPool().on('acquire', () => {});
     expect(await schemaOf(pool, () => pooled(pool))).toBe('tenant');
   });
 
-  test('another lease follows its own search path if the pool has a verify hook', async () => {
+  test('another lease searches again if the pool has a `verify` hook', async () => {
     const pool = new LendingPool({ verify: (_: FakeClient, done: () => void) => done() });
     expect(await schemaOf(pool, () => dedicated(pool, 'another'))).toBe('tenant');
   });

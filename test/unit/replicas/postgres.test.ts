@@ -65,7 +65,7 @@ describe("a lease's database connection", () => {
     expect(pool.open).toEqual([pool.clients[1]]);
   });
 
-  test('if the replacement does not respond, the old connection stays in use, with one warning per outage', async () => {
+  test('the old connection stays in use if a replacement connection does not respond', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     for (const count of [1, 2]) {
@@ -90,7 +90,7 @@ describe("a lease's database connection", () => {
     expect(pool.logins).toBe(4);
   });
 
-  test('closing the connection while its replacement is still logging in causes no warning', async () => {
+  test('no warning is emitted if the connection is closed while a replacement is logging in', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     await lease.read();
@@ -160,7 +160,7 @@ describe("a lease's database connection", () => {
     expect(pool.open).toEqual([pool.clients[0]]);
   });
 
-  test('a login that hangs is abandoned, and a second login that is merely slow succeeds', async () => {
+  test('after a hung login is abandoned, the next login succeeds even if slow', async () => {
     const pool = new FakePool();
     pool.logIn = (client) => (client === pool.clients[0] ? never() : sleep(2_500));
     expect((await leaseOn(pool).readFor(35)).at(-1)).toBe('ok');

@@ -47,7 +47,7 @@ describe('replica election', () => {
   });
 
   test.each(['stateChange', 'leaderElectFinished', 'makeLeader'] as const)(
-    'if the successor stops in its %s listener, a third replica takes over without waiting for a timeout',
+    'if the next leader calls stop() in a `%s` listener, a third replica takes over promptly',
     async (event) => {
       const world = new ReplicaCluster();
       const [leader, successor] = await world.pair();
@@ -166,7 +166,7 @@ describe('replica monitoring', () => {
     expect(warnings.map(({ message }) => message.replace(led, 'LED'))).toEqual(expected);
   });
 
-  test('a follower that finds a candidate in the record learns of the new leader before its next regular poll', async () => {
+  test('a follower that sees an election in progress learns the result before the next regular poll', async () => {
     const world = new ReplicaCluster();
     const candidate = world.start();
     candidate.link = () => ({ requestMs: 20 });
@@ -205,7 +205,7 @@ describe('replica monitoring', () => {
 });
 
 describe('replica input validation', () => {
-  test('a replica reads a format 1 record that has unknown fields, and later becomes the leader in the next term', async () => {
+  test('a replica tolerates unknown fields in a format 1 record', async () => {
     const world = new ReplicaCluster();
     world.record.value = JSON.stringify({ ...FORMAT_1, addedLater: true });
     const leader = world.start().replica.waitForLeader();
@@ -220,17 +220,14 @@ describe('replica input validation', () => {
     ['STORE_MISMATCH', '{"format":1}'],
     ['STORE_TOO_NEW', JSON.stringify({ ...FORMAT_1, format: 2 })],
     ['STORE_CORRUPT', JSON.stringify({ ...FORMAT_1, timeoutMs: '5' })],
-  ])(
-    'start() rejects an unusable record with %s, and running replicas do not overwrite it',
-    async (code, value) => {
-      const world = new ReplicaCluster();
-      await world.pair();
-      world.record.value = value;
-      await expect(world.create({ record: world.record }).replica.start()).rejects.toMatchObject({ code });
-      await world.run(3 * TIMEOUT);
-      expect([world.record.value, world.leader]).toEqual([value, undefined]);
-    },
-  );
+  ])('an unusable record makes start() fail with %s, and is never overwritten', async (code, value) => {
+    const world = new ReplicaCluster();
+    await world.pair();
+    world.record.value = value;
+    await expect(world.create({ record: world.record }).replica.start()).rejects.toMatchObject({ code });
+    await world.run(3 * TIMEOUT);
+    expect([world.record.value, world.leader]).toEqual([value, undefined]);
+  });
 
   test('a record is rejected if its swap() does not return a boolean', async () => {
     const record = { read: async () => null, swap: async () => ({ rowCount: 0 }) as never };

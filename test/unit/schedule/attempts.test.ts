@@ -72,7 +72,7 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
     },
   );
 
-  test('repeats a run exactly one time if the job blocks the event loop until the lease expires', async () => {
+  test('repeats a run once if the job blocks the event loop past the leader lease', async () => {
     const { cluster, record } = setUp();
     const outside = cluster.world.host();
     void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
@@ -86,7 +86,7 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
   });
 });
 
-test('retries a failing run with exponential backoff, reports each failure, and then starts the next run', async () => {
+test('a schedule retries a failing run with exponential backoff, and reports each failure', async () => {
   const cluster = new ScheduleCluster();
   void cluster.add({}, fail);
   await cluster.runTo(20);
@@ -104,7 +104,7 @@ test('retries a failing run with exponential backoff, reports each failure, and 
   });
 });
 
-test('drops a planned retry when a deploy lowers maxAttempts', async () => {
+test('a schedule cancels a planned retry when a deploy lowers maxAttempts', async () => {
   const cluster = new ScheduleCluster();
   void cluster.add({}, fail);
   await cluster.runTo(10.5);
@@ -114,7 +114,7 @@ test('drops a planned retry when a deploy lowers maxAttempts', async () => {
   expect(cluster.ticks()).toEqual([10, 20]);
 });
 
-test('reports a timeout immediately, and retries only after the attempt has settled', async () => {
+test('when a job times out, the schedule reports the timeout at once, but retries only after the job ends', async () => {
   const cluster = new ScheduleCluster();
   void cluster.add({ timeoutMs: 500 }, ({ attempt }, peer) => attempt === 1 && delay(peer, 6_000));
   await cluster.runTo(10.5);
@@ -154,7 +154,7 @@ test('failing and hanging schedules affect neither leadership nor other schedule
   expect(cluster.ticks('hangs')).toHaveLength(1);
 });
 
-test('a run is retried if a shutdown aborts its signal and the job throws (finished attempts get no abort event)', async () => {
+test('when a shutdown aborts a job and the job throws, the run is retried after the restart', async () => {
   const cluster = new ScheduleCluster();
   const aborted: number[] = [];
   void cluster.add({}, ({ signal }) => {
@@ -188,7 +188,7 @@ test.each([
   },
 );
 
-test('does not report a timeout for an attempt whose lease expired during a process pause', async () => {
+test('when a process pause outlasts the leader lease, the running job is aborted without a timeout error', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false });
   const { leader } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
@@ -203,7 +203,7 @@ test('does not report a timeout for an attempt whose lease expired during a proc
   expect([cluster.attempts[0]?.signal.aborted, cluster.errorCodes]).toEqual([true, []]);
 });
 
-test('does not lengthen the backoff if a node with a fast clock has planned the retry', async () => {
+test('a retry waits only for the normal backoff, even if a node with a fast clock stored the retry time', async () => {
   const run = storedRun(0, { result: 'failed', retryAtMs: START + HOUR });
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
   await cluster.runTo(2);

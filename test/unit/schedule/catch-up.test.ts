@@ -14,14 +14,14 @@ import { fault } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 import { World } from '../../support/virtual/time.js';
 
-describe('missed runs', () => {
+describe('catching up on missed runs', () => {
   test.each([
     [undefined, [40, 280, 340], 220],
     ['none', [40, 340], 280],
     [2, [40, 220, 280, 340], 160],
     [9, [40, 100, 160, 220, 280, 340], null],
   ] as const)(
-    'after an outage, a schedule executes as many missed runs as catchUp allows, and reports the rest as skipped (catchUp: %s)',
+    'after an outage, runs beyond the `catchUp` limit are reported as skipped (catchUp: %s)',
     async (catchUp, ticks, lastSkipped) => {
       const cluster = new ScheduleCluster();
       void cluster.add({ cron: '* * * * *', catchUp });
@@ -35,7 +35,7 @@ describe('missed runs', () => {
     },
   );
 
-  test('after a gap of a year, a schedule finds the newest missed runs without enumerating the older runs', async () => {
+  test('after a year of downtime, the newest runs are found without enumerating the older runs', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND, catchUp: 150 });
     await cluster.runTo(1.5);
@@ -45,7 +45,7 @@ describe('missed runs', () => {
   });
 
   test.each(['none', 'latest'] as const)(
-    'a schedule catches up on every run that was due during a failover, even with catchUp: %s',
+    'every run that was due during a failover is executed, even with catchUp: %s',
     async (catchUp) => {
       const cluster = new ScheduleCluster([A, B, C], { leaderTimeoutMs: 3_000 });
       void cluster.add({ cron: EVERY_SECOND, catchUp });
@@ -56,7 +56,7 @@ describe('missed runs', () => {
     },
   );
 
-  test('runs that become due during a long run are subject to catchUp, and never overlap the long run', async () => {
+  test('runs that become due during a long run wait for that run, and `catchUp` limits their number', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
     await cluster.runTo(8);
@@ -81,7 +81,7 @@ describe('a schedule on a single node', () => {
     expect(cluster.ticks()).toEqual(ticks);
   });
 
-  test('applies catchUp even to very recent runs if they were due before the schedule was registered', async () => {
+  test('applies the `catchUp` limit even to runs missed just before the schedule was registered', async () => {
     const { cluster, record } = singleNode({ cron: EVERY_SECOND });
     await cluster.runTo(1.5);
     await cluster.restart(3_000);
@@ -90,7 +90,7 @@ describe('a schedule on a single node', () => {
     expect(cluster.ticks()).toEqual([1, 4]);
   });
 
-  test('lists skipped runs as a health fault until a run that became due after the skip succeeds', async () => {
+  test('keeps skipped runs in the health report until the next regular run succeeds', async () => {
     const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(-20) }));
     await cluster.runTo(9);
     expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining('raise catchUp')]);
@@ -99,7 +99,7 @@ describe('a schedule on a single node', () => {
     expect([cluster.ticks(), cluster.faults()]).toEqual([[0, 10], []]);
   });
 
-  test("does not skip a run that a manual run has delayed, even with catchUp: 'none'", async () => {
+  test("still executes a regular run that was delayed by runNow(), even with catchUp: 'none'", async () => {
     const { cluster } = singleNode({ catchUp: 'none' }, (_, peer) => delay(peer, 11_000));
     await cluster.runTo(5.5);
     await cluster.finish(cluster.control.runNow());
@@ -108,7 +108,7 @@ describe('a schedule on a single node', () => {
   });
 });
 
-test('a backlog yields to the event loop after every 100 ticks, and computes each tick only once', async () => {
+test('the search for missed runs yields to the event loop after every 100 run times', async () => {
   const afterMail = vi.fn((resume: () => void) => resume());
   const clock = Object.assign(new World().host(), { afterMail });
   const backlog = new Backlog(new Calendar(EVERY_SECOND, 'UTC'), 120, clock);

@@ -14,9 +14,9 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(KINDS)('for schedules on %s,', (kind) => {
   describe('a new schedule', () => {
-    test('that only the followers have registered is reported as overdue, and catches up after a handover', async () => {
+    test('is reported as overdue if only the followers have registered the schedule', async () => {
       const service = await elected(kind);
       const { leader, followers } = service;
       service.add({ catchUp: 2 }, undefined, followers);
@@ -50,7 +50,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, followers[0].faults]).toEqual([[100], []]);
     });
 
-    test('reports nothing while there is no leader, and sets no timer on a stopped node', async () => {
+    test('emits no warning or error while there is no leader', async () => {
       const service = await elected(kind);
       const { leader, followers } = service.add();
       await service.finish(followers[1].process.stop());
@@ -67,7 +67,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
-    'after the cron expression changes, a newly added run time is reported as skipped only if it precedes the last executed run (new expression: %s)',
+    'when a new cron expression adds a run time, only times before the last run count as skipped (expression: %s)',
     async (cron, expected) => {
       const service = await elected(kind);
       const { leader, followers } = service;
@@ -84,7 +84,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     },
   );
 
-  test('changing the expression during a pause reports the runs that were missed during the pause', async () => {
+  test('runs missed during a pause are reported if the cron expression changes during that pause', async () => {
     const service = await elected(kind);
     const { leader } = service;
     const cancel = new AbortController();
@@ -99,7 +99,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     expect(leader.faults).toEqual([]);
   });
 
-  test('changing the expression after an outage reports the missed runs of the old expression', async () => {
+  test('runs missed during an outage are reported even if the cron expression then changes', async () => {
     const service = await elected(kind);
     service.add();
     await service.runTo(11);
@@ -113,8 +113,8 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-describe('a schedule whose expression changes', () => {
-  test('does not catch up on times before the new expression was deployed', async () => {
+describe('a schedule whose cron expression changes', () => {
+  test('does not catch up on runs from before the change', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: '0 3 1 1 *', catchUp: 500 });
     await cluster.runTo(12.5);
@@ -162,9 +162,9 @@ describe('when a node replaces the stored cron expression,', () => {
   const other = { id: '5/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: null };
 
   test.each([
-    ['lists them as a fault', undefined, 1],
-    ['lists no fault if the schedule is paused', wallMs(-20), 0],
-  ])("it warns about the old expression's missed runs, and %s", async (_, pausedAtMs, faults) => {
+    ['and a health fault', undefined, 1],
+    ['but no health fault if the schedule is paused', wallMs(-20), 0],
+  ])("the old expression's missed runs cause a warning %s", async (_, pausedAtMs, faults) => {
     const record = new ScheduleRecord().edit({ definitions: [other], cursorMs: wallMs(-15), pausedAtMs });
     const { cluster } = singleNode({}, undefined, record);
     await cluster.runTo(1);
@@ -174,7 +174,7 @@ describe('when a node replaces the stored cron expression,', () => {
     expect(cluster.faults()).toHaveLength(faults);
   });
 
-  test('a rollback to an earlier expression reports only the runs missed since that expression was last in use', async () => {
+  test('a rollback reports only the runs missed since the restored expression was last used', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));
     record.edit({ definitions: [other, ...own], cursorMs: wallMs(25) });
@@ -185,7 +185,7 @@ describe('when a node replaces the stored cron expression,', () => {
   });
 });
 
-test('ignores whitespace in an expression, so that reformatting it does not count as a change', async () => {
+test('changing only the whitespace in a cron expression does not count as a schedule change', async () => {
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
   const { cluster } = singleNode({ cron: ' */10  * * * * *\n' }, undefined, record);
   await cluster.runTo(1);

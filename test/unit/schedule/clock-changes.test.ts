@@ -27,7 +27,7 @@ describe('a schedule', () => {
     ['30 * * * *', '2024-03-31', ['00:30', '01:30', '02:30']],
     ['30 * * * *', '2024-10-27', ['00:30', '01:30', '02:30']],
   ])(
-    'with the expression %j runs at the right times across the daylight saving change on %s, even when catching up',
+    'with the expression %j runs at the right times across the daylight saving change on %s',
     async (cron, day, times) => {
       for (const isLive of [true, false]) {
         const cluster = quietCluster();
@@ -116,19 +116,22 @@ describe('a schedule', () => {
     },
   );
 
-  test.each([-3, 3])('runs each tick once when the next leader has a clock offset of %d s', async (skew) => {
-    const cluster = new ScheduleCluster([A, B]);
-    void cluster.add({ cron: EVERY_SECOND, catchUp: 9 });
-    const { leader, followers } = await cluster.elect();
-    followers[0].host.stepWall(skew * 1_000);
-    await cluster.runTo(4.5);
-    await cluster.finish(leader.node.resign());
-    await cluster.runTo(9.5 - skew);
-    expect(cluster.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
-  });
+  test.each([-3, 3])(
+    'executes each run once when the next leader has a clock offset of %d s',
+    async (skew) => {
+      const cluster = new ScheduleCluster([A, B]);
+      void cluster.add({ cron: EVERY_SECOND, catchUp: 9 });
+      const { leader, followers } = await cluster.elect();
+      followers[0].host.stepWall(skew * 1_000);
+      await cluster.runTo(4.5);
+      await cluster.finish(leader.node.resign());
+      await cluster.runTo(9.5 - skew);
+      expect(cluster.ticks()).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9]);
+    },
+  );
 });
 
-test('a stored time in the future stops being a health fault when the clock comes within `failoverMs` of that time', async () => {
+test('when a schedule has stored a future time, the health fault clears `failoverMs` before that time', async () => {
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(10) }));
   await cluster.runTo(4.9);
   expect(cluster.faults()).toMatchObject(fault('retrying', iso(10)));

@@ -52,7 +52,7 @@ describe.each(['the registry', 'a record', 'a record that two processes share'])
     expect(await cluster.finish(second.read())).toEqual(writtenBy('first'));
   });
 
-  test('a writer that has deleted the state cannot overwrite a state that was created since', async () => {
+  test('after one writer deletes the state and another recreates the state, a write by the first is rejected', async () => {
     const { cluster, first, second } = await twoWriters();
     await cluster.finish(first.write(undefined));
     await cluster.finish(second.read().then(() => second.write(writtenBy('second'))));
@@ -80,7 +80,7 @@ describe.each(['the registry', 'a record'])('with the state in %s,', (place) => 
     return { cluster, node, record, changeState };
   }
 
-  test('the leader does not overwrite a pause that is stored just before it claims a run', async () => {
+  test('a leader that is claiming a run does not overwrite a concurrent pause()', async () => {
     const { cluster, node, record, changeState } = await running();
     const pause = () => changeState({ pausedAtMs: START });
     if (record === undefined)
@@ -94,7 +94,7 @@ describe.each(['the registry', 'a record'])('with the state in %s,', (place) => 
     expect(node.metrics().schedules).toMatchObject([{ pausedAtMs: START }]);
   });
 
-  test('runNow does not overwrite a change that is stored just after runNow has read the state', async () => {
+  test('runNow() does not overwrite a concurrent change to the state', async () => {
     const { cluster, node, record, changeState } = await running();
     const thenPause = async <T>(read: Promise<T>): Promise<T> => {
       const outdated = await read;
@@ -122,7 +122,7 @@ test('processes that write different schedules in one record do not conflict', a
   expect(JSON.parse(record.value ?? '').schedules).toEqual({ first: INITIAL, second: INITIAL });
 });
 
-test('the leader acts on a runNow request that is stored while the leader is reading the state', async () => {
+test('the leader does not miss a runNow() request that arrives during a read of the schedule state', async () => {
   const cluster = new ScheduleCluster();
   const node = cluster.node(A);
   void cluster.add();

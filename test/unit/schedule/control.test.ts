@@ -9,7 +9,7 @@ import { singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(KINDS)('for schedules on %s,', (kind) => {
   /**
    * Starts a service whose schedule runs every ten seconds, and returns it with the controls of one follower.
    */
@@ -19,7 +19,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     return { service, control: service.followers[0].control };
   }
 
-  describe('runNow', () => {
+  describe('runNow()', () => {
     test('runs the job on the leader with its fencing token, and does not move the regular runs', async () => {
       const { service, control } = await running();
       await service.runTo(12.5);
@@ -39,7 +39,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[10, 12.5, 20], []]);
     });
 
-    test('does not reuse the scheduledAt of a regular run that is due at the same moment', async () => {
+    test('gets a different `scheduledAt` than a regular run due at the same moment', async () => {
       const { service, control } = await running();
       await service.runTo(10);
       await service.finish(control.runNow());
@@ -47,7 +47,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.ticks.toSorted()).toEqual([10, 10.001]);
     });
 
-    test('repeats a lost run from attempt 1, and clears the health fault when the run succeeds', async () => {
+    test('restarts a permanently failed run from attempt 1', async () => {
       const { service, control } = await running(
         { cron: '30 * * * * *' },
         () => service.starts.length <= 4 && fail(),
@@ -61,7 +61,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.instances.flatMap(({ faults }) => faults)).toEqual([]);
     });
 
-    test('waits for the current run, accepts one request at a time, and survives a failover', async () => {
+    test('queues one manual run behind the current run, and the request survives a failover', async () => {
       const { service, control } = await running({ maxAttempts: 1 }, (_, instance) => instance.work(4_000));
       await service.runTo(10.5);
       await service.finish(control.runNow());
@@ -83,8 +83,8 @@ describe.each(KINDS)('on %s,', (kind) => {
     });
   });
 
-  describe('pause', () => {
-    test('is visible on every instance, survives a full restart, and allows a manual run', async () => {
+  describe('pause()', () => {
+    test('stays in effect on every instance after all instances restart', async () => {
       const { service, control } = await running();
       await service.finish(control.pause());
       await service.finish(control.pause());
@@ -98,7 +98,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, service.codes]).toEqual([[30.5], []]);
     });
 
-    test('still allows the retries of a run in progress, but blocks a new run even if it is due only 20 ms later', async () => {
+    test('blocks new runs, but still allows retries of the current run', async () => {
       const { service, control } = await running({}, ({ attempt }) => attempt === 1 && fail());
       await service.runTo(10.5);
       await service.finish(control.pause());
@@ -115,7 +115,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       ['latest', [30, 40]],
       [9, [10, 20, 30, 40]],
     ])(
-      'defers runs until resume(), which executes as many of the missed runs as catchUp allows (catchUp: %s)',
+      'defers runs until resume(), which catches up as far as `catchUp` allows (catchUp: %s)',
       async (catchUp, ticks) => {
         const { service, control } = await running({ catchUp });
         await service.finish(control.pause());
@@ -129,7 +129,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     );
   });
 
-  describe('deleteState', () => {
+  describe('deleteState()', () => {
     test('ends a pause without repeating any run', async () => {
       const { service, control } = await running({ catchUp: 9 });
       await service.runTo(11);
@@ -191,7 +191,7 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-test('deleteState resets a state that cannot be read', async () => {
+test('deleteState() lets a schedule recover from a corrupt stored state', async () => {
   const service = new Service('replicas').add();
   service.record.value = '{"version":1,"schedules":{"report":{"version":1,"cursorMs":"soon"}}}';
   await service.runTo(5);
@@ -202,7 +202,7 @@ test('deleteState resets a state that cannot be read', async () => {
   expect(service.ticks).toEqual([10]);
 });
 
-test("pause rejects with the record's error if the record is unreachable", async () => {
+test('pause() rejects with the underlying error if the schedule record is unreachable', async () => {
   const service = new Service('replicas').add();
   service.isRecordDown = true;
   await expect(service.finish(service.instances[0]!.control.pause())).rejects.toThrow('ECONNREFUSED');
@@ -219,7 +219,7 @@ test.each<readonly [string, (raft: never) => unknown]>([
         (raft: never) => controlSchedule(raft, 'report').runNow({ scheduledAt } as never),
       ] as const,
   ),
-])('the controls reject an invalid %s argument', async (name, call) => {
+])('controlSchedule() or runNow() rejects an invalid `%s` argument', async (name, call) => {
   const { raft } = new Service('nodes').add().instances[0]!;
   await expect((async () => call(raft as never))()).rejects.toMatchObject({
     code: 'BAD_OPTION',
@@ -227,7 +227,7 @@ test.each<readonly [string, (raft: never) => unknown]>([
   });
 });
 
-describe('on a single node,', () => {
+describe('for schedules on a single node,', () => {
   test('pausing twice keeps the time of the first pause, and the status shows no next run', async () => {
     const { cluster } = singleNode();
     for (const seconds of [1, 2]) {
@@ -237,7 +237,7 @@ describe('on a single node,', () => {
     expect(cluster.status).toMatchObject({ pausedAtMs: wallMs(1), nextRunAtMs: null });
   });
 
-  test('resume writes nothing unless the schedule is paused', async () => {
+  test('resume() writes to the state only if the schedule is paused', async () => {
     const { cluster, record } = singleNode();
     await cluster.runTo(1);
     const swap = vi.spyOn(record, 'swap');
@@ -246,7 +246,7 @@ describe('on a single node,', () => {
   });
 
   test.each([10, 11])(
-    "catchUp: 'none' skips a run that was due during a pause, and lists no fault (due at 10 s, resumed at %d s)",
+    "a run missed during a pause is skipped with catchUp: 'none' (due at 10 s, resumed at %d s)",
     async (seconds) => {
       const { cluster } = singleNode({ catchUp: 'none' });
       await cluster.runTo(1);
@@ -261,7 +261,7 @@ describe('on a single node,', () => {
     },
   );
 
-  test('runNow accepts the current time as scheduledAt, and rejects a second request until the first has started', async () => {
+  test('runNow() rejects a second request until the first requested run has started', async () => {
     const { cluster } = singleNode();
     await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(START) }));
     await expect(cluster.finish(cluster.control.runNow())).rejects.toMatchObject({
@@ -283,7 +283,7 @@ describe('on a single node,', () => {
     });
   });
 
-  test('controlSchedule says that an unknown name is not registered', () => {
+  test('controlSchedule() reports an unknown schedule name as not registered', () => {
     expect(() => controlSchedule(singleNode().cluster.node(A), 'other')).toThrow(
       'registered on this instance',
     );

@@ -4,7 +4,7 @@ import { controlSchedule } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 
-test('controlSchedule explains that it cannot control a schedule registered by another copy of raftbeat', async () => {
+test('controlSchedule() gives a clear error for a schedule registered through another installed copy of raftbeat', async () => {
   const other = createRequire(import.meta.url)('../../../dist/cjs/schedule/index.cjs');
   const raft = new RaftNode({ ip: 'a', registry: true });
   cleanups.push(() => raft.stop());

@@ -4,7 +4,7 @@ import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { A } from '../../support/constants.js';
 import { fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 
-test('tracks the async context only while a run is in progress', async () => {
+test('a schedule tracks the async context only while a run is in progress', async () => {
   const cluster = new ScheduleCluster();
   const run = vi.spyOn(RunningJobs.prototype, 'run');
   void cluster.add();
@@ -15,7 +15,7 @@ test('tracks the async context only while a run is in progress', async () => {
   run.mockRestore();
 });
 
-test('spreads simultaneous runs over several turns of the event loop', async () => {
+test('when many schedules are due at once, their jobs start over several event loop iterations', async () => {
   const cluster = new ScheduleCluster();
   const { host } = cluster.peer(A);
   const now = host.now.bind(host);
@@ -33,7 +33,7 @@ test('spreads simultaneous runs over several turns of the event loop', async () 
   expect(Math.max(...startsPerTurn.values())).toBeLessThanOrEqual(6);
 });
 
-test('emits one warning and polls less often if a record holds more than 500 schedules', async () => {
+test('when a record holds more than 500 schedules, the node warns once and polls less often', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
   const add = (at: number) => void cluster.add({ name: `tenant ${at}`, cron: '@daily', record });

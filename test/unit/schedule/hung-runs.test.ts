@@ -7,7 +7,7 @@ import { singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(KINDS)('for schedules on %s,', (kind) => {
   describe('an attempt that does not end', () => {
     test('is listed as hung after its timeout, and causes a warning every minute', async () => {
       const service = await elected(kind);
@@ -26,7 +26,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     });
 
     test.each(['resigns', 'aborts the schedule'])(
-      'remains a health fault and keeps causing warnings after its node %s',
+      'is still reported as hung after the node running the job %s',
       async (how) => {
         const service = await elected(kind);
         const { leader } = service;
@@ -44,7 +44,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       },
     );
 
-    test('is reported by the leader when the next run is overdue, even without a timeout', async () => {
+    test('is reported once the next run is overdue, even without `timeoutMs`', async () => {
       const service = await elected(kind);
       service.add({}, hang);
       await service.runTo(24);
@@ -56,7 +56,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.leader.faults).toMatchObject(fault('retrying', iso(20)));
     });
 
-    test('is reported by a follower after a failover to a leader that lacks the schedule', async () => {
+    test('is reported by a follower if the next leader has not registered the schedule', async () => {
       const service = await elected(kind);
       const { leader } = service;
       void leader.add(EVERY_MINUTE, hang);
@@ -70,7 +70,7 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-test('a job counts as hung one election timeout after it times out, even if handoverMs is shorter', async () => {
+test('a timed-out job counts as hung after one more election timeout, even if `handoverMs` is shorter', async () => {
   const cluster = new ScheduleCluster([A], { handoverMs: 200 });
   void cluster.add({ timeoutMs: 500 }, hang);
   await cluster.runTo(11.499);
@@ -79,7 +79,7 @@ test('a job counts as hung one election timeout after it times out, even if hand
   expect(cluster.faults()).toMatchObject(fault('hung', `${iso(10)} has not ended`));
 });
 
-test('when a hung job causes a lost run, health lists only the hung job', async () => {
+test('when a job hangs on its last attempt, the health report lists the hang and not the failed run', async () => {
   const { cluster } = singleNode({ timeoutMs: 500, maxAttempts: 1 }, hang);
   await cluster.runTo(12);
   expect(cluster.faults()).toMatchObject([{ state: 'hung' }]);
@@ -99,7 +99,7 @@ describe('a former leader whose job still hangs', () => {
     return { cluster, leader };
   }
 
-  test('emits a warning when the job has counted as hung for `handoverMs`, and repeats the warning every minute', async () => {
+  test('warns `handoverMs` after detecting the hang, and then once a minute', async () => {
     const { cluster, leader } = await hanging();
     await cluster.finish(leader.node.resign());
     const counts: number[] = [];
@@ -110,7 +110,7 @@ describe('a former leader whose job still hangs', () => {
     expect(counts).toEqual([0, 1, 1, 2]);
   });
 
-  test('lists the fault, but does not warn while there is no leader', async () => {
+  test('lists the hang in the health report, but emits no warning while there is no leader', async () => {
     const { cluster, leader } = await hanging();
     cluster.network.isolate(leader.ip);
     await cluster.runTo(25);

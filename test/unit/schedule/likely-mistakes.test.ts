@@ -8,7 +8,7 @@ import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { singleNode } from '../../support/schedules/stored-state.js';
 import { World } from '../../support/virtual/time.js';
 
-describe('the check for likely mistakes', () => {
+describe('the check for a misleading cron expression or time zone', () => {
   const warningsFor = (options: object): string[] => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: '0 9 * * *', ...options });
@@ -67,7 +67,7 @@ test.each([
 });
 
 test.each(['UCT', 'GMT', 'EET', 'MET', 'WET', 'PRC', 'ROC', 'ROK'])(
-  'does not mistake the time zone %s for an abbreviation',
+  'the time zone %s causes no warning about an ambiguous abbreviation',
   (timeZone) => {
     expect(singleNode({ timeZone }).cluster.warned('SCHEDULE_AMBIGUOUS')).toEqual([]);
   },

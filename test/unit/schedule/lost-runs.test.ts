@@ -7,9 +7,9 @@ import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/s
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(KINDS)('for schedules on %s,', (kind) => {
   describe('a run that fails', () => {
-    test('is a health fault on every node until a later run succeeds, even after a failover', async () => {
+    test('stays in the health report of every node until a later run succeeds', async () => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, ({ scheduledAt }) => scheduledAt.getTime() === START + 40_000 && fail());
       await service.runTo(42);
@@ -26,7 +26,7 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-describe.each(['groups', 'replicas'] as const)('on %s with a record,', (kind) => {
+describe.each(['groups', 'replicas'] as const)('for schedules on %s with a record,', (kind) => {
   test('a schedule registered during a database outage catches up from the time of its registration', async () => {
     const service = new Service(kind);
     service.isRecordDown = true;
@@ -51,7 +51,7 @@ describe.each(['groups', 'replicas'] as const)('on %s with a record,', (kind) =>
   });
 
   test.each([0, 3_000])(
-    'if two services share a record by mistake, a service whose runs the other one takes reports a conflict (a run takes %i ms)',
+    'a conflict is reported if two services share the record by mistake (run duration: %i ms)',
     async (ms) => {
       const billing = new Service(kind);
       const shipping = new Service(kind, { seed: 2, world: billing.world, record: billing.record });
@@ -65,7 +65,7 @@ describe.each(['groups', 'replicas'] as const)('on %s with a record,', (kind) =>
 });
 
 describe('a run that has used up its attempts', () => {
-  test('is a health fault after a restart, until a later run succeeds', async () => {
+  test('stays in the health report across a restart, until a later run succeeds', async () => {
     const { cluster, record } = singleNode({ maxAttempts: 2 }, fail);
     await cluster.runTo(10.5);
     expect(cluster.faults()).toEqual([]);
@@ -80,7 +80,7 @@ describe('a run that has used up its attempts', () => {
     expect(cluster.faults()).toEqual([]);
   });
 
-  test('is a health fault until a later run succeeds, even if the run was never stored as lost', async () => {
+  test('is reported as a health fault even if the stored result is only "interrupted"', async () => {
     const { cluster, record } = singleNode({ maxAttempts: 1 }, (_, peer) => {
       if (cluster.attempts.length !== 2) return;
       // Simulate a later leader that records the attempt as interrupted, but does not store the run as lost.
@@ -94,7 +94,7 @@ describe('a run that has used up its attempts', () => {
     expect(cluster.faults()).toEqual([]);
   });
 
-  test('causes a health fault that suggests runNow() after the run is stored as lost', async () => {
+  test('is listed in the health report with the advice to call runNow()', async () => {
     const { cluster } = singleNode({ maxAttempts: 1 }, fail);
     await cluster.runTo(11);
     expect(cluster.faults()).toMatchObject(fault('failed', 'use runNow()'));
@@ -105,7 +105,7 @@ describe('when another process writes to the same record, the leader', () => {
   const takeRun = (change: Partial<Run> = {}) => ({ cursorMs: wallMs(10), run: storedRun(10, change) });
 
   test.each(['succeeded', 'failed', 'timedOut'] as const)(
-    'reports a run by the other process with one warning, and with a health fault that lasts until its own next success (result of the other run: %s)',
+    'warns once about a run by that process (result of the run: %s)',
     async (result) => {
       const { cluster, record } = singleNode();
       await cluster.runTo(9.5);
@@ -122,7 +122,7 @@ describe('when another process writes to the same record, the leader', () => {
 
   test.each([
     ['a run that was interrupted', takeRun({ result: 'interrupted' })],
-    ['a run that started before it became the leader', takeRun({ startedAtMs: wallMs(-1) })],
+    ['a run that started before the election', takeRun({ startedAtMs: wallMs(-1) })],
     ['a late result for a run that was already claimed', { run: storedRun(0, { startedAtMs: wallMs(1) }) }],
   ])('reports no conflict for %s', async (_, change) => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
@@ -132,7 +132,7 @@ describe('when another process writes to the same record, the leader', () => {
     expect(cluster.warned('SCHEDULE_CONFLICT')).toEqual([]);
   });
 
-  test('reports no conflict for its own run', async () => {
+  test('reports no conflict for a run that the leader itself started', async () => {
     const { cluster, record } = singleNode();
     await cluster.runTo(10.5);
     record.edit();

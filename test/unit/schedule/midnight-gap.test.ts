@@ -10,16 +10,13 @@ describe('when daylight saving time skips the hour before midnight,', () => {
     ['0 0,23 29,30 3 *', ['03-29T02:00', '03-30T01:00', '03-31T00:00']],
     ['30 22-23 29 3 *', ['03-30T00:30', '03-30T01:00']],
     ['*/30 23 29 3 *', []],
-  ])(
-    'a run in the skipped hour moves to midnight only if its time is fixed rather than a wildcard or step (expression: %j)',
-    (cron, times) => {
-      const calendar = new Calendar(cron, 'America/Nuuk');
-      const [from, until] = [Date.parse('2025-03-29T00:00Z'), Date.parse('2025-03-31T00:40Z')];
-      const expected = times.map((time) => Date.parse(`2025-${time}Z`));
-      expect(calendar.upcoming(from, 5).filter((tick) => tick <= until)).toEqual(expected);
-      expect([...calendar.backwards(from, until)]).toEqual(expected.toReversed());
-    },
-  );
+  ])('only a fixed-time run moves from the skipped hour to midnight (expression: %j)', (cron, times) => {
+    const calendar = new Calendar(cron, 'America/Nuuk');
+    const [from, until] = [Date.parse('2025-03-29T00:00Z'), Date.parse('2025-03-31T00:40Z')];
+    const expected = times.map((time) => Date.parse(`2025-${time}Z`));
+    expect(calendar.upcoming(from, 5).filter((tick) => tick <= until)).toEqual(expected);
+    expect([...calendar.backwards(from, until)]).toEqual(expected.toReversed());
+  });
 
   test.each(['America/Nuuk', 'America/Santiago', 'Atlantic/Azores', 'Africa/Cairo', 'Australia/Lord_Howe'])(
     'a daily schedule still runs 365 times a year in %s',

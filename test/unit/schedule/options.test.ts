@@ -30,7 +30,7 @@ test.each(
     record: [{}, null],
     signal: [new AbortController()],
   }).flatMap(([option, values]) => values.map((value) => [option, value] as const)),
-)('rejects an invalid option without waiting for a leader (%s: %j)', async (option, value) => {
+)('schedule() rejects an invalid option without waiting for a leader (%s: %j)', async (option, value) => {
   const options = { [option]: value } as Partial<ScheduleOptions>;
   await expect(new ScheduleCluster([A, B, C]).add(options)).rejects.toMatchObject(badOption(option));
 });
@@ -43,7 +43,7 @@ test.each([
   ['0 0 L * *', '2023-11-30T00:00Z'],
   ['0 0 29 2 *', '2024-02-29T00:00Z'],
   ['@daily', '2023-11-15T00:00Z'],
-])('computes the next run of %j in UTC by default', (cron, next) => {
+])('a schedule evaluates the cron expression %j in UTC by default', (cron, next) => {
   const cluster = new ScheduleCluster();
   void cluster.add({ cron });
   expect(cluster.node(A).metrics().schedules).toMatchObject([
@@ -51,13 +51,13 @@ test.each([
   ]);
 });
 
-test('rejects a node with neither a registry nor a record', async () => {
+test('schedule() requires a record if the node has no registry', async () => {
   await expect(new ScheduleCluster([A], { registry: false }).add()).rejects.toMatchObject(
     badOption('registry'),
   );
 });
 
-test('rejects a duplicate name until the first schedule has stopped', async () => {
+test('schedule() rejects a duplicate name until the first schedule has stopped', async () => {
   const cluster = new ScheduleCluster();
   const controller = new AbortController();
   const first = cluster.add({ signal: controller.signal });
@@ -81,11 +81,11 @@ test.each<[string, (node: never) => Promise<void>]>([
     'record',
     (node) => schedule(node, { name: 'report', cron: '@daily', record: { read() {} } as never }, () => {}),
   ],
-])('schedule rejects an invalid %s, and names it in the message', async (name, call) => {
+])('schedule() rejects an invalid `%s` with an error that names the argument', async (name, call) => {
   await expect(call(new ScheduleCluster().node(A) as never)).rejects.toMatchObject(badOption(`${name}:`));
 });
 
-test('rejects a replica without a record, and does not suggest the registry', async () => {
+test('schedule() on a replica requires a record, and the error does not suggest the registry', async () => {
   const replica = new Replica({ label: A, record: new MemoryRecord(), clock: new World().host() });
   await expect(schedule(replica, { name: 'report', cron: '@daily' }, () => {})).rejects.toThrow(
     /-schedules`\)$/,

@@ -8,7 +8,7 @@ import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/s
 
 forbidUnhandledRejections();
 
-describe('a follower whose leader lacks the schedule', () => {
+describe('when the leader has not registered a schedule, a follower', () => {
   /**
    * Registers the schedule on one follower after a second. In this cluster, `failoverMs` is five seconds.
    */
@@ -21,7 +21,7 @@ describe('a follower whose leader lacks the schedule', () => {
     return { cluster, record, leader, follower: followers[0], other: followers[1] };
   }
 
-  test('emits one warning when a run is 1.25 times `failoverMs` late, and lists a health fault until the run starts', async () => {
+  test('warns once when a run is late by 1.25 times `failoverMs`', async () => {
     const { cluster, record, follower } = await onFollower();
     // Unrelated writes wake the follower, but must not change when it warns.
     for (const seconds of [8.5, 12.5]) {
@@ -48,7 +48,7 @@ describe('a follower whose leader lacks the schedule', () => {
     expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
   });
 
-  test('warns that the overdue run may have started, if the record cannot be read', async () => {
+  test('that cannot read the record warns that the overdue run may have started', async () => {
     const { cluster, record } = await onFollower();
     vi.spyOn(record, 'read').mockRejectedValue(new Error('ECONNREFUSED'));
     await cluster.runTo(17);
@@ -69,7 +69,7 @@ describe('a follower whose leader lacks the schedule', () => {
   });
 
   test.each(['attempt', 'leader'])(
-    'restarts its timer for reporting an overdue retry when there is a new %s',
+    'postpones the warning about an overdue retry after seeing a new %s',
     async (change) => {
       const { cluster, record, leader, other } = await onFollower(change === 'leader' ? [A, B, C] : [A, B]);
       const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(-2) });
@@ -88,7 +88,7 @@ describe('a follower whose leader lacks the schedule', () => {
     [10, `run for ${iso(10)};`],
     [21, `runs from ${iso(10)} through ${iso(20)};`],
   ])(
-    'reports the runs that were skipped because the leader registered the schedule late (at %d s)',
+    'reports the skipped runs once the leader does register the schedule (at %d s)',
     async (seconds, runs) => {
       const { cluster, record, leader, follower } = await onFollower();
       await cluster.runTo(seconds);
@@ -103,7 +103,7 @@ describe('a follower whose leader lacks the schedule', () => {
   );
 });
 
-test('the leader lists a fault while a due run is waiting for the previous run to end', async () => {
+test('the leader reports a health fault while a due run waits for the previous run to end', async () => {
   const job = gate();
   const { cluster } = singleNode({}, () => job.shut);
   await cluster.runTo(27);

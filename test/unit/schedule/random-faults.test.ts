@@ -5,6 +5,6 @@ import { FaultyRun } from '../../support/schedules/faulty-run.js';
 forbidUnhandledRejections();
 
 test.each([1, 2])(
-  'a schedule loses no run and repeats no recorded success under random faults (seed %d)',
+  'under random failures, a schedule neither loses a run nor repeats a run recorded as successful (seed %d)',
   (seed) => new FaultyRun(seed).check(),
 );

@@ -14,8 +14,8 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 
 forbidUnhandledRejections();
 
-describe('when calls to the record fail, the leader', () => {
-  test('retries with a backoff of 50 ms to 5 s, and lists a fault until a write succeeds', async () => {
+describe('when calls to the schedule record fail, the leader', () => {
+  test('retries with a backoff that grows from 50 ms to 5 s', async () => {
     const { cluster, record } = singleNode(
       {},
       undefined,
@@ -34,7 +34,7 @@ describe('when calls to the record fail, the leader', () => {
     expect(cluster.faults()).toMatchObject([{ state: 'failed' }]);
   });
 
-  test('keeps its fault listed while a retry is waiting for a reply', async () => {
+  test('stays unhealthy while a retry is waiting for a reply', async () => {
     const { cluster, record } = singleNode(
       {},
       undefined,
@@ -45,7 +45,7 @@ describe('when calls to the record fail, the leader', () => {
     expect(cluster.faults()).toMatchObject([{ state: 'retrying' }]);
   });
 
-  test('clears its fault as soon as it can read again, even if no run is due', async () => {
+  test('is healthy again after the next successful read, even if no run is due', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     await cluster.advance(100);
     const read = vi.spyOn(record, 'read').mockImplementation(fail);
@@ -92,7 +92,7 @@ describe('a node that shuts down', () => {
     expect([record.state.run?.result, cluster.errorCodes]).toEqual(['succeeded', []]);
   });
 
-  test('records a run that ends long after the shutdown, even if the first write fails', async () => {
+  test('stores the result of a job that ends much later, even if the first write fails', async () => {
     const job = gate();
     const { cluster, record, done } = singleNode(
       {},
@@ -109,7 +109,7 @@ describe('a node that shuts down', () => {
     expect(cluster.peer(A).host.timers).toBe(0);
   });
 
-  test('reports within handoverMs that it could not record its last run', async () => {
+  test('reports within `handoverMs` that the result of the last run could not be stored', async () => {
     const { cluster, record, done } = await inRun();
     vi.spyOn(record, 'swap').mockImplementation(fail);
     await cluster.finish(Promise.all([cluster.node(A).stop(), done]));
@@ -117,7 +117,7 @@ describe('a node that shuts down', () => {
     expect(cluster.errorMessages).toEqual([expect.stringMatching(/could not record.*mail server is down/)]);
   });
 
-  test('waits at most five more seconds for a record that does not respond, and leaves no timer', async () => {
+  test('waits at most five extra seconds for an unresponsive schedule record', async () => {
     const { cluster, record, done } = await inRun();
     vi.spyOn(record, 'swap').mockImplementation(hang);
     await cluster.finish(cluster.node(A).stop());
@@ -127,7 +127,7 @@ describe('a node that shuts down', () => {
   });
 
   test.each(['is slow', 'is lost'])(
-    'releases a run that it was still claiming, and does not start the job (the reply to the claim %s)',
+    'while claiming a run releases that run without starting the job (the reply to the claim %s)',
     async (reply) => {
       const { cluster, record } = singleNode(
         {},
@@ -147,7 +147,7 @@ describe('a node that shuts down', () => {
   );
 });
 
-test('if a node could not store the result of a run, it tries again when it next becomes the leader', async () => {
+test('a node that failed to store the result of a run tries again after being re-elected', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });

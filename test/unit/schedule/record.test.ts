@@ -25,7 +25,7 @@ test.each([
   ['is rejected', async () => false],
   ['fails', fail],
   ['hangs', hang],
-])('starts no run and reports an error while every write %s, and then recovers', async (_, fault) => {
+])('while every write to the record %s, a schedule reports an error and starts no run', async (_, fault) => {
   const { cluster, swap } = await setUp();
   swap.mockImplementation(fault);
   await cluster.runTo(21);
@@ -37,7 +37,7 @@ test.each([
   expect(cluster.ticks().at(-1)).toBe(30);
 });
 
-test('runs each tick once when writes take effect but their replies are lost', async () => {
+test('a schedule executes each run once, even if the replies to successful writes are lost', async () => {
   const { cluster, swap, realSwap } = await setUp();
   swap.mockImplementation((...args) => realSwap(...args).then(fail));
   await cluster.runTo(21);
@@ -45,7 +45,7 @@ test('runs each tick once when writes take effect but their replies are lost', a
   expect(cluster.errorCodes).not.toContain('JOB_FAILED');
 });
 
-test('an attempt does not count toward maxAttempts if its node shuts down before the job starts', async () => {
+test('an attempt does not count toward `maxAttempts` if the node shuts down before the job starts', async () => {
   const { cluster, swap, realSwap } = await setUp([A, B, C]);
   const { leader } = cluster;
   swap.mockImplementationOnce((...args) => delay(leader, 500).then(() => realSwap(...args)));
@@ -55,7 +55,7 @@ test('an attempt does not count toward maxAttempts if its node shuts down before
   expect(cluster.attempts).toMatchObject([{ ip: cluster.leader.ip, attempt: 1 }]);
 });
 
-test('keeps running after the nodes lose their stores and restart with lower fencing tokens', async () => {
+test('a schedule keeps running after the nodes lose their stores and restart with lower fencing tokens', async () => {
   const record = new MemoryRecord();
   const before = new ScheduleCluster([A], { stored: { term: 50, voteFor: null, promisedMs: 0 } });
   void before.add({ record, catchUp: 9 });
@@ -77,14 +77,17 @@ test.each([
   ['{"version":2,"schedules":{}}', 'STORE_TOO_NEW'],
   ['{"version":1,"schedules":{"report":{"version":2}}}', 'STORE_TOO_NEW'],
   ['{"version":1,"schedules":{"report":{"version":1,"cursorMs":"soon"}}}', 'STORE_CORRUPT'],
-])('reports an error and does not overwrite a record that contains: %s', async (value, code) => {
-  const { cluster, record } = await setUp();
-  record.value = value;
-  await cluster.runTo(11);
-  expect(cluster.peer(A).errors[0]).toMatchObject({ code: 'SCHEDULE_STATE_FAILED', cause: { code } });
-  expect([record.value, cluster.ticks()]).toEqual([value, []]);
-  expect(cluster.node(A).metrics().schedules).toHaveLength(1);
-});
+])(
+  'when the record contains %s, a schedule reports an error and leaves the record unchanged',
+  async (value, code) => {
+    const { cluster, record } = await setUp();
+    record.value = value;
+    await cluster.runTo(11);
+    expect(cluster.peer(A).errors[0]).toMatchObject({ code: 'SCHEDULE_STATE_FAILED', cause: { code } });
+    expect([record.value, cluster.ticks()]).toEqual([value, []]);
+    expect(cluster.node(A).metrics().schedules).toHaveLength(1);
+  },
+);
 
 test('schedules in the same record share their timers, reads and writes', async () => {
   const { cluster, record, swap } = await setUp();
@@ -103,7 +106,7 @@ test('schedules in the same record share their timers, reads and writes', async 
   expect(read).toHaveBeenCalledTimes(7);
 });
 
-test('lets groups with different leaders share a record and a schedule name', async () => {
+test('Raft groups with different leaders can use the same schedule name in one shared record', async () => {
   const cluster = new HostCluster([A, B, C], { groups: 3, heartbeatMs: 250 });
   const options = { name: 'report', cron: '*/10 * * * * *', record: new MemoryRecord() };
   const runs: string[] = [];
@@ -124,7 +127,7 @@ test('lets groups with different leaders share a record and a schedule name', as
   });
 });
 
-test('a schedule on replicas requires its own record, separate from the record that holds their lease', async () => {
+test('a schedule on replicas cannot store its state in the record that holds the leader lease', async () => {
   const world = new World();
   const lease = new MemoryRecord();
   const options = { name: 'report', cron: '*/20 * * * * *', record: new MemoryRecord() };
@@ -145,7 +148,7 @@ test('a schedule on replicas requires its own record, separate from the record t
 });
 
 test.each(['{"schedules":{}}', '{"version":1,"schedules":null}'])(
-  'reports that a record holds other data if it contains %s',
+  'a schedule reports STORE_MISMATCH if the record contains %s',
   async (value) => {
     const { cluster } = singleNode({}, undefined, Object.assign(new ScheduleRecord(), { value }));
     await cluster.runTo(1);
@@ -153,7 +156,7 @@ test.each(['{"schedules":{}}', '{"version":1,"schedules":null}'])(
   },
 );
 
-test('polls a record at most once a second, even with a shorter election timeout', async () => {
+test('a schedule polls its record at most once a second, even with a shorter election timeout', async () => {
   const cluster = new ScheduleCluster([A], {
     leaderTimeoutMs: 500,
     heartbeatMs: 100,
@@ -168,7 +171,7 @@ test('polls a record at most once a second, even with a shorter election timeout
   expect(read).toHaveBeenCalledTimes(3);
 });
 
-test('a newly registered schedule shows its stored status immediately if another schedule already polls the same record', async () => {
+test('when a record is already being polled, a newly registered schedule shows the stored status immediately', async () => {
   const record = new ScheduleRecord().edit({ lastSuccessAtMs: START });
   const { cluster } = singleNode({ name: 'other' }, undefined, record);
   await cluster.advance(500);
@@ -177,7 +180,7 @@ test('a newly registered schedule shows its stored status immediately if another
   expect(cluster.node(A).metrics().schedules?.[1]).toMatchObject({ name: 'report', lastSuccessAtMs: START });
 });
 
-test('warns when a record exceeds 500 schedules, and again when their number has doubled', async () => {
+test('a node warns when a record exceeds 500 schedules, and again when that number doubles', async () => {
   const { cluster, record } = singleNode();
   const warnings: number[] = [];
   for (const count of [500, 501, 1_002, 1_003]) {
@@ -188,7 +191,7 @@ test('warns when a record exceeds 500 schedules, and again when their number has
   expect(warnings).toEqual([0, 1, 1, 2]);
 });
 
-test('polls a record of 400 kB only every four seconds', async () => {
+test('a schedule polls a record of 400 kB only every four seconds', async () => {
   const { cluster, record } = singleNode();
   record.value = JSON.stringify({ version: 1, schedules: { other: 'x'.repeat(400_000) } });
   await cluster.advance(1_500);

@@ -10,8 +10,8 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s,', (kind) => {
-  test('while a node or group is still stopping, its schedule can be registered again, but a further duplicate is rejected', async () => {
+describe.each(KINDS)('for schedules on %s,', (kind) => {
+  test('a schedule name can be registered again, but only once, while the node or group is still stopping', async () => {
     const service = await elected(kind);
     const { leader } = service;
     const { process } = leader;
@@ -50,7 +50,7 @@ describe('when a schedule is aborted,', () => {
     expect(cluster.status?.cron).toBe('*/4 * * * * *');
   });
 
-  test('its unfinished job blocks later schedules of the same name, even after a second abort and registration', async () => {
+  test('an unfinished job blocks every later schedule of the same name, not just the next schedule', async () => {
     const [first, second] = [new AbortController(), new AbortController()];
     const { cluster, record } = singleNode({ signal: first.signal }, hang);
     await cluster.runTo(10.5);
@@ -64,14 +64,14 @@ describe('when a schedule is aborted,', () => {
     expect(cluster.ticks()).toEqual([10]);
   });
 
-  test('schedule() resolves without a run and leaves the name free if the abort came before the call', async () => {
+  test('schedule() resolves without running the job if the signal was aborted in advance', async () => {
     const { cluster, record, done } = singleNode({ cron: EVERY_SECOND, signal: AbortSignal.abort() });
     void cluster.add({ record });
     await cluster.runTo(11);
     expect([cluster.ticks(), await outcome(done)]).toEqual([[10], 'resolved']);
   });
 
-  test('schedule() resolves without waiting for the next run, even if the state was being read during the abort', async () => {
+  test('schedule() resolves promptly, even if the abort happens during a read of the state', async () => {
     const aborter = new AbortController();
     const { cluster, record, done } = singleNode(
       { signal: aborter.signal },
@@ -88,7 +88,7 @@ describe('when a schedule is aborted,', () => {
     expect(await outcome(done)).toBe('resolved');
   });
 
-  test('its listener is removed from the registry', async () => {
+  test('the schedule stops listening to the registry', async () => {
     const cluster = new ScheduleCluster();
     const [listen, unlisten] = [vi.spyOn(cluster.node(A), 'listen'), vi.spyOn(cluster.node(A), 'unlisten')];
     const aborter = new AbortController();
@@ -99,7 +99,7 @@ describe('when a schedule is aborted,', () => {
     expect(unlisten).toHaveBeenCalledExactlyOnceWith(...(listen.mock.calls[0] ?? []));
   });
 
-  test('its record is no longer polled unless another schedule or control still uses the record', async () => {
+  test('polling of the record stops once nothing else uses the record', async () => {
     const [first, second] = [new AbortController(), new AbortController()];
     const { cluster, record } = singleNode({ signal: first.signal });
     void cluster.add({ name: 'other', record, signal: second.signal });
@@ -116,7 +116,7 @@ describe('when a schedule is aborted,', () => {
   });
 });
 
-test('a schedule stops listening to its signal when the node stops', async () => {
+test('a schedule removes its abort listener when the node stops', async () => {
   const any = vi.spyOn(AbortSignal, 'any');
   cleanups.push(() => any.mockRestore());
   const { cluster, done } = singleNode({ signal: new AbortController().signal });

@@ -13,7 +13,7 @@ import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/s
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(KINDS)('for schedules on %s,', (kind) => {
   describe('during a rolling deploy,', () => {
     /** Replaces the leader `count` times, four seconds apart, while a ten-second run is in progress. */
     async function deploy(count: number, options = {}, obeysSignal = true, serviceOptions = {}) {
@@ -35,7 +35,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     }
 
     test.each([true, false])(
-      'handovers use up no attempts (the job obeys its signal: %s)',
+      'a handover does not count as a failed attempt (job stops on abort: %s)',
       async (obeysSignal) => {
         const { service, attempts } = await deploy(5, {}, obeysSignal);
         expect(attempts).toEqual([1, 2, 3, 4, 5, 6]);
@@ -50,11 +50,14 @@ describe.each(KINDS)('on %s,', (kind) => {
       },
     );
 
-    test.each([0, 1])('handovers use up no attempts with handoverMs %d', async (handoverMs) => {
-      expect((await deploy(5, {}, true, { handoverMs })).attempts).toEqual([1, 2, 3, 4, 5, 6]);
-    });
+    test.each([0, 1])(
+      'a handover does not count as a failed attempt, even with handoverMs: %d',
+      async (handoverMs) => {
+        expect((await deploy(5, {}, true, { handoverMs })).attempts).toEqual([1, 2, 3, 4, 5, 6]);
+      },
+    );
 
-    test('a lost lease is not a handover, and uses up an attempt', async () => {
+    test('losing the leader lease counts as a failed attempt', async () => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(30_000, signal));
       await service.runTo(41);
@@ -75,7 +78,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);
     });
 
-    test('handovers use up attempts after the next run has become due', async () => {
+    test('a handover counts as a failed attempt once the next run is due', async () => {
       const { service, attempts } = await deploy(17);
       expect(attempts).toHaveLength(16);
       expect(service.messages('JOB_FAILED')).toEqual([
@@ -84,7 +87,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect(service.ticks).toContain(100);
     });
 
-    test('crashes use up attempts', async () => {
+    test('a crash counts as a failed attempt', async () => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, hang);
       for (const seconds of [41, 49, 57]) {
@@ -99,7 +102,7 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-describe('on a single node,', () => {
+describe('for schedules on a single node,', () => {
   /** Restarts the node during a run that never finishes, at each of the given times. */
   async function restartAt(times: readonly number[], options = {}): Promise<ScheduleCluster> {
     const { cluster, record } = singleNode(options, untilAborted);
@@ -121,14 +124,14 @@ describe('on a single node,', () => {
   test.each([
     ['maxAttempts is set', [11, 13, 15], { maxAttempts: 3 }, 'attempt 3 of 3'],
     ['the next run is due', [11, 13, 15, 20], {}, 'attempt 4 of 4'],
-  ])('graceful restarts use up the attempts if %s', async (_, times, options, attempt) => {
+  ])('graceful restarts count toward the attempt limit if %s', async (_, times, options, attempt) => {
     const cluster = await restartAt(times, options);
     expect(cluster.errorMessages).toEqual([
       expect.stringContaining(`gave up on the run for ${iso(10)}; ${attempt} failed`),
     ]);
   });
 
-  test('aborting the schedule counts as a handover', async () => {
+  test('aborting the schedule during a run counts as a handover, not as a failed attempt', async () => {
     const aborter = new AbortController();
     const { cluster, record, done } = singleNode({ signal: aborter.signal }, untilAborted);
     await cluster.runTo(11);
@@ -138,9 +141,9 @@ describe('on a single node,', () => {
   });
 
   test.each([
-    ['retries a run that a handover interrupted if the next run is not yet due', 0, [0], []],
+    ['retries an interrupted run after a handover if the next run is not yet due', 0, [0], []],
     [
-      'gives up on a run that a handover interrupted if the next run is already due',
+      'gives up on an interrupted run after a handover if the next run is already due',
       -10,
       [0],
       [/gave up.*has no recorded result/],

@@ -14,7 +14,7 @@ import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/s
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(KINDS)('for schedules on %s,', (kind) => {
   describe('when the state is deleted,', () => {
     test('no run is repeated or lost as long as the leader stays up', async () => {
       const service = await elected(kind);
@@ -45,7 +45,7 @@ describe.each(KINDS)('on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('an aborted schedule reports its unfinished run as lost if that run then fails', async () => {
+    test('an aborted schedule gives up on a run in progress that then fails', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -60,7 +60,7 @@ describe.each(KINDS)('on %s,', (kind) => {
     });
 
     test.each(['stop', 'kill'] as const)(
-      'the run in progress is still retried after a failover, even by a follower that has restarted (leader ended by: %s)',
+      'the run in progress is still retried after a failover (old leader: %s)',
       async (end) => {
         const service = await elected(kind);
         const job: Job = ({ signal }, instance) => instance.work(12_000, signal);
@@ -103,14 +103,19 @@ describe.each(KINDS)('on %s,', (kind) => {
   });
 });
 
-describe('after noticing that the state was deleted, a node that becomes the leader', () => {
+describe('when the schedule state was deleted before the election, the new leader', () => {
   const running = { run: storedRun(0, { result: 'running' }) };
 
   test.each([
     ['reports nothing if no run was due', {}, 5, null],
-    ['reports the run that was in progress', running, 5, `run for ${iso(0)}`],
+    ['reports the unfinished run as skipped', running, 5, `run for ${iso(0)}`],
     ['skips a due run that another leader may have started in the meantime', {}, 10, `run for ${iso(10)}`],
-    ['reports the run in progress and all later runs', running, 25, `runs from ${iso(0)} through ${iso(20)}`],
+    [
+      'reports the unfinished run and all later due runs as skipped',
+      running,
+      25,
+      `runs from ${iso(0)} through ${iso(20)}`,
+    ],
     ['does not repeat a run that a node with a fast clock has started', { cursorMs: wallMs(10) }, 7, null],
   ])('%s', async (_, state, seconds, runs) => {
     const { cluster, record } = singleNode({ catchUp: 9 }, undefined, new ScheduleRecord().edit(state));
@@ -127,7 +132,7 @@ describe('after noticing that the state was deleted, a node that becomes the lea
   });
 });
 
-test('a new leader that finds the state deleted skips the runs that its predecessor may have started', async () => {
+test('after the schedule state is deleted, a new leader skips runs that the old leader may have started', async () => {
   const { cluster, record } = singleNode({ catchUp: 9 }, undefined, new ScheduleRecord().edit());
   await cluster.advance(10_500);
   record.value = null;
@@ -137,7 +142,7 @@ test('a new leader that finds the state deleted skips the runs that its predeces
   expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(10))]);
 });
 
-test('after the state is deleted, a re-elected leader does not retry an attempt from its earlier term', async () => {
+test('after the schedule state is deleted, a re-elected leader does not retry an attempt from its earlier term', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
@@ -152,9 +157,9 @@ test('after the state is deleted, a re-elected leader does not retry an attempt 
   expect(cluster.attempts.map(({ attempt }) => attempt)).toEqual([1, 2]);
 });
 
-describe('a single leader', () => {
+describe('the leader of a single-node cluster', () => {
   test.each(['deleted', 'restored from a backup'])(
-    'neither repeats nor skips a run if its state is %s just before the run is due',
+    'neither repeats nor skips a run if the schedule state is %s just before the run',
     async (how) => {
       const { cluster, record } = singleNode({ catchUp: 9 });
       await cluster.runTo(5);
@@ -166,7 +171,7 @@ describe('a single leader', () => {
     },
   );
 
-  test('treats deleteState during a pause like resume, even for runs that were due before the node started', async () => {
+  test('resumes a paused schedule on deleteState(), and reports the runs that the pause skipped', async () => {
     const record = new ScheduleRecord().edit({ cursorMs: wallMs(-30), pausedAtMs: wallMs(-25) });
     const { cluster } = singleNode({}, undefined, record);
     await cluster.runTo(2);
@@ -178,7 +183,7 @@ describe('a single leader', () => {
     ]);
   });
 
-  test('writes the running attempt back to the state after deleteState(), and retries the run if the attempt fails', async () => {
+  test('still retries a failing run if deleteState() is called during the run', async () => {
     const { cluster, record } = singleNode(
       {},
       ({ attempt }, peer) => attempt === 1 && delay(peer, 1_000).then(fail),
@@ -192,9 +197,9 @@ describe('a single leader', () => {
   });
 
   test.each([
-    ['reports a run as lost if it fails', fail, [expect.stringMatching(/gave up.*state was deleted/)]],
-    ['reports nothing if a run succeeds', () => {}, []],
-  ])('%s after its schedule was aborted and its state deleted', async (_, end, errors) => {
+    ['reports giving up on a run that fails', fail, [expect.stringMatching(/gave up.*state was deleted/)]],
+    ['reports no error for a run that succeeds', () => {}, []],
+  ])('%s after the schedule was aborted and deleteState() was called', async (_, end, errors) => {
     const aborter = new AbortController();
     const { cluster, done } = singleNode({ signal: aborter.signal }, (_, peer) => delay(peer, 900).then(end));
     await cluster.runTo(10.5);

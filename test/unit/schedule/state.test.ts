@@ -31,7 +31,7 @@ const STATE: State = {
   loss: LOSS,
 };
 
-test('decodes a state with every field', () => {
+test('decodeState() accepts a schedule state in which every field is set', () => {
   expect(decodeState(STATE)).toBe(STATE);
 });
 
@@ -49,7 +49,7 @@ test.each([
   { run: { ...RUN, scheduledAtMs: null } },
   { run: { ...RUN, attempt: 1.5 } },
   { run: { ...RUN, retryAtMs: 'soon' } },
-])('rejects a state with %j', (change) => {
+])('decodeState() rejects a schedule state with %j as corrupt', (change) => {
   expect(() => decodeState({ ...STATE, ...change })).toThrow(
     expect.objectContaining({ code: 'STORE_CORRUPT' }),
   );
@@ -69,7 +69,7 @@ test.each([
   [3_599_999, 10],
   [3_600_000, 99],
 ])(
-  'after a rollback, the restored schedule definition keeps its firstSeenAtMs only if it was replaced less than an hour ago (replaced %d ms ago, expected firstSeenAtMs: %d)',
+  'a schedule definition keeps its `firstSeenAtMs` only if a rollback restores the definition within an hour (after %d ms: %d)',
   (ms, firstSeenAtMs) => {
     const replaced = withDefinition(STATE, 'new', 50, 2_000);
     expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([
@@ -87,7 +87,7 @@ test.each([
   [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
   [{ result: 'failed' }, { ...LOSS, firstMs: 1_000, lastMs: 1_000 }],
 ] as const)(
-  'withRun sets, keeps or clears the stored lost run, depending on the new run (new run: %j, expected lost run: %j)',
+  'withRun() updates the `loss` field, which tracks failed or skipped runs (new run: %j, expected: %j)',
   (change, loss) => {
     expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
   },

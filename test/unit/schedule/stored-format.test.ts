@@ -22,7 +22,7 @@ test.each([
   [FORMAT_1.run('"result":"interrupted","finishedAtMs":1699999980100,"retryAtMs":1699999981100'), true],
   [FORMAT_1.run('"result":"pending","finishedAtMs":null,"retryAtMs":1699999980005'), true],
   [FORMAT_1.run('"result":"running","finishedAtMs":null,"retryAtMs":null'), true],
-])('resumes from a state in format 1 whose last run is %s', async (run, isRetried) => {
+])('a schedule resumes from a state stored in format 1 (last run: %s)', async (run, isRetried) => {
   for (const record of [undefined, new MemoryRecord()]) {
     const cluster = new ScheduleCluster();
     const node = cluster.node(A);
