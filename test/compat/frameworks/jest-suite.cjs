@@ -30,7 +30,7 @@ test('a node created by fromEnv() aborts its job cleanly on stop(), and keeps it
   expect(errors).toEqual([]);
 });
 
-test('a schedule fails over to another node while timers are faked', async () => {
+test('a scheduled job fails over to another node under fake timers', async () => {
   jest.useFakeTimers();
   const network = new MemoryNetwork();
   const members = ['a', 'b', 'c'];

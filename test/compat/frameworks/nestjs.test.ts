@@ -39,11 +39,11 @@ beforeAll(async () => {
   edit('src/main.ts', 'await app.listen', 'app.enableShutdownHooks();\nawait app.listen');
 });
 
-test('the unit tests that the Nest CLI generates still pass with RaftModule', async () => {
+test("the Nest CLI's default unit tests still pass after RaftModule is added", async () => {
   expect(await project.exec('npm', 'test')).toMatch(/Tests: +1 passed, 1 total/);
 });
 
-test('the e2e test that the Nest CLI generates passes in two parallel suites, and leaves no data directory', async () => {
+test("two copies of the Nest CLI's default e2e test pass in parallel and leave no data directory behind", async () => {
   project.write('test/copy.e2e-spec.ts', project.read('test/app.e2e-spec.ts'));
   const output = await project.exec('npm', 'run', 'test:e2e', '--', '--maxWorkers=2');
   expect(output).toMatch(/Tests: +2 passed, 2 total/);
@@ -51,12 +51,12 @@ test('the e2e test that the Nest CLI generates passes in two parallel suites, an
   expect(existsSync(join(project.root, '.raftbeat'))).toBe(false);
 });
 
-test('Jest finds no open handles after the e2e test', async () => {
+test('Jest finds no open handles after the e2e test of a NestJS application', async () => {
   const output = await project.exec('npm', 'run', 'test:e2e', '--', '--detectOpenHandles');
   expect(output).not.toContain('open handle');
 });
 
-test("the built NestJS service logs through Nest's Logger, and hands its schedule over to another instance on SIGTERM", async () => {
+test('on SIGTERM, a built NestJS service hands its scheduled job over to another instance', async () => {
   await project.exec('npm', 'run', 'build');
   const instances = await project.startCluster([process.execPath, 'dist/main.js'], {
     JEST_WORKER_ID: '1',

@@ -69,7 +69,7 @@ describe.each([
     },
   );
 
-  test('SIGTERM aborts the job, and a failed shutdown is reported', async () => {
+  test('when the shutdown after SIGTERM fails, the job is aborted and the failure is printed', async () => {
     const run = project.start([...runtime, 'failed-shutdown.mjs']);
     await run.says(/running/);
     run.signal('SIGTERM');

@@ -87,15 +87,18 @@ async function installAndRun(packages: readonly string[], program: string): Prom
   return run(project, process.execPath, 'main.mjs', ...(await freeAddresses(3)));
 }
 
-test('installs from a tarball and elects a leader', async () => {
+test('when the package is installed from a tarball, a program can elect a leader', async () => {
   expect(await installAndRun([await tarball()], ELECTION)).toBe('elected');
 });
 
-test.runIf(await isInstalled('git'))('installs from a git URL and elects a leader', async () => {
-  expect(await installAndRun([await gitUrl()], ELECTION)).toBe('elected');
-});
+test.runIf(await isInstalled('git'))(
+  'when the package is installed from a git URL, a program can elect a leader',
+  async () => {
+    expect(await installAndRun([await gitUrl()], ELECTION)).toBe('elected');
+  },
+);
 
-test('works with the lowest supported version of each optional peer dependency', async () => {
+test('the package works with the lowest supported version of each optional peer dependency', async () => {
   // The `peerDependencies` range allows any version of croner, so the lowest supported version is given here.
   // raftbeat/schedule checks croner's version at run time.
   const lowest = Object.entries<string>({ ...peerDependencies, croner: '11.0.1' }).map(

@@ -13,7 +13,7 @@ const longNames = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => META + `${at}-`.padEnd(120, 'long.name.'));
 
 test.each<Kind>(['raftbeat', 'original'])(
-  'a mixed cluster loses no acknowledged write when its leader is killed under load and restarted (leader implementation: %s)',
+  'a cluster of raftbeat and Nacos nodes loses no acknowledged write when the leader is killed under load (leader implementation: %s)',
   async (kind) => {
     await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
     await cluster.start(...cluster.ips);
@@ -43,7 +43,7 @@ test('all nodes agree on the last value and the term after 60 concurrent writes 
   await expect.poll(() => cluster.termGap(), { timeout: 10_000 }).toBeLessThan(TERM_STEP);
 });
 
-test('an empty raftbeat node fetches 1,000 datums with long keys and can become the leader', async () => {
+test('a raftbeat node that starts without data fetches 1,000 datums with long keys, and can then become the leader', async () => {
   await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
   const [joiner = '', ...others] = cluster.ips;
   await cluster.start(...others);
@@ -57,7 +57,7 @@ test('an empty raftbeat node fetches 1,000 datums with long keys and can become 
   expect(await cluster.settled(keys)).toEqual(all);
 });
 
-test('a raftbeat leader rejects values that Nacos cannot parse, because they would prevent a Nacos peer from catching up', async () => {
+test('a raftbeat leader rejects values that Nacos cannot parse, so that Nacos peers can still catch up', async () => {
   await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
   const [leader = '', joiner = ''] = cluster.ips;
   await cluster.start(...cluster.ips);

@@ -38,7 +38,7 @@ test.each(entries)('importing %s loads only the packages it needs', async (name)
   for (const each of OPTIONAL[name] ?? []) expect(packages).toContain(each);
 });
 
-test('the API reference has a page named after each subpath', () => {
+test('the API reference has a page for each subpath export of the package', () => {
   const { entryPoints } = JSON.parse(readFileSync(new URL('.typedoc.json', root), 'utf8'));
   const sources = entries.map((name) =>
     exports[name].default.replace('./dist/', 'src/').replace('.js', '.ts'),
@@ -61,7 +61,7 @@ test('./broadcast imports no Node modules, so that it works in browsers', async 
   expect(outputFiles).toHaveLength(1);
 });
 
-test('every package that is needed by only some entry points is declared as an optional peer dependency', () => {
+test('if only some entry points need a dependency, package.json declares it as an optional peer dependency', () => {
   const optional = Object.values(OPTIONAL).flat().sort();
   expect(Object.keys(peerDependencies).sort()).toEqual(optional);
   expect(peerDependenciesMeta).toEqual(

@@ -53,14 +53,14 @@ test('no source file is bundled twice, which would duplicate its classes', () =>
   expect(sources.filter((source, at) => sources.indexOf(source) !== at)).toEqual([]);
 });
 
-test('no file refers to a source map, since none are shipped', () => {
+test('no file in the package refers to a source map, because source maps are not shipped', () => {
   const scripts = paths.filter((path) => path.endsWith('.js'));
   expect(scripts.filter((path) => readFileSync(root + path, 'utf8').includes('sourceMappingURL'))).toEqual(
     [],
   );
 });
 
-test('every export target is in the package', () => {
+test('the package contains every file that `exports` in package.json points to', () => {
   const leaves = (target: unknown): string[] =>
     typeof target === 'string' ? [target] : Object.values(target as object).flatMap(leaves);
   const targets = leaves(exports);

@@ -90,7 +90,7 @@ class RandomCases {
   }
 }
 
-test('raftbeat behaves like Nacos for random steps from random states, apart from the documented deviations', () => {
+test('given random states and inputs, raftbeat differs from Nacos only in documented ways', () => {
   const mismatches: object[] = [];
   for (let seed = 1; seed <= STEPS; seed++) {
     const chance = new RandomCases(seed);

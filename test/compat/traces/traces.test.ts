@@ -30,7 +30,7 @@ describe('replaying Nacos recordings', () => {
     expect(report.identical).toBeGreaterThan(report.explained);
   });
 
-  test('finds no undocumented deviation in the full set of Nacos 1.2.1 recordings or in an eighth of the 1.3.2 recordings', (context) => {
+  test('finds only documented deviations in all 1.2.1 recordings and an eighth of the 1.3.2 recordings', (context) => {
     needsRecordings(context);
     const read = (name: string) => readScenarios(recordingsOf(name));
     const share = [...read('v1.3.2/election.jsonl.gz'), ...read('v1.3.2/datums.jsonl.gz')];
@@ -44,7 +44,7 @@ describe('replaying Nacos recordings', () => {
   });
 });
 
-describe('the replay check', () => {
+describe('the comparison of raftbeat with Nacos recordings', () => {
   const scenarios = [data('1.2.1'), data('1.2.1', 'datums')]
     .flatMap(readScenarios)
     .filter(({ id }) => id.startsWith('x-'));
@@ -78,7 +78,7 @@ describe('the replay check', () => {
   });
 
   test.each([...ALL_RULES].filter((rule) => rule !== 'version'))(
-    'reports mismatches if the model of Nacos omits or alters deviation "%s"',
+    'reports mismatches if the documented deviation "%s" is omitted or altered',
     (rule) => {
       const report = check(scenarios);
       const explained = rule === 'D4' ? report.saves : (report.byRule.get(rule) ?? 0);
@@ -104,7 +104,7 @@ describe('the replay check', () => {
       }),
     ],
     [
-      'does not save',
+      'does not save its state',
       wrong(RaftCore, 'takeOutputs', (right) => right().filter(({ type }) => type !== 'save')),
     ],
     [
@@ -121,7 +121,7 @@ describe('the replay check', () => {
     ['lists no keys in heartbeats', wrong(NacosDatums, 'beatKeys', () => [])],
     ['deletes and fetches nothing', wrong(NacosDatums, 'reconcile', () => {})],
     ['ignores acknowledgements', wrong(NacosDatums, 'receivedAck', () => {})],
-  ])('detects a core that %s', async (_, plant) => {
+  ])('detects a faulty Raft core that %s', async (_, plant) => {
     const report = await planted([plant], () => check(scenarios));
     expect(report.unexplained).toBeGreaterThan(0);
   });
@@ -142,7 +142,7 @@ describe('npm run traces', () => {
     expect(status).toBe(0);
   });
 
-  test('fails if a step has an undocumented difference from Nacos, or if there are no steps to replay', () => {
+  test('fails if raftbeat differs from a Nacos recording in an undocumented way, or if there is nothing to replay', () => {
     const line = JSON.stringify(readScenarios(data('1.2.1'))[0]).replaceAll('"term":1', '"term":3');
     const wrong = join(folder, 'wrong.jsonl.gz');
     writeFileSync(wrong, gzipSync(line));

@@ -43,13 +43,13 @@ async function startAll<T>(
   return started;
 }
 
-test('the classes that these tests use as the old version differ from the current classes', () => {
+test('the upgrade tests load different classes for the old version and the current version', () => {
   expect(OLD.RaftNode).not.toBe(CURRENT.RaftNode);
   expect(OLD.RaftHost).not.toBe(CURRENT.RaftHost);
 });
 
 describe.each(MIXES)('a new three-node cluster (node versions: %s)', (mix) => {
-  describe.each(STARTS)('whose nodes start with delays of %d, %d and %d election timeouts', (...starts) => {
+  describe.each(STARTS)('with node starts delayed by %d, %d and %d election timeouts', (...starts) => {
     async function elect(registry: boolean) {
       const cluster = await VirtualCluster.create();
       const nodes = await startAll(cluster, mix, starts, (version, ip) =>

@@ -36,19 +36,19 @@ async function expectNoViolations(seeds: number, options: Omit<SimOptions, 'seed
   expect(elections).toBeGreaterThan(0);
 }
 
-describe('under simulated faults, every invariant holds in a cluster that mixes', () => {
-  test('nodes of the previous and current versions, with and without a registry', async () => {
+describe('under simulated faults, every invariant holds', () => {
+  test('when a cluster mixes nodes of the previous and current versions', async () => {
     expect(old.RaftNode).not.toBe(RaftNode);
     const nodes = inTurn(old.RaftNode, RaftNode);
     await expectNoViolations(3, { nodes, allowed });
     await expectNoViolations(2, { nodes, allowed, registry: true });
   });
 
-  test('`RaftHost` instances of the previous and current versions', async () => {
+  test('when a cluster mixes `RaftHost` instances of the previous and current versions', async () => {
     await expectNoViolations(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
   });
 
-  test('version 0.3.0 and the current version, using either `RaftNode` or `RaftHost`', async () => {
+  test('when a cluster mixes version 0.3.0 and the current version', async () => {
     using release = new Previous('ae39967');
     const nodes = inTurn((await release.import<typeof import('raftbeat')>('.')).RaftNode, RaftNode);
     const hosts = inTurn((await release.import<typeof import('raftbeat/host')>('./host')).RaftHost, RaftHost);
@@ -57,7 +57,7 @@ describe('under simulated faults, every invariant holds in a cluster that mixes'
     await expectNoViolations(4, { hosts, allowed: LIVENESS, groups: 2 });
   });
 
-  test('the current version and a future version that sends unknown fields and request types', async () => {
+  test('when some nodes run a future version that sends unknown fields and request types', async () => {
     const rejections: Rejections = new Map();
     const nodes = inTurn(RaftNode, nextVersion(rejections));
     await expectNoViolations(2, { nodes });
@@ -69,7 +69,7 @@ describe('under simulated faults, every invariant holds in a cluster that mixes'
 test.each([
   ['the first leader runs the previous version', { a: old }],
   ['the wiped node and the next leader run the previous version', { b: old, c: old }],
-])('readmitting a wiped node is safe in every reachable state when %s', (_name, versions) => {
+])('when %s, the model checker finds that a wiped node rejoins safely', (_name, versions) => {
   const outcome = exploreMembership({ ...SMALL_MEMBERSHIP, delays: 1, batches: 4, versions });
   expect(outcome).toMatchObject({ violation: null, trace: [], isExhausted: true, readmitted: 1 });
 });

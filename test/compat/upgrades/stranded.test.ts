@@ -179,21 +179,21 @@ async function expectWorking(cluster: VirtualCluster, { lists, registry, written
   await expectWrites();
 }
 
-describe('when a node restart during bootstrap has left a cluster leaderless on an old release, the cluster', () => {
-  test('elects a leader after the upgrade', async () => {
+describe('when a restart during bootstrap has left an old-version cluster without a leader', () => {
+  test('upgrading the nodes lets the cluster elect a leader', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     for (const ip of members) await start(ip);
     await expectWorking(cluster, stranded);
   });
 
-  test('elects a leader after the upgrade even if `recover` was run on the store of its only voter', async () => {
+  test('upgrading restores a leader even if `recover` was run on the only voter', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     await recoverCluster(cluster.storeOf(A), A);
     for (const ip of members) await start(ip);
     await expectWorking(cluster, stranded);
   });
 
-  test('can be recovered by running `recover` on the store of a learner, and then adding the other nodes again', async () => {
+  test('an operator can run `recover` on a learner and then re-add the other nodes', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     await recoverCluster(cluster.storeOf(B), B);
     for (const ip of members) await start(ip);
@@ -203,8 +203,8 @@ describe('when a node restart during bootstrap has left a cluster leaderless on 
 });
 
 test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
-  ['promoting a node that was still copying', promoteWhileCopying],
-  ['removing a voter during a readmission', removeDuringReadmission],
+  ['promoting a node that was still copying data', promoteWhileCopying],
+  ['removing a voter while a wiped node was rejoining', removeDuringReadmission],
   ['losing the first leader', (cluster) => firstLeaderStopsEarly(cluster, false, [])],
   [
     'losing its first leader, with the registry enabled',
@@ -215,7 +215,7 @@ test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
     (cluster) => firstLeaderStopsEarly(cluster, true, members),
   ],
 ])(
-  'following the advice in the health text recovers a cluster that was left leaderless by %s',
+  'when a cluster has no leader after %s, the advice in the health report restores the cluster',
   async (_cause, how) => {
     const { cluster, start, ips, ...stranded } = await strand(how);
     for (const ip of ips) if (ip !== stranded.lost) await start(ip);

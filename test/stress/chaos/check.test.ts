@@ -41,7 +41,7 @@ describe('the chaos checker', () => {
     expect(violationsIn([['a', { is: 'beats', term: 1 }], leads('b', 1, 90)])).toHaveLength(1);
   });
 
-  test('detects split brain, even when one leadership interval contains the other', () => {
+  test("detects split brain, even when one leader's time in office lies entirely within another's", () => {
     expect(
       violationsIn([leads('a', 1, 0), leads('a', 1, 50), leads('b', 2, 20), leads('b', 2, 40)]),
     ).toHaveLength(1);
@@ -62,17 +62,17 @@ describe('the chaos checker', () => {
     ]);
   });
 
-  test('detects a term that must have come from a forged message', () => {
+  test('treats an impossibly high term as evidence of a forged message', () => {
     expect(violationsIn([term('a', 1_000_000_000)])).toEqual(['a accepted a forged message']);
   });
 
-  test('detects an error code that must never occur', () => {
+  test('detects a forbidden error code, such as STORE_CORRUPT', () => {
     expect(violationsIn([['a', { is: 'error', code: 'STORE_CORRUPT', message: 'bad checksum' }]])).toEqual([
       'a: STORE_CORRUPT: bad checksum',
     ]);
   });
 
-  test("detects that the ledger accepted a write with a stale fencing token or with another leader's token", () => {
+  test('detects an accepted write whose fencing token is stale or belongs to another leader', () => {
     const accepted = [
       { ip: 'b', token: 2 },
       { ip: 'a', token: 1 },
@@ -102,13 +102,13 @@ describe('the chaos checker', () => {
 });
 
 describe('the chaos checker', () => {
-  test('allows consecutive leaders', () => {
+  test('allows different leaders whose leadership periods do not overlap', () => {
     expect(violationsIn([leads('a', 1, 0), leads('a', 1, 20), leads('b', 2, 21), leads('a', 3, 30)])).toEqual(
       [],
     );
   });
 
-  test('does not report a repeated vote for the same candidate, or a lower term or changed vote after a disk wipe', () => {
+  test('allows a node to repeat a vote, and to forget its term and vote after a disk wipe', () => {
     expect(violationsIn([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
     const lines = [
       start('a'),
@@ -121,7 +121,7 @@ describe('the chaos checker', () => {
     expect(violationsIn(lines)).toEqual([]);
   });
 
-  test('allows a registry call whose process died before the reply', () => {
+  test('allows a registry call to have no reply if the calling process died', () => {
     const call = { type: 'publish', key: 'k', value: 'v' } as const;
     const lines = [
       start('a'),
@@ -134,7 +134,7 @@ describe('the chaos checker', () => {
   });
 });
 
-test('when a process is killed, its journal loses only the line that was being written', () => {
+test("when a chaos test kills a process, the process's event journal loses only the unfinished line", () => {
   const path = join(mkdtempSync(join(tmpdir(), 'raftbeat-test-')), 'journal');
   new Journal(path).write({ at: 1, is: 'term', term: 1 });
   appendFileSync(path, '{"at":2,"is":"term"');

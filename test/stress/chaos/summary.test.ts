@@ -15,7 +15,7 @@ function resultWith(...violations: string[]): ChaosResult {
   };
 }
 
-test('the summary of a failed run ends with its violations', () => {
+test('when a chaos run fails, the summary ends with the violations', () => {
   expect(summary(resultWith(SPLIT_BRAIN, LOWER_TERM), 'the verdict').split('\n').slice(-4)).toEqual([
     'the records are in chaos-1',
     'the verdict',
@@ -24,11 +24,11 @@ test('the summary of a failed run ends with its violations', () => {
   ]);
 });
 
-test('the summary of a run without violations ends with the verdict', () => {
+test('when a chaos run has no violations, the summary ends with the verdict', () => {
   expect(summary(resultWith(), 'the verdict')).toMatch(/\nrecovery: .*\nthe verdict$/);
 });
 
-test('a long list of violations is truncated, and the summary says so', () => {
+test('the summary of a chaos run lists only the first 20 violations and gives the total', () => {
   const violations = Array.from({ length: 25 }, (_, term) => `S1: a and b both led in term ${term}`);
   const lines = summary(resultWith(...violations), 'the verdict').split('\n');
   expect(lines.slice(-21)).toEqual([
@@ -37,7 +37,7 @@ test('a long list of violations is truncated, and the summary says so', () => {
   ]);
 });
 
-test('a chaos test fails with an error that ends with the seed and the violations', () => {
+test('when a chaos test fails, the error message ends with the seed and the violations', () => {
   expect(() => assertNoViolations(resultWith(), 7)).not.toThrow();
   expect(() => assertNoViolations(resultWith(SPLIT_BRAIN, LOWER_TERM), 7)).toThrow(
     new RegExp(`\nchaos: seed 7, 2 violations\nviolation: ${SPLIT_BRAIN}\nviolation: ${LOWER_TERM}$`),

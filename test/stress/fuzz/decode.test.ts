@@ -50,7 +50,7 @@ function expectPlain(value: unknown): void {
 }
 
 describe(`the decoders (seed ${FUZZ.seed})`, () => {
-  test('turn arbitrary JSON into either a well-formed request or a short BAD_REQUEST or UNSUPPORTED error', () => {
+  test('either decode arbitrary JSON as a well-formed request or throw a short BAD_REQUEST or UNSUPPORTED error', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REQUESTS), (raw, decode) => {
         expectDecodedOrRejected(decode, raw, new Set(['BAD_REQUEST', 'UNSUPPORTED']));
@@ -59,7 +59,7 @@ describe(`the decoders (seed ${FUZZ.seed})`, () => {
     );
   });
 
-  test('turn arbitrary JSON into either a well-formed reply or a RaftError with a short message', () => {
+  test('either decode arbitrary JSON as a well-formed reply or throw a short RaftError', () => {
     fc.assert(
       fc.property(anyJson, fc.constantFrom(...REPLIES), (raw, decode) => {
         expectDecodedOrRejected(decode, raw, null);

@@ -52,7 +52,7 @@ async function startWithMember(setup: Setup) {
 
 const all = SETUPS.map((setup) => [setup.name, setup] as const);
 
-describe.each(all.filter(([, { credential }]) => credential !== null))('over %s,', (_, setup) => {
+describe.each(all.filter(([, { credential }]) => credential !== null))('over %s', (_, setup) => {
   test(`a client without ${setup.credential} cannot change the term, vote, leader or data, whichever node id it claims`, async () => {
     const { ip, captureState, factory, expectServing } = await startWithMember(setup);
     const before = captureState();
@@ -114,7 +114,7 @@ async function captureRequest(setup: Setup, factory: TransportFactory) {
   return { ips, bytes, receivers, restart };
 }
 
-describe.each(all)('over %s,', (_, setup) => {
+describe.each(all)('over %s', (_, setup) => {
   test('requests from non-members and malformed requests change nothing', async () => {
     const { ip, captureState, member, expectServing } = await startWithMember(setup);
     const before = { state: captureState(), prototypes: prototypes() };

@@ -34,7 +34,7 @@ class FakeSource {
   }
 }
 
-test('uses a plain string as both node id and address', async () => {
+test('when a lookup returns a peer as a plain string, Discovery uses the string as both node id and address', async () => {
   const source = new FakeSource(['b:1', { ip: 'a', address: '10.0.0.1:7001' }]);
   expect(await source.lookUp()).toEqual(['a', 'b:1']);
   expect(source.discovery.address('a')).toBe('10.0.0.1:7001');
@@ -42,7 +42,7 @@ test('uses a plain string as both node id and address', async () => {
   expect(source.discovery.address('c')).toBe('');
 });
 
-test('emits the `found` event only when the lookup result changes', async () => {
+test('Discovery emits the `found` event only when the lookup result changes', async () => {
   const source = new FakeSource(['a:1']);
   await source.lookUp();
   source.peers = [{ ip: 'a:1', address: 'a:2' }];
@@ -56,7 +56,7 @@ test.each([
   ['returns a duplicate id', ['a:1', 'a:1'], ['UNREACHABLE']],
   ['returns an invalid id', ['a 1'], ['UNREACHABLE']],
   ['returns an invalid address', [{ ip: 'a', address: '' }], ['UNREACHABLE']],
-])('keeps the previous result after a lookup that %s', async (_, then, errors) => {
+])('Discovery keeps the previous result after a lookup that %s', async (_, then, errors) => {
   const source = new FakeSource(['a:1', 'b:1']);
   await source.lookUp();
   source.peers = then;
@@ -64,7 +64,7 @@ test.each([
   expect([...new Set(source.errors)]).toEqual(errors);
 });
 
-test('members() waits for exactly the expected number of peers', async () => {
+test('Discovery.members(n) waits until a lookup finds exactly n peers', async () => {
   const source = new FakeSource(['a:1', 'b:1', 'c:1', 'd:1']);
   const members = source.discovery.members(3);
   await source.lookUp();
@@ -75,7 +75,7 @@ test('members() waits for exactly the expected number of peers', async () => {
   expect(await source.discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
 });
 
-test('close() and an aborted signal reject pending calls', async () => {
+test('a pending Discovery.members() call rejects when the signal is aborted or close() is called', async () => {
   const source = new FakeSource(['a:1']);
   const aborter = new AbortController();
   const aborted = rejection(source.discovery.members(3, { signal: aborter.signal }));
@@ -88,7 +88,7 @@ test('close() and an aborted signal reject pending calls', async () => {
   expect((await rejection(source.discovery.nextLook())).code).toBe('NOT_RUNNING');
 });
 
-test('ignores a result that arrives after close()', async () => {
+test('Discovery ignores a lookup result that arrives after close()', async () => {
   let found = (_: readonly string[]): void => {};
   const discovery = new Discovery({
     find: () =>
@@ -106,7 +106,7 @@ test.each([
   [{ find: 7 }],
   [{ find: async () => [], refreshMs: 9 }],
   [{ find: async () => [], refreshMs: 10.5 }],
-])('rejects invalid options: %j', (options) => {
+])('Discovery rejects invalid options: %j', (options) => {
   expect(() => new Discovery(options as never)).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
 });
 
@@ -131,7 +131,7 @@ function withHourlyRefresh(find: Find): Discovery {
   return discovery;
 }
 
-test('rereads a file as soon as it is modified or replaced', async () => {
+test('discovery with byFile() rereads the peer file as soon as the file is modified or replaced', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '["a:1"]');
   const discovery = withHourlyRefresh(byFile(path));
@@ -143,7 +143,7 @@ test('rereads a file as soon as it is modified or replaced', async () => {
   expect(await discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
 });
 
-test('rereads a file as soon as Kubernetes updates its volume', async () => {
+test('discovery with byFile() rereads the peer file as soon as Kubernetes updates the mounted volume', async () => {
   const directory = newDirectory();
   const put = (version: string, text: string): void => {
     mkdirSync(join(directory, version));
@@ -159,7 +159,7 @@ test('rereads a file as soon as Kubernetes updates its volume', async () => {
   expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
 });
 
-test('repeats a lookup if the source changed during it, and stops watching on close()', async () => {
+test('when the peer source changes during a lookup, Discovery repeats the lookup', async () => {
   let lookups = 0;
   let changed = (): void => {};
   let isWatched = true;
@@ -179,7 +179,7 @@ test('repeats a lookup if the source changed during it, and stops watching on cl
   expect(isWatched).toBe(false);
 });
 
-test('rereads the file on every lookup', async () => {
+test('byFile() rereads the peer file on every lookup', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '["a:1"]');
   const discovery = new Discovery({ find: byFile(path), refreshMs: 10 });
@@ -194,7 +194,7 @@ test('rereads the file on every lookup', async () => {
   expect(discovery.address('b')).toBe('c:1');
 });
 
-test('detects a change to the observer flag', async () => {
+test("Discovery notices when a peer's `observer` flag changes", async () => {
   const source = new FakeSource([{ ip: 'a', address: 'a:1' }]);
   await source.lookUp();
   source.peers = [{ ip: 'a', address: 'a:1', observer: true }];
@@ -202,7 +202,7 @@ test('detects a change to the observer flag', async () => {
   expect(source.discovery.peers).toEqual([{ ip: 'a', address: 'a:1', observer: true }]);
 });
 
-test('byFile ignores a byte order mark', async () => {
+test('byFile() ignores a byte order mark in the peer file', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '\uFEFF["a:1"]');
   expect(await byFile(path)()).toMatchObject([{ ip: 'a:1' }]);
@@ -213,13 +213,16 @@ test.each([
   ['["a:1",\n', 1, ''],
   ['{}', 1, 'array of peers'],
   ['["a:1",\n {"ip": "b", "address": "b:1", "observer": "true"}]', 2, 'expected true or false, got "true"'],
-])('byFile reports the path and line number of an error (file contents: %j)', async (text, line, what) => {
-  const path = join(newDirectory(), 'peers.json');
-  writeFileSync(path, text);
-  const { message } = await rejection(byFile(path)());
-  expect(message).toContain(`${path}:${line}: `);
-  expect(message).toContain(what);
-});
+])(
+  'when the peer file is invalid, byFile() reports the path and line number (file contents: %j)',
+  async (text, line, what) => {
+    const path = join(newDirectory(), 'peers.json');
+    writeFileSync(path, text);
+    const { message } = await rejection(byFile(path)());
+    expect(message).toContain(`${path}:${line}: `);
+    expect(message).toContain(what);
+  },
+);
 
 test.each([0, 99_999, Number.NaN, '7001' as never])('byAddress rejects the port %j', (port) => {
   expect(() => byAddress('billing.local', port)).toThrow('port: expected an integer from 1 to 65535');

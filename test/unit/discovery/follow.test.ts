@@ -36,7 +36,7 @@ async function cluster(seeds: readonly string[], removeAfterMs?: number) {
   return { nodes, source, start, voters };
 }
 
-test('adds discovered peers and promotes them unless they are observers', async () => {
+test('follow() adds discovered peers to the cluster as voters, unless they are marked as observers', async () => {
   const { nodes, source, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
   await start('e', []);
@@ -45,7 +45,7 @@ test('adds discovered peers and promotes them unless they are observers', async 
   expect(nodes.get('a')?.members.map(({ ip }) => ip)).not.toContain('nobody');
 });
 
-test('promotes an observer that has lost its store since it was added', async () => {
+test('follow() can promote an observer to a voter even after the observer has lost its store', async () => {
   const { nodes, source, start, voters } = await cluster(['a']);
   await start('b', []);
   source.peers = ['a', { ip: 'b', address: 'b', observer: true }];
@@ -58,7 +58,7 @@ test('promotes an observer that has lost its store since it was added', async ()
   expect(voters('a')).toBe('a,b');
 });
 
-test('removes a missing member after removeAfterMs, but never the leader', async () => {
+test('follow() removes a member that discovery has not found for `removeAfterMs`, unless the member is the leader', async () => {
   const { nodes, source, voters } = await cluster(['a', 'b', 'c', 'd'], 300);
   const leader = await vi.waitUntil(() => [...nodes.values()].find((node) => node.isLeader()), PATIENCE_MS);
   const away = [...nodes.keys()].find((ip) => ip !== leader.ip) as string;
@@ -67,7 +67,7 @@ test('removes a missing member after removeAfterMs, but never the leader', async
   expect(voters(leader.ip).split(',')).toContain(leader.ip);
 });
 
-test('removes no members by default', async () => {
+test('follow() removes no members by default', async () => {
   const { nodes, source, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
   source.peers = ['d'];
@@ -75,7 +75,7 @@ test('removes no members by default', async () => {
   expect(nodes.get('a')?.members).toHaveLength(4);
 });
 
-test('follow() rejects on the leader if the discovery is closed', async () => {
+test("when the leader's Discovery is closed, follow() rejects with NOT_RUNNING", async () => {
   const node = new RaftNode({ ip: 'a', registry: true });
   const discovery = new Discovery({ find: async () => ['a'], refreshMs: 20 });
   cleanups.push(() => node.stop());

@@ -20,13 +20,13 @@ function discover(find: Find, refreshMs = 5_000): Discovery {
 
 const failing: Find = () => Promise.reject(new Error('fetch failed', { cause: new Error('ECONNREFUSED') }));
 
-test('prints a repeated failure once, with its underlying cause', async () => {
+test('when lookups keep failing, Discovery prints the error and its cause only once', async () => {
   discover(failing);
   await vi.advanceTimersByTimeAsync(60_000);
   expect(printed).toEqual([expect.stringMatching(/UNREACHABLE.*ECONNREFUSED/)]);
 });
 
-test('does not print a lookup failure if there is an error listener or the discovery is closed', async () => {
+test('Discovery does not print lookup failures after close(), or when an `error` listener is registered', async () => {
   const listener = vi.fn();
   discover(failing).on('error', listener);
   discover(failing).close();
@@ -35,13 +35,13 @@ test('does not print a lookup failure if there is an error listener or the disco
   expect(printed).toEqual([]);
 });
 
-test('prints an error thrown by a `found` listener', async () => {
+test('when a listener for the `found` event fails, Discovery prints the error', async () => {
   discover(async () => ['a']).on('found', () => Promise.reject(new Error('broken')));
   await vi.advanceTimersByTimeAsync(0);
   expect(printed).toEqual([expect.stringMatching(/LISTENER_FAILED.*broken/)]);
 });
 
-test('warns when members() has waited 30 s, and lists the peers found', async () => {
+test('when members() has waited 30 s, Discovery prints a warning that lists the peers found so far', async () => {
   const discovery = discover(async () => ['a', 'b']);
   discovery.members(3).catch(() => {});
   await discovery.members(2);
@@ -54,7 +54,7 @@ test('warns when members() has waited 30 s, and lists the peers found', async ()
 test.each<[string, Find]>([
   ['hangs', () => new Promise(() => {})],
   ['stops finding peers', async () => []],
-])('warns once when the lookup %s', async (_, later) => {
+])('when the lookup %s, Discovery warns only once', async (_, later) => {
   const codes: string[] = [];
   const discovery = discover(vi.fn(later).mockResolvedValueOnce(['a']));
   discovery.on('warning', ({ code }) => codes.push(code));
@@ -62,7 +62,7 @@ test.each<[string, Find]>([
   expect(codes).toEqual(['DISCOVERY_STALLED']);
 });
 
-test.each([2 ** 31 - 1, 2 ** 31, 2 ** 33])('honors a refreshMs of %i', async (refreshMs) => {
+test.each([2 ** 31 - 1, 2 ** 31, 2 ** 33])('Discovery honors a refreshMs of %i', async (refreshMs) => {
   const find = vi.fn(async () => ['a']);
   discover(find, refreshMs);
   for (const ms of [10, refreshMs - 11]) {

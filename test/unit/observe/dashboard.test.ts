@@ -32,12 +32,12 @@ async function exported(): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
   );
 }
 
-test('the dashboard queries exactly the exported metrics', async () => {
+test('the Grafana dashboard queries every exported metric and no others', async () => {
   const asked = new Set(queries.flatMap((query) => query.match(/raftbeat_\w+/g) ?? []));
   expect([...asked].sort()).toEqual([...(await exported()).keys()].sort());
 });
 
-test('the dashboard groups only by labels that exist', async () => {
+test('queries in the Grafana dashboard use only existing labels for grouping', async () => {
   const labels = await exported();
   for (const { targets = [] } of dashboard.panels) {
     for (const { expr, legendFormat } of targets) {
@@ -50,19 +50,19 @@ test('the dashboard groups only by labels that exist', async () => {
   }
 });
 
-test('queries apply rate() or increase() to counters, and never to gauges', () => {
+test('the Grafana dashboard applies rate() or increase() to counters, and never to gauges', () => {
   for (const query of queries)
     for (const [, before = '', metric = ''] of query.matchAll(/(\w+\()?(raftbeat_\w+)/g))
       expect(/^(rate|increase)\($/.test(before), query).toBe(metric.endsWith('_total'));
 });
 
-test('every query variable is defined', () => {
+test("every variable in the Grafana dashboard's queries is defined", () => {
   const known = [...dashboard.templating.list.map(({ name }) => name), '__rate_interval'];
   for (const query of queries)
     for (const [, name] of query.matchAll(/\$(\w+)/g)) expect(known).toContain(name);
 });
 
-test('panels neither overlap nor exceed the grid', () => {
+test("the Grafana dashboard's panels fit the grid without overlapping", () => {
   const taken = new Map<string, string>();
   for (const { title, gridPos } of dashboard.panels) {
     expect(gridPos.x + gridPos.w).toBeLessThanOrEqual(24);

@@ -20,7 +20,7 @@ function collect(name: string): DiagnosticsMessage[] {
   return messages;
 }
 
-test('publishes each event and the node that emitted it on a diagnostics channel named after the event', async () => {
+test('publishDiagnostics() publishes each node event on a diagnostics channel named after the event', async () => {
   const cluster = new NodeCluster([A, B, C], { stored: null, durable: true, bootstrap: true });
   const names = [
     'stateChange',
@@ -47,7 +47,7 @@ test('publishes each event and the node that emitted it on a diagnostics channel
   }
 });
 
-test('publishes nacosDatum events', async () => {
+test('publishDiagnostics() publishes nacosDatum events', async () => {
   const cluster = new NodeCluster([A], { rules: 'nacos' });
   const messages = collect('nacosDatum');
   publishDiagnostics(cluster.node(A));
@@ -56,7 +56,7 @@ test('publishes nacosDatum events', async () => {
   expect(messages).toMatchObject([{ event: { datum: { value: { name: 'a' } } } }]);
 });
 
-test('skips channels without subscribers', async () => {
+test('publishDiagnostics() skips channels without subscribers', async () => {
   const cluster = new NodeCluster([A]);
   const publish = vi.spyOn(channel('raftbeat:makeLeader'), 'publish');
   publishDiagnostics(cluster.node(A));
@@ -64,7 +64,7 @@ test('skips channels without subscribers', async () => {
   expect(publish).not.toHaveBeenCalled();
 });
 
-test('stops publishing when the returned function is called', async () => {
+test('publishDiagnostics() returns a function that stops the publishing', async () => {
   const cluster = new NodeCluster([A]);
   const messages = collect('makeLeader');
   publishDiagnostics(cluster.node(A))();

@@ -40,7 +40,7 @@ function points(all: Collected, name: string) {
   return found?.dataPoints.map(({ attributes, value }) => ({ ...attributes, value }));
 }
 
-test("exports a leader's metrics with the raftbeat.ip attribute", async () => {
+test("the OpenTelemetry exporter adds the `raftbeat.ip` attribute to a leader's metrics", async () => {
   const all = await collected(LEADER);
   expect(points(all, 'leader')).toEqual([{ 'raftbeat.ip': 'a:1', value: 1 }]);
   expect(points(all, 'lease.left')).toEqual([{ 'raftbeat.ip': 'a:1', value: 0.425 }]);
@@ -55,14 +55,14 @@ test("exports a leader's metrics with the raftbeat.ip attribute", async () => {
   });
 });
 
-test('omits the metrics that do not apply to a follower, a single node or a host', async () => {
+test('the OpenTelemetry exporter omits the metrics that do not apply to a follower, a single node or a host', async () => {
   expect(points(await collected(FOLLOWER), 'round_trip') ?? []).toEqual([]);
   expect(points(await collected(ALONE), 'lease.left') ?? []).toEqual([]);
   expect(points(await collected(HOST), 'leader') ?? []).toEqual([]);
   expect(points(await collected(HOST), 'groups_led')).toEqual([{ 'raftbeat.ip': 'h:1', value: 7 }]);
 });
 
-test('distinguishes nodes by raftbeat.ip', async () => {
+test('the OpenTelemetry exporter distinguishes nodes by the `raftbeat.ip` attribute', async () => {
   const all = await collected(LEADER, FOLLOWER, HOST);
   expect(points(all, 'running')?.map((point: Record<string, unknown>) => point['raftbeat.ip'])).toEqual([
     'a:1',
@@ -71,7 +71,7 @@ test('distinguishes nodes by raftbeat.ip', async () => {
   ]);
 });
 
-test('names, units and kinds follow OpenTelemetry conventions', async () => {
+test('the names, units and types of the metrics follow OpenTelemetry conventions', async () => {
   const all = await collected(LEADER, HOST);
   expect(all).toHaveLength(32);
   const names = all.map(({ descriptor }) => descriptor.name);
@@ -90,7 +90,7 @@ test('names, units and kinds follow OpenTelemetry conventions', async () => {
   });
 });
 
-test('defaults to the global meter, and resets gauges when the export stops', async () => {
+test('the OpenTelemetry exporter uses the global meter by default, and resets the gauges when stopped', async () => {
   const { provider, collect } = collecting();
   metrics.setGlobalMeterProvider(provider);
   let reads = 0;
@@ -101,7 +101,7 @@ test('defaults to the global meter, and resets gauges when the export stops', as
   expect(reads).toBe(1);
 });
 
-test('picks up a global provider that is registered later', async () => {
+test('the OpenTelemetry exporter uses the global meter provider even if the provider is registered later', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const end = exportToOpenTelemetry(telling(LEADER) as never);
   try {
@@ -118,21 +118,26 @@ test('picks up a global provider that is registered later', async () => {
 test.each([
   ['node', LEADER, { ...FOLLOWER, ip: LEADER.ip }],
   ['host', HOST, { ...HOST, leads: 0, health: FOLLOWER.health }],
-])('resets the gauges of a %s that is no longer a leader', async (_, before, after) => {
-  const { provider, collect } = collecting();
-  let current = before;
-  exportToOpenTelemetry({ metrics: () => current }, provider.getMeter('test'));
-  const values = async () => {
-    const all = await collect();
-    return ['peer.silence', 'round_trip', 'failures_tolerated'].map((name) => points(all, name)?.[0]?.value);
-  };
-  const leading = await values();
-  expect(leading[0]).toBeGreaterThan(0);
-  current = after;
-  expect([await values(), await values()]).toEqual([
-    [0, 0, -1],
-    [0, 0, -1],
-  ]);
-  current = before;
-  expect(await values()).toEqual(leading);
-});
+])(
+  'the OpenTelemetry exporter resets the gauges of a %s that is no longer a leader',
+  async (_, before, after) => {
+    const { provider, collect } = collecting();
+    let current = before;
+    exportToOpenTelemetry({ metrics: () => current }, provider.getMeter('test'));
+    const values = async () => {
+      const all = await collect();
+      return ['peer.silence', 'round_trip', 'failures_tolerated'].map(
+        (name) => points(all, name)?.[0]?.value,
+      );
+    };
+    const leading = await values();
+    expect(leading[0]).toBeGreaterThan(0);
+    current = after;
+    expect([await values(), await values()]).toEqual([
+      [0, 0, -1],
+      [0, 0, -1],
+    ]);
+    current = before;
+    expect(await values()).toEqual(leading);
+  },
+);

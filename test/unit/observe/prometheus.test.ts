@@ -16,7 +16,7 @@ function lines(text: string): readonly string[] {
   return text.split('\n').filter((line) => line !== '' && !line.startsWith('#'));
 }
 
-test("exports a leader's metrics with durations in seconds and escaped labels", async () => {
+test("the Prometheus exporter reports a leader's metrics with escaped labels and with durations in seconds", async () => {
   expect(await scraped(LEADER)).toEqual([
     'raftbeat_running{ip="a:1"} 1',
     'raftbeat_leader{ip="a:1"} 1',
@@ -78,20 +78,20 @@ test("exports a leader's metrics with durations in seconds and escaped labels", 
   ]);
 });
 
-test('a follower exports no per-peer series', async () => {
+test("a follower's Prometheus metrics include no per-peer series", async () => {
   const text = await scraped(FOLLOWER);
   expect(text).toContain('raftbeat_leader{ip="b:1"} 0');
   expect(text).toContain('raftbeat_lease_left_seconds{ip="b:1"} 0');
   expect(text.filter((line) => line.includes('peer='))).toEqual([]);
 });
 
-test('a single-node leader exports no lease expiry', async () => {
+test('the leader of a single-node cluster exports no Prometheus metric for the remaining lease time', async () => {
   const text = await scraped(ALONE);
   expect(text).toContain('raftbeat_leader{ip="a:1"} 1');
   expect(text.filter((line) => line.includes('lease_left'))).toEqual([]);
 });
 
-test('a host exports group counts and per-peer series', async () => {
+test("a RaftHost's Prometheus metrics include the number of groups and per-peer series", async () => {
   const text = await scraped(HOST);
   expect(text).toContain('raftbeat_groups{ip="h:1"} 20');
   expect(text).toContain('raftbeat_groups_led{ip="h:1"} 7');
@@ -99,7 +99,7 @@ test('a host exports group counts and per-peer series', async () => {
   expect(text.filter((line) => /_(leader|term|datums|writes_total)\{/.test(line))).toEqual([]);
 });
 
-test('nodes that share a registry are distinguished by the ip label', async () => {
+test('when nodes share a Prometheus registry, the `ip` label distinguishes their metrics', async () => {
   const text = await scraped(LEADER, FOLLOWER, HOST);
   expect(text.filter((line) => line.startsWith('raftbeat_running'))).toEqual([
     'raftbeat_running{ip="a:1"} 1',
@@ -108,7 +108,7 @@ test('nodes that share a registry are distinguished by the ip label', async () =
   ]);
 });
 
-test('removes the per-peer series when a leader becomes a follower', async () => {
+test('the Prometheus exporter removes the per-peer series when a leader becomes a follower', async () => {
   let metrics = LEADER;
   const registry = new Registry();
   exportToPrometheus({ metrics: () => metrics }, registry);
@@ -117,7 +117,7 @@ test('removes the per-peer series when a leader becomes a follower', async () =>
   expect(lines(await registry.metrics()).filter((line) => line.includes('peer='))).toEqual([]);
 });
 
-test('one scrape reads one consistent snapshot', async () => {
+test("all values in a Prometheus scrape come from the same snapshot of the node's metrics", async () => {
   let reads = 0;
   const registry = new Registry();
   const metrics = () => ({ ...LEADER, term: ++reads, leaderChanges: reads });
@@ -129,7 +129,7 @@ test('one scrape reads one consistent snapshot', async () => {
   }
 });
 
-test('names and units follow Prometheus conventions', async () => {
+test('the names and units of the metrics follow Prometheus conventions', async () => {
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
@@ -142,7 +142,7 @@ test('names and units follow Prometheus conventions', async () => {
   }
 });
 
-test("unregistering leaves the application's metrics in place", async () => {
+test("stopping the Prometheus exporter leaves the application's own metrics registered", async () => {
   const registry = new Registry();
   new Counter({ name: 'mine_total', help: 'Mine.', registers: [registry] });
   const end = exportToPrometheus(telling(LEADER), registry);
@@ -151,7 +151,7 @@ test("unregistering leaves the application's metrics in place", async () => {
   exportToPrometheus(telling(LEADER), registry)();
 });
 
-test('metrics follow the state of a running node', async () => {
+test('when a node is elected, the Prometheus metric `raftbeat_leader` changes from 0 to 1', async () => {
   const cluster = new NodeCluster([A]);
   const registry = new Registry();
   exportToPrometheus(cluster.node(A), registry);
@@ -161,7 +161,7 @@ test('metrics follow the state of a running node', async () => {
   expect(lines(await registry.metrics())).toContain('raftbeat_leader{ip="a:1"} 1');
 });
 
-test('exports the last success and the next run of each schedule', async () => {
+test('the Prometheus exporter reports when each schedule last succeeded and when it runs next', async () => {
   expect((await scraped(HOST)).filter((line) => line.startsWith('raftbeat_schedule'))).toEqual([
     'raftbeat_schedule_last_success_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700017202',
     'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700103600',
@@ -169,7 +169,7 @@ test('exports the last success and the next run of each schedule', async () => {
   ]);
 });
 
-test('exports to an OpenMetrics registry', async () => {
+test('the Prometheus exporter also works with an OpenMetrics registry', async () => {
   const registry = new Registry<OpenMetricsContentType>();
   registry.setContentType(Registry.OPENMETRICS_CONTENT_TYPE);
   const end = exportToPrometheus(telling(LEADER), registry);
@@ -178,15 +178,15 @@ test('exports to an OpenMetrics registry', async () => {
   expect(lines(await registry.metrics())).toEqual([]);
 });
 
-test('a host reports whether every group has a leader', async () => {
+test("a RaftHost's Prometheus metrics show whether every group has a leader", async () => {
   expect(await scraped(HOST)).toContain('raftbeat_leader_known{ip="h:1"} 1');
   expect(await scraped({ ...HOST, leaderless: 1 })).toContain('raftbeat_leader_known{ip="h:1"} 0');
 });
 
 test.each([
-  ['no health', undefined],
-  ['only the health fields of 0.2.0', { ok: true, text: 'fine' }],
-])('exports the metrics of a node or host that reports %s', async (_, health) => {
+  ['no `health` field', undefined],
+  ['only the health fields of version 0.2.0', { ok: true, text: 'fine' }],
+])('the Prometheus exporter still works when a node or host reports %s', async (_, health) => {
   const series = await scraped({ ...HOST, health } as never, { ...LEADER, health } as never);
   expect(series).toContain('raftbeat_leader{ip="a:1"} 1');
   expect(series.filter((line) => /job_faults|failures_tolerated/.test(line))).toEqual([]);

@@ -19,7 +19,7 @@ function manualClock() {
 }
 
 describe('suspendAwareNow', () => {
-  test('returns monotonic time, and reports no jump while both clocks agree', () => {
+  test('returns monotonic time and reports no jump while the wall clock and the monotonic clock agree', () => {
     const { readAt, jumps } = manualClock();
     expect([readAt(1_000, 50_000), readAt(1_500, 50_500)]).toEqual([1_000, 1_500]);
     expect(jumps).toEqual([]);
@@ -35,7 +35,7 @@ describe('suspendAwareNow', () => {
     expect(jumps).toEqual([3]);
   });
 
-  test('accumulates small jumps until they exceed the threshold', () => {
+  test('adds up small wall clock jumps until the total is large enough to report', () => {
     const { readAt, jumps } = manualClock();
     for (const ms of [1, 2, 3, 4]) readAt(1_000, 50_000 + ms);
     expect(jumps).toEqual([3]);
@@ -47,7 +47,7 @@ describe('suspendAwareNow', () => {
     [0, []],
     [30, [30]],
   ])(
-    'does not count a pause between its two clock reads as a jump (actual wall clock jump: %d ms)',
+    'does not mistake a pause between reading the monotonic and wall clocks for a clock jump (actual wall clock jump: %d ms)',
     (aheadMs, expected) => {
       const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
       const wallNow = () => {
@@ -62,7 +62,7 @@ describe('suspendAwareNow', () => {
     },
   );
 
-  test('measures from the new wall clock time after a backward jump', () => {
+  test('still detects a forward jump after the wall clock has jumped backward', () => {
     const { readAt, jumps } = manualClock();
     readAt(1_000, 40_000);
     readAt(1_000, 40_010);
@@ -98,7 +98,7 @@ describe('the system clock', () => {
     expect(systemClock.now()).toBeGreaterThan(before);
   });
 
-  test('runs an afterMail callback before a zero-delay timer when both are set during I/O', async () => {
+  test('runs an `afterMail()` callback before a zero-delay timer if an I/O handler schedules both', async () => {
     const order: string[] = [];
     await new Promise<void>((resolve) => {
       readFile(import.meta.filename, () => {
@@ -112,7 +112,7 @@ describe('the system clock', () => {
     expect(order).toEqual(['after the mail', 'timer']);
   });
 
-  test('supports afterMail without setImmediate', async () => {
+  test('runs `afterMail()` callbacks even if the runtime has no `setImmediate`', async () => {
     vi.stubGlobal('setImmediate', undefined);
     const calls: string[] = [];
     await new Promise<void>((resolve) => {

@@ -24,7 +24,7 @@ async function singleNode() {
   return { raft, errors };
 }
 
-test("a FileStore opens in a new directory although Node's errors are from another realm", async () => {
+test("a FileStore can open a new directory even when Node's errors come from another `vm` context", async () => {
   const [directory, remove] = await makeDirectory();
   const store = new FileStore(join(directory, 'raft'));
   cleanups.push(() => store.close().then(remove));
@@ -32,7 +32,7 @@ test("a FileStore opens in a new directory although Node's errors are from anoth
   expect(await store.open('a')).toBeNull();
 });
 
-test('an AbortError from another realm is not a job failure', async () => {
+test('when an aborted job throws an AbortError from another `vm` context, no failure is reported', async () => {
   const { raft, errors } = await singleNode();
   const abortError = runInNewContext("Object.assign(new Error('aborted'), { name: 'AbortError' })");
   await new Promise<void>((started) => {
@@ -45,14 +45,14 @@ test('an AbortError from another realm is not a job failure', async () => {
   expect(errors).toEqual([]);
 });
 
-test("a listener's rejected promise from another realm is reported", async () => {
+test('when a listener returns a rejected promise from another `vm` context, the node reports the error', async () => {
   const { raft, errors } = await singleNode();
   raft.listen('k', () => runInNewContext("Promise.reject(new Error('boom'))"));
   await raft.publish('k', 1);
   await expect.poll(() => errors, { timeout: 5_000 }).toEqual([expect.stringContaining('boom')]);
 });
 
-test('runNow() rejects a Date from another realm that is passed as its options argument', async () => {
+test('runNow() rejects a Date as the options argument, even a Date from another `vm` context', async () => {
   const { raft } = await singleNode();
   void schedule(raft, { name: 'report', cron: '0 3 * * *' }, () => {});
   await expect(controlSchedule(raft, 'report').runNow(runInNewContext('new Date(0)'))).rejects.toMatchObject({
@@ -60,18 +60,18 @@ test('runNow() rejects a Date from another realm that is passed as its options a
   });
 });
 
-test('a driver error from another realm is recognized by its message', () => {
+test('isMisconfigured() recognizes a database driver error from another `vm` context', () => {
   const error = runInNewContext(
     "new Error('SASL: SCRAM-SERVER-FIRST-MESSAGE: client password must be a string')",
   );
   expect(isMisconfigured(error)).toBe(true);
 });
 
-test('the contract suites print the contents of a Map from another realm', () => {
+test('the contract test suites can print a Map that was created in another `vm` context', () => {
   expect(show(runInNewContext("new Map([['a', 1]])"))).toBe('[["a",1]]');
 });
 
-test('a plain object from another realm is a JSON value, and a Date is not', () => {
+test('JSON validation accepts a plain object from another `vm` context, but rejects a Date', () => {
   const read = (code: string) => new Fields(runInNewContext(code), 'datum', 'BAD_REQUEST').json('value');
   expect(read('({ value: { hosts: [{ port: 1 }] } })')).toEqual({ hosts: [{ port: 1 }] });
   expect(() => read('({ value: { at: new Date() } })')).toThrow('value');

@@ -17,7 +17,7 @@ test.each([
   expect(reasonOf(error)).toBe(reason);
 });
 
-test("a custom transport's wrapped error keeps its reason", async () => {
+test("when a custom transport throws a nested error, RpcClient's error message includes the root cause", async () => {
   const error = new TypeError('fetch failed', { cause: new AggregateError([new Error('ECONNREFUSED')]) });
   const transport = { start: async () => {}, stop: async () => {}, request: () => Promise.reject(error) };
   await expect(new RpcClient(transport, systemClock, 1_000).ask('b', { type: 'peer' })).rejects.toThrow(

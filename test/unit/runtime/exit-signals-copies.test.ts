@@ -2,7 +2,7 @@ import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { gate } from '../../support/promises.js';
 
-test('the process exits on a signal only after the nodes of every loaded copy of the package have stopped', async () => {
+test('when several copies of the package are loaded, a signal ends the process only after all their nodes have stopped', async () => {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
   const node = new RaftNode({ ip: 'a', stopOnSignals: ['SIGUSR2'] });
   await node.start();

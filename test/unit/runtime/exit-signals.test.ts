@@ -106,7 +106,7 @@ test.each<[others: string, process: string, then: readonly string[], add: (fake:
     (fake) => signalExit4(fake.on('SIGTERM', () => {})),
   ],
 ])(
-  'when a process with %s receives SIGTERM, it %s after its nodes have stopped',
+  'when a process with %s receives SIGTERM, the nodes stop and the process %s',
   async (_, _process, then, add) => {
     const { fake, signal } = newProcess();
     add(fake);
@@ -114,7 +114,7 @@ test.each<[others: string, process: string, then: readonly string[], add: (fake:
   },
 );
 
-test('a cleanup handler can exit by re-raising the signal, even after the nodes have stopped', async () => {
+test("after SIGTERM has stopped the nodes, an application's handler can end the process by raising SIGTERM again", async () => {
   const { fake, signal } = newProcess();
   fake.prependOnceListener('SIGTERM', () => {});
   expect(await signal()).toEqual(['a stopped', 'b stopped']);
@@ -191,7 +191,7 @@ test.each([
   ]);
 });
 
-test('stopOnSignals is off by default, and requires a process object', async () => {
+test('`stopOnSignals` is off by default, and is rejected in a runtime without the `process` global', async () => {
   const before = process.listenerCount('SIGTERM');
   const node = new RaftNode({ ip: 'a' });
   await node.start();
@@ -212,7 +212,7 @@ test('stopOnSignals is rejected in a worker thread', () => {
   expect(make(false)).not.toThrow();
 });
 
-test('a failed start leaves no signal listener', async () => {
+test('when start() fails, no signal listener remains on the process', async () => {
   const before = process.listenerCount('SIGTERM');
   const store = {
     durable: false,
@@ -226,7 +226,7 @@ test('a failed start leaves no signal listener', async () => {
 });
 
 test.each([[['SIGKILL']], [['SIGSTOP']], [['-SIGTERM']], [['SIGTERM-']], [['']], [7], ['SIGTERM']])(
-  'stopOnSignals must not be %j',
+  'RaftNode rejects %j as the `stopOnSignals` option',
   (stopOnSignals) => {
     expect(() => new RaftNode({ ip: 'a', stopOnSignals: stopOnSignals as never })).toThrow(
       expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^stopOnSignals: /) }),

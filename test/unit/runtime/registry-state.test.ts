@@ -65,7 +65,7 @@ test.each([
   [3, '1,2,3', '4'],
   [9, '1,2,3,4', ''],
 ])(
-  'fold(%i) advances the snapshot through the log up to that sequence number, and never moves it backward',
+  'RegistryState.fold(%i) applies the log to the snapshot up to the given sequence number',
   (seq, base, tail) => {
     const data = filled();
     data.fold(seq);
@@ -73,7 +73,7 @@ test.each([
   },
 );
 
-test('after freeze(), committed batches are not applied to the snapshot until thaw()', () => {
+test('RegistryState applies no committed batches to the snapshot between freeze() and thaw()', () => {
   const data = filled();
   const frozen = data.freeze();
   data.fold(3);
@@ -84,7 +84,7 @@ test('after freeze(), committed batches are not applied to the snapshot until th
   expect(keysIn(data.copy())).toEqual(['1,2,3', '4,5']);
 });
 
-test('copying a large registry yields to the event loop every 2,000 datums, and reports the size of the copy', async () => {
+test('while a large registry is copied, the event loop gets to run after every 2,000 datums', async () => {
   const datums = new Map(
     Array.from({ length: 5_000 }, (_, at) => {
       const key = String(at);

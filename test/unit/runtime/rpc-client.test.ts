@@ -20,7 +20,7 @@ function silent(): { transport: Transport; options: RequestOptions[] } {
 
 const ignore = (): void => {};
 
-test("RpcClient aborts an abandoned request's signal, whether the transport reads the signal before or after the request is abandoned", async () => {
+test('when RpcClient abandons a request, the signal is aborted even if the transport reads the signal only afterward', async () => {
   const { transport, options } = silent();
   const requests = new RpcClient(transport, systemClock, 1_000);
   const error = new RaftError('NOT_RUNNING', 'over');
@@ -32,7 +32,7 @@ test("RpcClient aborts an abandoned request's signal, whether the transport read
   expect([before?.aborted, options[0]?.signal, options[1]?.signal.reason]).toEqual([true, before, error]);
 });
 
-test('RpcClient uses one abort signal for the requests to at most five peers, to avoid MaxListenersExceededWarning', () => {
+test('to avoid MaxListenersExceededWarning, RpcClient shares an abort signal among at most five requests', () => {
   const { transport, options } = silent();
   const to = Array.from({ length: 12 }, (_, at) => `p${at}:1`);
   new RpcClient(transport, systemClock, 1).begin(to, { type: 'peer' }, ignore, ignore);
@@ -43,7 +43,7 @@ test('RpcClient uses one abort signal for the requests to at most five peers, to
   ]);
 });
 
-test('a transport can copy the options of a request without losing the signal', () => {
+test("when a transport copies RpcClient's request options, the copy still has the abort signal", () => {
   const { transport, options } = silent();
   const requests = new RpcClient(transport, systemClock, 1_000);
   const asked = requests.ask('b:1', { type: 'peer' });
@@ -53,14 +53,14 @@ test('a transport can copy the options of a request without losing the signal', 
   return expect(asked).rejects.toMatchObject({ code: 'NOT_RUNNING' });
 });
 
-test('a transport error names the peer and the cause', async () => {
+test("when the transport fails, RpcClient's error identifies the peer and the cause", async () => {
   const cause = new Error('reset');
   const transport: Transport = { ...silent().transport, request: () => Promise.reject(cause) };
   const asked = new RpcClient(transport, systemClock, 1_000).ask('b:1', { type: 'peer' });
   await expect(asked).rejects.toMatchObject({ code: 'UNREACHABLE', ip: 'b:1', cause });
 });
 
-test('a timeout names the peer', async () => {
+test("RpcClient's TIMEOUT error identifies the peer", async () => {
   const asked = new RpcClient(silent().transport, systemClock, 1).ask('b:1', { type: 'peer' });
   await expect(asked).rejects.toMatchObject({ code: 'TIMEOUT', ip: 'b:1' });
 });
@@ -77,7 +77,7 @@ test('RpcClient sets no timer for an infinite deadline', () => {
   expect(timed).toEqual([1_000]);
 });
 
-test('a broadcast reports and counts exactly one outcome for each peer', () => {
+test('RpcClient records exactly one outcome per peer for each broadcast', () => {
   let onReply = (_from: string, _reply: unknown): void => {};
   let fireTimer = (): void => {};
   const transport: Transport = {
@@ -109,7 +109,7 @@ test('a broadcast reports and counts exactly one outcome for each peer', () => {
   expect(traffic.metrics().sent.peer).toMatchObject({ timedOut: 1, failed: 0 });
 });
 
-test('a broadcast is cleaned up after all peers have replied', () => {
+test("RpcClient cancels a broadcast's timer after all peers have replied", () => {
   const { transport, options } = silent();
   const timers = new Set<() => void>();
   const clock = {
@@ -146,7 +146,7 @@ test("RpcClient aborts a broadcast's signal only after the last reply", () => {
   expect([before, signal?.aborted]).toEqual([[false, false], true]);
 });
 
-test('a broadcast that throws fails immediately for every peer, with the cause', () => {
+test("when the transport's broadcast() throws, RpcClient immediately reports every peer as unreachable", () => {
   const cause = new Error('not connected');
   const transport: Transport = {
     ...silent().transport,

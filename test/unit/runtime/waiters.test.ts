@@ -20,7 +20,7 @@ function counted() {
   return { aborter, signal, listening };
 }
 
-describe('waiters', () => {
+describe('promises from Waiters.next()', () => {
   test('all resolve with the next value, and ignore later values', async () => {
     const waiters = new Waiters<number>();
     const both = [waiters.next(), waiters.next()];
@@ -38,7 +38,7 @@ describe('waiters', () => {
     await expect(waiting).rejects.toBe(error);
   });
 
-  test('reject when their signal is aborted, with its reason as the cause', async () => {
+  test('reject when the signal is aborted, with the abort reason as the cause', async () => {
     const waiters = new Waiters<number>();
     const { aborter, signal, listening } = counted();
     const waiting = waiters.next(signal);

@@ -11,7 +11,7 @@ import { HashSet } from './hash-set.js';
 import { Cores, FIELDS, NOW, UNIT } from './local.js';
 
 describe('the model checker', () => {
-  test('lists every field of the core as either modeled or deliberately omitted', () => {
+  test('lists every state field of RaftCore as either modeled or deliberately omitted', () => {
     const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b'] });
     const { state, timing } = new RaftCore({ peers, random: () => 0, stored: null });
     const fields = (of: object | undefined): string[] => Object.keys(of ?? {}).sort();
@@ -21,7 +21,7 @@ describe('the model checker', () => {
     expect(fields(state.rejoin?.state)).toEqual([...FIELDS.rejoin].sort());
   });
 
-  test('rejects a core that has a registry or is a learner, because the election model cannot represent it', () => {
+  test('rejects learners and nodes with a registry, which the election model cannot represent', () => {
     const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b', 'c'] });
     const cores = new Cores(SMALL);
     const started = (more: Partial<RaftCoreOptions>): RaftCore => {
@@ -51,45 +51,45 @@ describe('the model checker', () => {
 
 // The election invariants are S1 to S4 in the specification: one winner per term, one leader at a time, terms
 // that never decrease, and one vote per term.
-describe('a three-node cluster', () => {
-  test('satisfies the election invariants in every state reachable within one term, given one crash and one leadership transfer', () => {
+describe('when a three-node cluster is model-checked', () => {
+  test('the election invariants hold for one term with a crash and a leadership transfer', () => {
     expect(explore({ ...SMALL, terms: 1, crashes: 1, transfers: 1 })).toMatchObject({
       violation: null,
       isExhausted: true,
     });
   });
 
-  test('satisfies the election invariants in every state reachable within two terms', () => {
+  test('the election invariants hold for two terms', () => {
     const { states, ...outcome } = explore(SMALL);
     expect(outcome).toMatchObject({ violation: null, isExhausted: true, trace: [] });
     expect(states).toBeGreaterThan(20_000);
   });
 
-  test('satisfies the election invariants in every state reachable within two terms, given one leadership transfer and the shortest election timeout', () => {
+  test('the election invariants hold for two terms with one leadership transfer and the shortest election timeout', () => {
     const bounds = { ...SMALL, timeout: 1, transfers: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in every state reachable within two terms, given one disk wipe and the shortest election timeout', () => {
+  test('the election invariants hold for two terms with one disk wipe and the shortest election timeout', () => {
     const bounds = { ...SMALL, timeout: 1, wipes: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in every state reachable within two terms, given unequal election timeouts', () => {
+  test('the election invariants hold for two terms with unequal election timeouts', () => {
     const bounds = { ...SMALL, timeout: 1, longer: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in every state reachable within two terms, given the delayed lease renewal that a host uses for idle groups', () => {
+  test("the election invariants hold for two terms with an idle group's delayed lease renewal", () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('satisfies the election invariants in the first 100,000 states explored, given slow disk writes', () => {
+  test('the election invariants hold in the first 100,000 states with slow disk writes', () => {
     const bounds = { ...SMALL, crashes: 1, transfers: 1, lateSaves: true, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });
 
-  test('satisfies the election invariants in the first 100,000 states explored, given clock drift', () => {
+  test('the election invariants hold in the first 100,000 states with clock drift', () => {
     const bounds = { ...SMALL, timeout: 3, slowClocks: 2, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });

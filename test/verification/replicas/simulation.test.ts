@@ -146,7 +146,7 @@ const MUTANTS: readonly Mutant[] = [
 ];
 
 test.each(MUTANTS)(
-  'removing replica rule %i from the code is detected by the scenario "%s"',
+  'when replica rule %i is removed from the code, the scenario "%s" fails',
   async (rule, caughtBy, file, find, replace) => {
     const source = new URL('../../support/replicas/rules.ts', import.meta.url);
     const built = new URL(`../../../node_modules/.cache/raftbeat/replicas/rule-${rule}.mjs`, import.meta.url);

@@ -62,7 +62,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Lease, 'leftMs', () => 0),
   ),
   defect(
-    'a restarted node waits until its promises not to elect another leader have expired',
+    'a restarted node does not vote while an earlier leader may still hold a lease',
     scenario('restart'),
     wrong(RaftCore, 'tick', function (right, now) {
       const starts = this.state.now === NEVER;
@@ -71,7 +71,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a node persists the duration of its longest promise not to elect another leader',
+    'a node persists the longest time for which it has agreed not to elect another leader',
     simulator(27),
     wrong(RaftCore, 'takeOutputs', (right) =>
       right().map((output) =>
@@ -171,7 +171,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    "an ordinary vote request, unlike a leadership transfer, cannot override a voter's promise to support the leader",
+    "only a leadership transfer can make a follower vote during the leader's lease",
     simulator(1),
     wrong(RaftCore, 'receivedVote', (right, vote, now) =>
       right(vote.preVote === true ? vote : { ...vote, transfer: true }, now),
@@ -362,7 +362,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Forwards, 'isRepeated', () => false),
   ),
   defect(
-    'a read waits until the leader knows the commit point',
+    'a read waits until the leader knows which batches are committed',
     simulator(12, { registry: true }),
     wrong(Registry, 'isCurrent', () => true),
   ),
@@ -388,7 +388,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Replication, 'answered', (right, ip, reply) => right(ip, reply, false)),
   ),
   defect(
-    'a leader counts itself toward a commit only after saving',
+    'a leader counts itself toward a commit only after saving the batch',
     scenario('registry-saved-first'),
     wrong(Replication, 'majorityMatch', (right, voters, self) =>
       right(voters, self, Number.POSITIVE_INFINITY),
@@ -456,7 +456,7 @@ export const DEFECTS: readonly Defect[] = [
     ),
   ),
   defect(
-    'promote() does not give a vote to a member that is still a learner',
+    'promote() does not turn a member into a voter while the member is still a learner',
     simulator(1, { registry: true, peers: 1, faults: ['weather'] }),
     wrong(MemberChangePlanner, 'obstacleTo', function (right, change, since, isLastChance) {
       if (change.action !== 'promote') return right(change, since, isLastChance);
@@ -465,7 +465,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a wiped node that started a second cluster steps down when it hears from its original cluster',
+    'if a wiped node has started a second cluster, contact with the original cluster makes the node step down',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(SoleFounder, 'mustYieldTo', () => false),
   ),
@@ -476,7 +476,7 @@ export const DEFECTS: readonly Defect[] = [
   ),
   // ---- Hosts of many groups
   defect(
-    'the lease of an idle group starts when the heartbeat is sent, not when the group becomes active again',
+    "an idle group's lease starts when the heartbeat is sent, not when the group wakes up",
     model({ idleGroups: true }),
     wrong(RaftCore, 'extendLease', function (right, shared) {
       const { lease, now } = this.state;

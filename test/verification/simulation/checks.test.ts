@@ -76,7 +76,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S1', 'S1']);
   });
 
-  test('reports a violation (S2) for a lease without a quorum, and for a vote that breaks a promise to support the leader', () => {
+  test("reports a violation (S2) when a lease lacks a quorum, or a follower votes for a rival during the leader's lease", () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     const voters = new Set(['a', 'b', 'c']);
@@ -101,7 +101,7 @@ describe('the invariant checker', () => {
     expect(checks).toContain('S2');
   });
 
-  test('allows a vote if the vote request arrived before the voter promised to support a different leader', () => {
+  test("allows a vote if the vote request arrived before another leader's heartbeat", () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 10, order: 2 }, 100);
@@ -112,7 +112,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test("lets a voter switch to a new leader as soon as that leader's heartbeat arrives, even before the voter replies", () => {
+  test("allows a voter to support a new leader between receiving and answering the new leader's heartbeat", () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);
@@ -137,7 +137,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S3', 'S4']);
   });
 
-  test('reports a violation (ERROR) when a heartbeat gives a reused or unknown version number for the list of groups that a host leads', () => {
+  test("reports a violation (ERROR) when the group list in a host's heartbeat has a reused or unknown version number", () => {
     const { seen, report } = recorder();
     const lists = new GroupLists(report);
     const beats = { ip: 'a', process: 1, leaderTimeoutMs: 500, sentAt: 0, since: 0, version: 1, unled: [] };

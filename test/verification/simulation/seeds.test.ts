@@ -42,7 +42,7 @@ describe('the registry violates no invariant under random faults', () => {
   });
 });
 
-describe('groups violate no invariant under random faults', () => {
+describe('RaftHost groups violate no invariant under random faults', () => {
   test.each([
     [1, 3_001, 5],
     [2, 4_001, 10],

@@ -159,7 +159,7 @@ describe('shrink()', () => {
   });
 });
 
-describe('the scheduler', () => {
+describe("the simulator's event scheduler", () => {
   test('runs events in time order, and simultaneous events in scheduling order', () => {
     const scheduler = new Scheduler();
     const order: number[] = [];
@@ -170,7 +170,7 @@ describe('the scheduler', () => {
   });
 });
 
-test("if a host becomes a group's leader during shutdown, the shutdown waits for that group's job", async () => {
+test("when a host wins a group's election while shutting down, the shutdown waits for the group's job to end", async () => {
   const { violations } = await simulate({ seed: 41_653, peers: 3, groups: 2 });
   expect(violations).toEqual([]);
 });

@@ -31,13 +31,23 @@ const OTHER = { ip: 'a', state: 'FOLLOWER' };
 test.each<
   [what: string, arrives: (id: number) => readonly (number | undefined)[], reply: unknown, isFound: boolean]
 >([
-  ['reports a duplicate if its probe is answered without reaching this node', () => [], OTHER, true],
-  ['reports nothing if its probe reaches this node', (id) => [id], OTHER, false],
-  ['reports nothing if its probe reaches this node without the request id', () => [undefined], OTHER, false],
-  ["reports a duplicate if only another process's probe reaches this node", () => [7], OTHER, true],
-  ['reports nothing if the reply is an error', () => [], { code: 'BUSY', message: '' }, false],
-  ['reports nothing if the reply is empty', () => [], null, false],
-  ['reports nothing if the reply is a string', () => [], 'ip', false],
+  ["reports a duplicate if another process answers a probe sent to the node's own id", () => [], OTHER, true],
+  ['reports nothing if the node receives its own probe', (id) => [id], OTHER, false],
+  [
+    'reports nothing if the node receives its own probe without the request id',
+    () => [undefined],
+    OTHER,
+    false,
+  ],
+  [
+    "reports a duplicate if the node receives another process's probe instead of its own",
+    () => [7],
+    OTHER,
+    true,
+  ],
+  ['reports nothing if the reply to a probe is an error', () => [], { code: 'BUSY', message: '' }, false],
+  ['reports nothing if the reply to a probe is empty', () => [], null, false],
+  ['reports nothing if the reply to a probe is a string', () => [], 'ip', false],
 ])('DuplicateIdDetector %s', async (_, arrives, reply, isFound) => {
   const { detector, found } = setUp(({ id }) => {
     for (const requestId of arrives(id ?? 0)) detector.onPeerRequest(requestId);

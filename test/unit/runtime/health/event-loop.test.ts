@@ -45,7 +45,7 @@ test.each([
   [500, 30],
   [5_000, 280],
 ])(
-  'EventLoopMonitor does not warn with an election timeout of %i ms and event loop turns of %i ms',
+  'with an election timeout of %i ms, EventLoopMonitor does not warn when event loop iterations take %i ms',
   (timeoutMs, turnMs) => {
     const { monitor, warnings, turns } = setUp(timeoutMs);
     turns(5_000, turnMs);
@@ -59,7 +59,7 @@ test.each([
   [500, 850],
   [5_000, 570],
 ])(
-  'with an election timeout of %i ms, EventLoopMonitor warns about event loop turns of %i ms and suggests a sufficient timeout',
+  'with an election timeout of %i ms, EventLoopMonitor suggests a longer timeout when event loop iterations take %i ms',
   (timeoutMs, turnMs) => {
     const { monitor, warnings, turns } = setUp(timeoutMs);
     turns(50, turnMs);
@@ -89,7 +89,7 @@ test('EventLoopMonitor ignores an event loop stall that is too short to end a le
   expect(warnings).toEqual([]);
 });
 
-test('EventLoopMonitor repeats its warning only after a minute or when the delay doubles, and resets after a minute without delays', () => {
+test('EventLoopMonitor repeats a warning only after a minute has passed or the delay has doubled', () => {
   const { monitor, warnings, turns, block } = setUp(1_000);
   for (let time = 0; time < 60; time++) block(1_500);
   expect(warnings).toHaveLength(2);

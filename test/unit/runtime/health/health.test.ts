@@ -46,7 +46,7 @@ const assess = (overrides: Partial<HealthInput>) =>
     ...overrides,
   });
 
-describe("a leader's health", () => {
+describe("a leader's health report", () => {
   test.each<[string, readonly MemberStatus[], ok: boolean, tolerated: number]>([
     ['no peers', [], true, 0],
     ['two voters', [up('b')], true, 0],
@@ -78,12 +78,12 @@ describe("a leader's health", () => {
     ['since 2026-01-04 21:07', up('b', { silentMs: 12 * HOUR })],
     ['since 09:06 (reason of b)', down('b', 'TIMEOUT')],
     ['rejects requests from this node (reason of b)', down('b', 'UNSUPPORTED')],
-  ])('explains a missing peer with the text: %s', (fact, peer) => {
+  ])('describes a missing peer with the text "%s"', (fact, peer) => {
     expect(assess({ peers: [peer, up('c')] }).text).toContain(fact);
   });
 });
 
-describe('the health of a node without a leader', () => {
+describe('when there is no leader, the health report', () => {
   const at = (seq: number) => ({ revision: { term: 1, seq } });
   const eventLoopDelay = { delayMs: 300, suggestedTimeoutMs: 5_000 };
 
@@ -109,7 +109,7 @@ describe('the health of a node without a leader', () => {
     [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
     [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
     [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
-  ])('explains why there is no leader (expected text: %s)', (cause, suggestsRecovery, input) => {
+  ])('explains the cause (expected text: %s)', (cause, suggestsRecovery, input) => {
     const health = assess({ ...input, role: 'leaderless' });
     expect(health).toMatchObject({ ok: false, failuresTolerated: 0, text: expect.stringMatching(cause) });
     expect(health.text.includes('raftbeat recover')).toBe(suggestsRecovery);
@@ -148,7 +148,7 @@ describe('the health of a node without a leader', () => {
       up('c'),
       `${run('c')}, ${START}`,
     ],
-  ])('gives the same advice on every surviving node: recover %s', (_name, one, other, advice) => {
+  ])('advises running `recover` on %s', (_name, one, other, advice) => {
     for (const [self, peer] of [
       [one, other],
       [other, one],
@@ -158,7 +158,7 @@ describe('the health of a node without a leader', () => {
     }
   });
 
-  test("names no node to recover while a survivor's revision is unknown", () => {
+  test("does not pick a node for `recover` until every surviving node's data revision is known", () => {
     const peers = [up('b'), down('c'), down('d'), down('e')];
     expect(assess({ role: 'leaderless', self: up('a', at(1)), peers }).text).toContain(
       `run \`raftbeat recover ID PATH\` on the one with the newest data, ${ADD}`,
@@ -168,19 +168,16 @@ describe('the health of a node without a leader', () => {
   test.each([
     [false, 'A new cluster needs every member running'],
     [true, 'A new group must be opened on every host'],
-  ])(
-    'names only the voters that are not running while the first election is pending (isHost: %s)',
-    (isHost, rule) => {
-      const awaited = [
-        { ip: 'b', isRunning: true },
-        { ip: 'c', isRunning: false },
-      ];
-      const peers = [up('b'), down('c'), { ...down('d'), observer: true }];
-      const { text } = assess({ role: 'leaderless', isHost, awaited, peers });
-      expect(text).toContain('a is waiting for c. ');
-      expect(text).toContain(`Start or reconnect c. ${rule}, unless a quorum of them has bootstrap: true`);
-    },
-  );
+  ])('lists only the stopped voters as blocking the first election (isHost: %s)', (isHost, rule) => {
+    const awaited = [
+      { ip: 'b', isRunning: true },
+      { ip: 'c', isRunning: false },
+    ];
+    const peers = [up('b'), down('c'), { ...down('d'), observer: true }];
+    const { text } = assess({ role: 'leaderless', isHost, awaited, peers });
+    expect(text).toContain('a is waiting for c. ');
+    expect(text).toContain(`Start or reconnect c. ${rule}, unless a quorum of them has bootstrap: true`);
+  });
 });
 
 test.each([
@@ -188,16 +185,19 @@ test.each([
   [down('b', 'UNAUTHORIZED'), false],
   [down('b', 'UNKNOWN_PEER'), false],
   [up('b'), false],
-])('health suggests bootstrap only if the cluster may be new (case %#)', (peer, isSuggested) => {
-  const { text } = assess({
-    role: 'leaderless',
-    self: up('a', { noVote: 'emptyStore' }),
-    peers: [peer, down('c')],
-  });
-  expect(text.includes('bootstrap')).toBe(isSuggested);
-});
+])(
+  'the health report suggests the `bootstrap` option only if the cluster may be new (case %#)',
+  (peer, isSuggested) => {
+    const { text } = assess({
+      role: 'leaderless',
+      self: up('a', { noVote: 'emptyStore' }),
+      peers: [peer, down('c')],
+    });
+    expect(text.includes('bootstrap')).toBe(isSuggested);
+  },
+);
 
-describe('health with a registry', () => {
+describe('when the registry is enabled, the health report', () => {
   const health = ({ node }: Peer) => node.metrics().health;
 
   async function wipe({ node, store }: Peer): Promise<void> {
@@ -214,7 +214,7 @@ describe('health with a registry', () => {
     return { cluster, ...roles };
   }
 
-  test('does not count a wiped voter until it is readmitted', async () => {
+  test('does not count a wiped voter as available until the voter is readmitted', async () => {
     const { cluster, leader, followers } = await elected();
     const [victim] = followers;
     await wipe(victim);
@@ -242,7 +242,7 @@ describe('health with a registry', () => {
     }
   });
 
-  test('does not report an observer in a new cluster as having lost its data', async () => {
+  test("does not mistake a new cluster's observer for a node that lost data", async () => {
     const cluster = new NodeCluster([A, { ip: B, observer: true }], { stored: null, registry: true });
     await cluster.start();
     await cluster.until(() => cluster.node(B).leader !== null, 20 * L);

@@ -36,7 +36,7 @@ test.each([
   },
 );
 
-test("leader changes go to the log method of Nest's Logger", async () => {
+test("leader changes are logged with the `log()` method of Nest's Logger", async () => {
   const { calls, logger } = nestLogger();
   const raft = new RaftNode({ ip: 'a', logger });
   cleanups.push(() => raft.stop());

@@ -94,7 +94,7 @@ describe.each([
   });
 
   test.each(['the lease expires during a pause', 'a shutdown begins'])(
-    'stops presenting itself as the leader when %s',
+    'stops reporting itself as the leader when %s',
     async (when) => {
       const { world, a } = await elected();
       const view = () => [a.elector.leaseLeftMs, a.elector.leader?.ip, a.elector.fencingToken];
@@ -106,7 +106,7 @@ describe.each([
     },
   );
 
-  test('reports a stopped member as missing and gives the cause, and the stopped member leaves no timer behind', async () => {
+  test('reports a stopped member as missing, and gives the cause', async () => {
     const { world, a, b } = await elected();
     await b.raft.stop();
     expect([b.health().ok, b.clock.timers]).toEqual([false, 0]);
@@ -115,7 +115,7 @@ describe.each([
     expect(a.health().text).toContain(`no node is listening at ${B}`);
   });
 
-  test('tolerates one lost heartbeat', async () => {
+  test('stays healthy when one heartbeat is lost', async () => {
     const { world, network, a } = await elected();
     const heal = network.isolate(B);
     await world.advance(H);
@@ -123,7 +123,7 @@ describe.each([
     expect(await world.until(() => !a.health().ok, 2 * L)).toBe(false);
   });
 
-  test('does not count a member as available if it rejects every heartbeat', async () => {
+  test('reports a member as missing if the member rejects every heartbeat', async () => {
     const { world, network, a } = await elected();
     network.treat((_, to) =>
       to === B ? { does: 'answer', reply: { code: 'BUSY', message: 'full' } } : null,
@@ -132,7 +132,7 @@ describe.each([
     expect(a.health()).toMatchObject({ ok: false, failuresTolerated: 0, missing: [B] });
   });
 
-  test('does not count a member with an empty store as available until it can vote', async () => {
+  test('counts a wiped member as available only after the member can vote again', async () => {
     const { world, network, add, a, b } = await elected();
     await b.raft.stop();
     await add(B);
@@ -147,7 +147,7 @@ describe.each([
     expect(await network.receive(B, { type: 'state' })).toMatchObject({ rejoining: false, startupWaitMs: 0 });
   });
 
-  test('reports a job fault without changing health.ok, and never sends the error message over the network', async () => {
+  test("reports a failed job in its health, but never sends the job's error message over the network", async () => {
     const { world, network, add } = setUp();
     const a = await add(A, { members: [A] });
     void a.elector.whileLeader(() => Promise.reject(new Error('hunter2')), { retry: true });
@@ -183,7 +183,7 @@ describe.each([
     expect(await world.until(() => a.health().ok, 10 * L)).toBe(true);
   });
 
-  test('reports a lost quorum even as a witness, which never campaigns', async () => {
+  test('reports a lost quorum even if it has priority 0 and never starts an election', async () => {
     const { world, network, c } = await elected({
       members: [{ ip: A, priority: 2 }, B, { ip: C, priority: 0 }],
     });
@@ -206,7 +206,7 @@ describe.each([
     ['UNKNOWN_PEER', 'same list'],
     ['REJOINING', `${B} has an empty store`],
   ])(
-    'explains the cause in its NO_LEADER warning when peers reject its requests with %s',
+    'explains the cause in the NO_LEADER warning when peers reject requests with %s',
     async (code, advice) => {
       const { world, network, add } = setUp();
       network.treat(() => ({ does: 'answer', reply: { code, message: 'no' } }));
@@ -216,7 +216,7 @@ describe.each([
     },
   );
 
-  test('explains that a running cluster does not list a new member', async () => {
+  test("warns when it is missing from an existing cluster's member list", async () => {
     const { world, add } = setUp();
     const [, b] = await Promise.all([add(A, { members: [A] }), add(B), add(C)]);
     await world.advance(5 * L);
@@ -225,7 +225,7 @@ describe.each([
     ]);
   });
 
-  test('warns only once about an unknown peer, and shows the member lists of both nodes', async () => {
+  test("logs a single warning about an unknown peer, including the peer's member list", async () => {
     const { world, add } = setUp();
     const a = await add(A, { members: [A] });
     await add(B, { members: [B, { ip: A, observer: true }] });
@@ -233,7 +233,7 @@ describe.each([
     expect(a.problems).toEqual([{ code: 'STRANGER', message: expect.stringContaining(`lists ${B}, ${A};`) }]);
   });
 
-  test('reports another process with the same id', async () => {
+  test('reports DUPLICATE_PEER when another process uses the same node id', async () => {
     const { world, add } = setUp();
     const first = await add(A);
     await add(A);
@@ -241,7 +241,7 @@ describe.each([
     expect(first.codes()).toEqual(['NO_LEADER', 'DUPLICATE_PEER']);
   });
 
-  test('warns if it has a transport but no members, and forwards warnings from the transport', async () => {
+  test("emits the transport's warnings, and a NO_MEMBERS warning when no members are configured", async () => {
     const transport: Transport = {
       start: async (_ip, _receive, _failed, warn) => warn?.({ code: 'NO_AUTHENTICATION', message: '' }),
       request: async () => null,
@@ -296,7 +296,7 @@ describe.each([
       return { stderr, elector };
     }
 
-    test('covers leader changes but not heartbeats', async () => {
+    test('leader changes are logged, but heartbeats are not', async () => {
       const { entries, logger } = recordingLogger();
       const { world, network } = await elected({ logger });
       network.isolate(B);
@@ -307,7 +307,7 @@ describe.each([
       ]);
     });
 
-    test("goes to the logger instead of stderr, and omits the properties of an error's cause", async () => {
+    test('when a logger is configured, warnings and errors go to the logger instead of stderr', async () => {
       const { entries, logger } = recordingLogger();
       const { stderr } = await unobserved(logger);
       expect(entries.filter(({ level }) => level !== 'info')).toMatchObject([
@@ -324,8 +324,8 @@ describe.each([
     test.each([
       ['is absent', undefined],
       ['throws', fail],
-      ['rejects', async () => fail()],
-    ])('falls back to stderr if the logger %s', async (_, log) => {
+      ['returns a rejected promise', async () => fail()],
+    ])('messages go to stderr if the logger %s', async (_, log) => {
       const { stderr, elector } = await unobserved(log && { info: log, warn: log, error: log });
       expect(elector.isLeader()).toBe(true);
       expect(stderr.mock.calls).toEqual([
@@ -334,14 +334,14 @@ describe.each([
       ]);
     });
 
-    test('rejects a logger that lacks info, warn or error', () => {
+    test('a logger without an `info`, `warn` or `error` method is rejected', () => {
       expect(() => create({ ip: A, logger: { info() {} } as never })).toThrow(/logger.*warn/);
     });
   });
 });
 
-describe('a host', () => {
-  test('rate-limits log entries about groups, and counts the dropped ones', async () => {
+describe('RaftHost', () => {
+  test('rate-limits log messages about groups, and counts the suppressed messages', async () => {
     const { entries, logger } = recordingLogger();
     const cluster = new HostCluster([A], { groups: 200, logger });
     await cluster.elect();
@@ -352,7 +352,7 @@ describe('a host', () => {
     expect(entries.slice(10)).toMatchObject([{ group: 'late', suppressed: 190 }]);
   });
 
-  test('reports a group that other hosts have not opened', async () => {
+  test('reports a health problem when the other hosts have not opened one of the groups', async () => {
     const cluster = new HostCluster([A, B, C], { groups: 1 });
     await cluster.elect();
     const { leader, others } = cluster.rolesOf('g0');

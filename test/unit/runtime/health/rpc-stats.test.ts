@@ -4,7 +4,7 @@ import { RpcStats } from '../../../../src/runtime/health/rpc-stats.js';
 import { RpcClient } from '../../../../src/runtime/rpc-client.js';
 import { VirtualProcess } from '../../../support/virtual/time.js';
 
-test('vote requests do not affect the round-trip time', () => {
+test('RpcStats excludes vote requests from the measured round-trip time', () => {
   const traffic = new RpcStats();
   traffic.answered('b:1', 'vote', { granted: true }, 10, 40);
   expect(traffic.linkTo('b:1', 45)).toEqual({

@@ -14,15 +14,18 @@ test.each([
   ['did not send its member list', {}],
   ['did not send its member list', { members: 'c' }],
   ['lists c, b', { members: ['c', 'b', 'two words', 'two\nlines', 'end '] }],
-])('after three rejected requests, a single warning says that the unknown peer %s', (what, request) => {
-  const { warnings, reject } = setUp();
-  reject('c', 2, request);
-  expect(warnings).toEqual([]);
-  reject('c', 5, request);
-  expect(warnings).toEqual([expect.stringContaining(`it ${what}; this node lists a, b.`)]);
-});
+])(
+  'after an unknown peer has sent three requests, a single warning says that the peer %s',
+  (what, request) => {
+    const { warnings, reject } = setUp();
+    reject('c', 2, request);
+    expect(warnings).toEqual([]);
+    reject('c', 5, request);
+    expect(warnings).toEqual([expect.stringContaining(`it ${what}; this node lists a, b.`)]);
+  },
+);
 
-test('at most 20 unknown peers are reported', () => {
+test('UnknownPeerDetector warns about at most 20 unknown peers', () => {
   const { warnings, reject } = setUp();
   const names = Array.from({ length: 30 }, (_, at) => `unknown-${at}`);
   for (const name of names) reject(name, 1);

@@ -22,7 +22,7 @@ const LIVE = { violation: null, trace: [], isExhausted: true };
 
 const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SMALL_MEMBERSHIP, ...bounds });
 
-describe('a leader can be elected from every reachable state', () => {
+describe('the model checker finds that a leader can always be elected', () => {
   test.each<[string, Bounds]>([
     ['when two nodes restart before the first election', EARLY_RESTARTS],
     [
@@ -48,7 +48,7 @@ describe('a leader can be elected from every reachable state', () => {
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 3 });
   });
 
-  test('in a two-voter cluster in which either voter may be removed and the newer voter restarts', () => {
+  test('when one of two voters is removed and the newer voter restarts', () => {
     const calls = ['add b', 'promote b', 'remove a', 'remove b'] as const;
     const outcome = explore({ ...SINGLE, calls, restarts: ['b'], batches: 4 });
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 2 });
@@ -58,7 +58,7 @@ describe('a leader can be elected from every reachable state', () => {
     expect(explore(REMOVAL)).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
-  test('when an operator removes a healthy voter while an old reply from a wiped voter is still in flight', () => {
+  test("when a healthy voter is removed while a wiped voter's old reply is in flight", () => {
     expect(explore({ ...REMOVAL, delays: 1, batches: 4 })).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
@@ -83,7 +83,7 @@ function unchecked(action: MemberChange['action']): Plant {
 }
 
 describe('the model checker reports a liveness violation', () => {
-  test('with the shortest trace if a restart before the first election wrongly turns the other nodes into learners', async () => {
+  test('if a restart before the first election wrongly turns the other nodes into learners', async () => {
     const bug = wrong(Rejoin, 'answered', function (right, from, reply) {
       right(from, reply);
       if (reply.empty === false && reply.term === 0) this.state.existingClusterReply = reply;
@@ -110,7 +110,7 @@ describe('the model checker reports a liveness violation', () => {
       /with a down: .*c is empty/,
     ],
     [
-      'if the leader gives a vote to a member that still considers itself a learner',
+      'if the leader promotes a member that still considers itself a learner',
       unchecked('promote'),
       PROMOTION,
       /voters \[a,b\]; b is a learner/,
@@ -122,7 +122,7 @@ describe('the model checker reports a liveness violation', () => {
       /voters \[a,c\].*c is a learner/,
     ],
     [
-      'if the leader approves a member removal based on acknowledgements that predate the request',
+      'if the leader relies on outdated acknowledgements when removing a member',
       ignoresAge,
       REMOVAL,
       /voters \[a,c\].*c is a learner/,

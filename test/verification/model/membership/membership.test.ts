@@ -17,12 +17,12 @@ const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SM
 
 describe('in every reachable state, the cluster is safe and can elect a leader', () => {
   test.each<[string, Bounds, number]>([
-    ['when two new nodes start beside a single-node cluster that does not list them as members', GROWING, 0],
+    ['when two new nodes start before being added to a single-node cluster', GROWING, 0],
     ['when all nodes use in-memory stores and every node restarts', ALL_RESTARTED, 3],
     ['when a node loses its disk a second time while it is being readmitted', { wipes: ['c', 'c'] }, 2],
     ['when a node loses its disk and a message is delayed', { delays: 1, batches: 4 }, 1],
     ['when a node is replaced but its old process keeps running with the old store', SURVIVOR, 1],
-    ['when an operator removes the node that loses its disk', { calls: ['remove c'] }, 1],
+    ['when a node loses its disk and an operator removes the node', { calls: ['remove c'] }, 1],
   ])('%s', (_name, bounds, readmitted) => {
     expect(explore(bounds)).toMatchObject({
       violation: null,
@@ -37,25 +37,25 @@ describe('in every reachable state, the cluster is safe and can elect a leader',
 describe('the model checker reports a safety violation', () => {
   test.each<[string, Plant, Bounds, RegExp]>([
     [
-      'if a node with an empty store forgets the terms of the requests that it rejects',
+      'if a wiped node forgets the terms of rejected requests',
       wrong(Rejoin, 'noteTerm', () => {}),
       ALL_RESTARTED,
       /won twice/,
     ],
     [
-      'if a node with an empty store trusts a reply from a peer that does not list it as a member',
+      'if a node with an empty store trusts a peer whose member list omits the node',
       wrong(Rejoin, 'isListedIn', () => true),
       GROWING,
       /new node leads/,
     ],
     [
-      'if the leader readmits a wiped voter without first suspending its right to vote',
+      "if the leader readmits a wiped voter without first suspending the voter's right to vote",
       wrong(Readmission, 'suspend', (_right, member, learner) => ({ ...member, learner })),
       {},
       /deposed leader/,
     ],
     [
-      'if the leader readmits a wiped voter before committing the change that suspends its right to vote',
+      "if the leader readmits a wiped voter before the voter's suspension is committed",
       wrong(MemberChangePlanner, 'isIdle', () => true),
       {},
       /deposed leader/,

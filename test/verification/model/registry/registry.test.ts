@@ -19,7 +19,7 @@ describe('the registry model checker', () => {
     expect(Object.keys(registry.datums.state).sort()).toEqual([...FIELDS.datums].sort());
   });
 
-  test('converts every visited node state to a real core and back without changing it', () => {
+  test('converts every visited node state to a RaftCore and back without loss', () => {
     const bounds = { ...SMALL_REGISTRY, terms: 1, history: 0, states: 4_000 };
     const space = new RegistrySpace(bounds);
     new Search(space, { ...bounds, waypoints: [] }).run();
@@ -35,20 +35,20 @@ describe('the registry model checker', () => {
   });
 });
 
-describe('three nodes with a registry', () => {
+describe('when three nodes with a registry are model-checked', () => {
   const whole = (given: Partial<RegistryBounds>) => exploreRegistry({ ...SMALL_REGISTRY, ...given });
 
-  test('satisfy every invariant in every state reachable within two terms', () => {
+  test('every invariant holds for two terms', () => {
     const { states, ...outcome } = whole({ writes: [] });
     expect(outcome).toMatchObject({ violation: null, isExhausted: true, trace: [] });
     expect(states).toBeGreaterThan(3_000);
   });
 
-  test('satisfy every invariant in the first 3,000 states explored, given one crash and a stored snapshot that may lag behind the commits', () => {
+  test('the first 3,000 states are safe despite a crash and an outdated stored snapshot', () => {
     expect(whole({ crashes: 1, lag: true, states: 3_000 })).toMatchObject({ violation: null });
   });
 
-  test('satisfy every invariant in the first 3,000 states explored, given a history limit of 0 that forces lagging followers to fetch a snapshot', () => {
+  test('the first 3,000 states are safe even if lagging followers must fetch a snapshot', () => {
     expect(whole({ terms: 1, history: 0, states: 3_000 })).toMatchObject({ violation: null });
   });
 });
