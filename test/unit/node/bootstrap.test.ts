@@ -5,7 +5,7 @@ import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js
 
 forbidUnhandledRejections();
 
-test('bootstrap: true does not start a new cluster while a reachable member still has data', async () => {
+test('nodes with `bootstrap: true` do not start a new cluster while a reachable member still has data', async () => {
   const random = smallNumbers();
   const cluster = new NodeCluster([A, B, C], { stored: null, bootstrap: true, registry: true, random });
   await cluster.start();

@@ -67,7 +67,7 @@ describe('with a transport that supports broadcast,', () => {
     expect(new Set(types)).toEqual(new Set(['beat']));
   });
 
-  test('heartbeats with data are sent individually, then broadcasts resume', async () => {
+  test('the leader sends heartbeats with data to each peer individually, and then resumes broadcasting', async () => {
     const { cluster, sent } = broadcastCluster({ registry: true });
     const { leader } = await cluster.elect();
     await cluster.advance(3 * H);
@@ -83,7 +83,7 @@ describe('with a transport that supports broadcast,', () => {
     for (const { request } of own.published) expect(request).not.toHaveProperty('data.batches.0');
   });
 
-  test('a heartbeat to the only peer is not broadcast', async () => {
+  test('the leader does not broadcast heartbeats if there is only one follower', async () => {
     const { cluster, sent } = broadcastCluster({}, [A, B]);
     const { leader } = await cluster.elect();
     await cluster.advance(10 * H);
@@ -91,7 +91,7 @@ describe('with a transport that supports broadcast,', () => {
     expect([own.published.length, beatsOf(own).length > 10]).toEqual([0, true]);
   });
 
-  test('a heartbeat to a subset of peers is not broadcast', async () => {
+  test('the leader does not broadcast a heartbeat that is meant for only some followers', async () => {
     const { cluster, sent } = broadcastCluster({ registry: true }, [A, B, C, 'd:1']);
     const { leader, followers } = await cluster.elect();
     await cluster.advance(3 * H);
@@ -132,7 +132,7 @@ describe('with a transport that supports broadcast,', () => {
     expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('a broadcast is cleaned up at its deadline or on stop()', async () => {
+  test('an unanswered broadcast is aborted at its deadline or when the node stops', async () => {
     const { cluster } = broadcastCluster();
     const { leader, followers } = await cluster.elect();
     const signals: AbortSignal[] = [];

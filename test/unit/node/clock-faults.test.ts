@@ -27,7 +27,7 @@ test('a clock that runs backwards does not revive an expired lease', async () =>
 });
 
 describe('wall clock changes:', () => {
-  test('a jump past the lease expiry ends the lease, and a jump back does not revive it', async () => {
+  test("a jump forward past the expiry time ends the leader's lease, even if the clock then jumps back", async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.host.stepWall(2 * L);
@@ -78,7 +78,7 @@ describe('wall clock changes:', () => {
     expect(leader.node.term).toBe(1);
   });
 
-  test('a forward jump does not shorten the time for which a follower withholds its vote after a heartbeat', async () => {
+  test('a forward jump does not let a follower vote sooner after a heartbeat', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     await cluster.advance(H + 4 * LATENCY);
@@ -100,7 +100,7 @@ describe('wall clock changes:', () => {
     await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
-  test('a forward jump does not shorten the startup wait', async () => {
+  test('a forward jump does not let a newly started node campaign sooner', async () => {
     const cluster = new NodeCluster();
     await cluster.start();
     await cluster.advance(L / 2);
@@ -110,7 +110,7 @@ describe('wall clock changes:', () => {
   });
 });
 
-test('an invalid clock value stops the node and is reported', async () => {
+test('when the clock returns NaN, the node stops and emits an error', async () => {
   const cluster = new NodeCluster([A]);
   const host = cluster.world.host();
   let isBroken = false;

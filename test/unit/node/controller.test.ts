@@ -98,7 +98,7 @@ describe('RaftController.getLeader()', () => {
     }
   });
 
-  test('returns null before the first lease and after the lease expires', async () => {
+  test('returns null on an elected node that has no lease yet, or whose lease has expired', async () => {
     const cluster = new NodeCluster();
     const heal = cluster.network.treat((_from, _to, { type }) => (type === 'beat' ? { does: 'lose' } : null));
     await cluster.start();
@@ -112,7 +112,7 @@ describe('RaftController.getLeader()', () => {
     expect(await cluster.network.receive(winner.ip, { type: 'leader' })).toEqual({ leader: null });
   });
 
-  test('returns a copy, so changing it does not affect the node', async () => {
+  test('returns a copy that the caller can modify without affecting the node', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const reply = (await leader.transport.receive?.({ type: 'leader' }, 'test')) as LeaderReply;
@@ -170,7 +170,7 @@ describe('RaftController.getState()', () => {
     }
   });
 
-  test('omits the unlimited lease of a single-node cluster', async () => {
+  test('omits `leaseMs` in a single-node cluster, where the lease never expires', async () => {
     const cluster = new NodeCluster([A]);
     await cluster.elect();
     const reply = await cluster.network.receive(A, { type: 'state' });
@@ -202,7 +202,7 @@ describe('RaftController.getState()', () => {
     });
   });
 
-  test('reports recovery from an empty store', async () => {
+  test('reports `rejoining: true` on a node that started with an empty store', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     await cluster.node(A).start();
     expect(await cluster.network.receive(A, { type: 'state' })).toMatchObject({
@@ -213,7 +213,7 @@ describe('RaftController.getState()', () => {
 });
 
 describe('RaftController.receive()', () => {
-  test('converts a core error to a reply with its code, message and term', async () => {
+  test("turns a protocol error into a reply that carries the error's code, message and term", async () => {
     const { controller } = bareController();
     await controller.receive(beat(B, 5));
     const reply = await controller.receive(beat(B, 4));
@@ -228,7 +228,7 @@ describe('RaftController.receive()', () => {
     });
   });
 
-  test('maps other errors to INTERNAL, and omits a missing term', async () => {
+  test('replies with INTERNAL to unexpected errors, and includes a term only if the error has a term', async () => {
     for (const [cause, expected] of [
       [new TypeError('a bug'), { code: 'INTERNAL', message: 'TypeError: a bug' }],
       [undefined, { code: 'INTERNAL', message: 'undefined' }],
@@ -240,7 +240,7 @@ describe('RaftController.receive()', () => {
     }
   });
 
-  test('never rejects, even for a value that cannot be converted to a string', async () => {
+  test('replies with INTERNAL even if the thrown value cannot be converted to a string', async () => {
     const controller = new RaftController(() => Promise.reject(Object.create(null)));
     expect(await controller.receive({ type: 'state' })).toMatchObject({ code: 'INTERNAL' });
   });
@@ -257,7 +257,7 @@ describe('RaftController.receive()', () => {
     expect(outcomes.slice(1_000)).toEqual(Array(2).fill(expect.objectContaining({ code: 'BUSY' })));
   });
 
-  test('routes each request type to the core', async () => {
+  test('passes vote, heartbeat and transfer requests to the Raft core', async () => {
     const { controller, core } = bareController();
     expect(
       await controller.receive({ type: 'vote', peer: peer(B, { term: 2, state: 'CANDIDATE', voteFor: B }) }),
@@ -306,7 +306,7 @@ describe('RaftController.receive()', () => {
   });
 });
 
-test('a controller without a Nacos registry rejects publish and remove', async () => {
+test('a RaftController without a Nacos registry rejects Nacos publish and remove requests', async () => {
   const { controller } = bareController();
   const key = 'com.alibaba.nacos.naming.domains.meta.a';
   for (const request of [
@@ -317,7 +317,7 @@ test('a controller without a Nacos registry rejects publish and remove', async (
 });
 
 describe('RaftController.vote() and beat()', () => {
-  test('resolve with the reply, or reject with the error', async () => {
+  test('resolve with the reply to a valid request, and reject an invalid request with an error', async () => {
     const { controller } = bareController();
     expect(
       await controller.vote({ peer: peer(B, { term: 2, state: 'CANDIDATE', voteFor: B }) }),
@@ -332,7 +332,7 @@ describe('RaftController.vote() and beat()', () => {
   });
 });
 
-describe('untrusted input', () => {
+describe('when a node receives arbitrary input', () => {
   /** Generates arbitrary values, valid requests, and requests with one corrupted field. */
   const raw = fc.oneof(
     fc.anything({ withBigInt: true, withNullPrototype: true, withSparseArray: true }),
@@ -357,7 +357,7 @@ describe('untrusted input', () => {
       })),
   );
 
-  test('always gets a well-formed reply, and changes no state if the reply is BAD_REQUEST', async () => {
+  test('every reply is well-formed, and a request rejected with BAD_REQUEST changes no state', async () => {
     const seen = new Set<string>();
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { maxLength: 8 }), async (requests) => {
@@ -385,7 +385,7 @@ describe('untrusted input', () => {
     expect([...seen]).not.toContain('INTERNAL');
   });
 
-  test('never stops a node, and does not depose the leader if it is malformed', async () => {
+  test('the node keeps running, and malformed requests do not depose the leader', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(raw, { minLength: 5, maxLength: 20 }), async (requests) => {
         const cluster = new NodeCluster();

@@ -5,8 +5,8 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-describe('the deadline timer', () => {
-  test('has no effect if it fires early', async () => {
+describe('the timer for heartbeats and elections', () => {
+  test('causes no extra heartbeats if it fires early', async () => {
     const cluster = new NodeCluster();
     for (const { host } of cluster.peers) {
       const { setTimer } = host;
@@ -33,7 +33,7 @@ describe('the deadline timer', () => {
     expect(cluster.peers.map(({ node }) => node.term)).toEqual([1, 1, 1]);
   });
 
-  test("is an idle node's only timer, apart from request deadlines", async () => {
+  test('is the only timer on an idle node, apart from request timeouts', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(10 * L);

@@ -98,7 +98,7 @@ describe("a follower's DisconnectWatch", () => {
     expect(asked).toHaveLength(3);
   });
 
-  test('retries without reporting a disconnect if it never reached the leader', async () => {
+  test('retries without reporting a disconnect if the first request never reached the leader', async () => {
     const { watch, lost, asked, fail, world } = setUp();
     watch.follow(B);
     await fail(lostConnection);
@@ -107,7 +107,7 @@ describe("a follower's DisconnectWatch", () => {
     expect(asked).toHaveLength(2);
   });
 
-  test('does not retry if the leader does not support `hold` requests (the long poll)', async () => {
+  test('does not retry if the leader does not support long polling', async () => {
     const { watch, asked, answer, world } = setUp();
     watch.follow(B);
     await answer({ code: 'UNSUPPORTED', message: 'not here' });
@@ -124,7 +124,7 @@ describe("a follower's DisconnectWatch", () => {
     expect(asked.slice(2).map(({ request }) => request)).toEqual([{ type: 'hold', ip: A, wait: false }]);
   });
 
-  test('ignores requests still pending to a former leader', async () => {
+  test('ignores the outcome of requests that were sent to a former leader', async () => {
     const { watch, asked, lost, newest, answer, fail, world } = setUp();
     watch.follow(B);
     const probe = newest();
@@ -150,7 +150,7 @@ describe("a follower's DisconnectWatch", () => {
     expect(asked.map(({ to }) => to)).toEqual([B, C, C]);
   });
 
-  test('sends no requests if there is no leader, or if its own node is the leader', async () => {
+  test('sends no requests while there is no leader, or after the follower becomes the leader', async () => {
     const { watch, asked } = setUp();
     watch.follow(A);
     watch.follow(null);
@@ -161,7 +161,7 @@ describe("a follower's DisconnectWatch", () => {
 describe("a leader's DisconnectWatch", () => {
   const wait = { ip: B, wait: true } as const;
 
-  test('answers a probe immediately, and keeps a long poll open until the follower disconnects', async () => {
+  test("answers a follower's probe immediately, but keeps a long poll open until the follower disconnects", async () => {
     const { watch, lost } = setUp();
     const { signal } = new AbortController();
     const gone = new AbortController();
@@ -195,7 +195,7 @@ describe("a leader's DisconnectWatch", () => {
     await expect(watch.received(wait, undefined)).rejects.toMatchObject({ code: 'UNSUPPORTED' });
   });
 
-  test('rejects open long polls when it stops, without reporting a disconnect', async () => {
+  test('rejects open long polls on stop(), without reporting a disconnect', async () => {
     const { watch, lost } = setUp();
     const gone = new AbortController();
     const held = watch.received(wait, gone.signal);

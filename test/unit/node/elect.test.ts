@@ -5,7 +5,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-test('elect() resolves on exactly one node, with its term as the fencing token', async () => {
+test('elect() resolves only on the elected node, and returns the term as the fencing token', async () => {
   const cluster = new NodeCluster();
   const asked = cluster.peers.map(({ node }) => node.elect());
   await cluster.advance(10 * L);
@@ -16,7 +16,7 @@ test('elect() resolves on exactly one node, with its term as the fencing token',
   expect([signal.aborted, fencingToken]).toEqual([false, cluster.node(leader ?? '').fencingToken]);
 });
 
-test('elect() on the leader returns the current leadership, which resign() ends', async () => {
+test('elect() on the leader returns the current leadership signal, and resign() aborts that signal', async () => {
   const cluster = new NodeCluster();
   const { leader } = await cluster.elect();
   const [one, two] = [await leader.node.elect(), await leader.node.elect()];

@@ -29,7 +29,7 @@ describe('the error event', () => {
   });
 
   test.each(['beat', 'vote', 'transfer'] as const)(
-    'reports a duplicate node id in a `%s` request',
+    'is emitted when a node receives a `%s` request from a peer with the same node id',
     async (type) => {
       const cluster = new NodeCluster();
       await cluster.elect();
@@ -41,7 +41,7 @@ describe('the error event', () => {
     },
   );
 
-  test('does not throw if it has no listener', async () => {
+  test('does not crash the process when no error listener is registered', async () => {
     const cluster = new NodeCluster([A, B, C], { listens: false });
     for (const { node } of cluster.peers) {
       node.on('makeLeader', () => {

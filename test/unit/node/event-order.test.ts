@@ -7,7 +7,7 @@ import { beat } from '../../support/virtual/requests.js';
 forbidUnhandledRejections();
 
 describe('event order:', () => {
-  test('an election emits state changes, leaderElectFinished, then makeLeader with the first lease', async () => {
+  test('the winner of an election emits stateChange twice, then leaderElectFinished, then makeLeader', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     expect(leader.events).toEqual([
@@ -19,7 +19,7 @@ describe('event order:', () => {
     for (const { events } of followers) expect(events).toEqual([`makeLeader ${leader.ip} 1`]);
   });
 
-  test('lease expiry emits stateChange, then leaderLost', async () => {
+  test('when the lease expires, the leader emits stateChange, then leaderLost', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.isolate(leader.ip);
@@ -28,7 +28,7 @@ describe('event order:', () => {
     expect(leader.events).toEqual(['stateChange LEADER>FOLLOWER 1', `leaderLost ${leader.ip} 1`]);
   });
 
-  test('leaderLost precedes the makeLeader of a higher term', async () => {
+  test('a follower emits leaderLost for the old leader before makeLeader for the new leader', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const { ip, events } = followers[0];
@@ -72,7 +72,7 @@ describe('event order:', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('each leader is announced once, with one leaderLost between leaders', async () => {
+  test('makeLeader and leaderLost alternate on every node across repeated failovers', async () => {
     const cluster = new NodeCluster();
     await cluster.elect();
     for (let round = 0; round < 5; round++) {
@@ -91,7 +91,7 @@ describe('event order:', () => {
     }
   });
 
-  test('listeners see fully updated state', async () => {
+  test('a node updates its state before it calls makeLeader and leaderLost listeners', async () => {
     const cluster = new NodeCluster();
     const seen: unknown[] = [];
     for (const { node } of cluster.peers) {

@@ -15,7 +15,7 @@ const DEFAULT_TIMING = { heartbeatMs: L / 5, randomMs: L / 5, staggerMs: L / 10,
 describe.each([
   ['nodes', 'node', {}],
   ['nodes with a registry', 'node', { registry: true }],
-  ['hosts with one group', 'group', {}],
+  ['RaftHosts that run one Raft group', 'group', {}],
 ] as const)('a new cluster of %s', (_name, kind, options) => {
   function deployment(more = {}, seed = 1) {
     const random = new SimRandom(seed, 'nodes');
@@ -54,7 +54,7 @@ describe.each([
     },
   );
 
-  test('elects a leader within 1.5 election timeouts of the last start, even if earlier requests were dropped', async () => {
+  test('elects a leader within 1.5 election timeouts after the last node starts, despite earlier packet loss', async () => {
     const cluster = deployment();
     cluster.network.treat((_, to) => (cluster.network.serves(to) ? null : LOSE));
     await cluster.start([A, B]);
@@ -76,7 +76,7 @@ describe.each([
     },
   );
 
-  test('elects a leader promptly, and survives the loss of that leader, if the last node to start is a witness', async () => {
+  test('survives the loss of its first leader if the last node to start is a witness (priority 0)', async () => {
     const cluster = deployment({ members: [A, B, { ip: C, priority: 0 }] });
     await cluster.start([A, B]);
     await cluster.world.advance(10 * L);
@@ -85,7 +85,7 @@ describe.each([
     expect([A, B]).toContain(await cluster.leader());
   });
 
-  test('keeps waiting for a node that stopped before its first save, even if a waiting node restarts', async () => {
+  test('elects no leader while a member that stopped before saving any state stays down', async () => {
     const cluster = deployment();
     await cluster.start([A, B]);
     await cluster.world.advance(2 * L);
@@ -108,7 +108,7 @@ describe.each([
     ['refuses connections', false],
     ['drops packets', true],
   ])(
-    "names a missing node in a warning after about one election timeout if that node's address %s",
+    "warns about a missing node after about one election timeout if the node's address %s",
     async (_name, isSilent) => {
       const cluster = deployment();
       cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
@@ -133,7 +133,7 @@ describe.each([
     expect(cluster.warnings.filter(({ code }) => code === 'NO_LEADER')).toEqual([]);
   });
 
-  describe('with bootstrap', () => {
+  describe('with `bootstrap: true`', () => {
     test.each([[THREE], [FIVE]])(
       'elects a leader within 1.5 election timeouts if any quorum is running (members: %j)',
       async (members) => {
@@ -153,7 +153,7 @@ describe.each([
       expect([A, B]).toContain(await firstLeader(cluster));
     });
 
-    test('survives the loss of its first leader, because the first election waits for a node that started late', async () => {
+    test('waits for a late node before the first election, and so survives the loss of the first leader', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(0.9 * L);
@@ -163,7 +163,7 @@ describe.each([
     });
 
     test.each([0.5, 1.2, 4])(
-      'survives the loss of its first leader if only one node has the option and the last node starts %f election timeouts late',
+      'on only one node survives losing the first leader (the last node starts %f election timeouts late)',
       async (delay) => {
         for (const first of THREE) {
           const cluster = deployment();
@@ -178,7 +178,7 @@ describe.each([
       },
     );
 
-    test('names the missing node, without suggesting recovery, if only one node has the option', async () => {
+    test('on only one node reports which member is missing, and does not suggest recovery', async () => {
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
@@ -189,7 +189,7 @@ describe.each([
       }
     });
 
-    test('waits for a node that starts while the quorum is still restarting', async () => {
+    test('delays the first election for a node that starts while another node is restarting', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(1.05 * L);
@@ -200,7 +200,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test('survives the loss of its first leader and one more node if at most two of five nodes have the option', async () => {
+    test('on at most two of five nodes survives losing the first leader and one follower', async () => {
       for (let seed = 1; seed <= 40; seed++) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);
@@ -215,7 +215,7 @@ describe.each([
       }
     });
 
-    test('stops waiting for a late node that shuts down again', async () => {
+    test('elects a leader promptly if a node starts late and then shuts down', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(0.9 * L);
@@ -225,7 +225,7 @@ describe.each([
       expect([A, B]).toContain(await firstLeader(cluster, 0.6 * L));
     });
 
-    test('stops waiting for a node that responds but whose own requests are dropped', async () => {
+    test('elects a leader even if one node can reply to requests but cannot send any', async () => {
       const cluster = deployment({ bootstrap: true });
       cluster.network.treat((from) => (from === C ? LOSE : null));
       await cluster.start(THREE);
@@ -247,10 +247,10 @@ describe.each([
   });
 });
 
-describe('the first election with a registry', () => {
+describe('in a cluster with a registry, before the first election,', () => {
   const deployment = () => new Deployment({ members: THREE, registry: true }).keepStores();
 
-  test('treats a node as a voter if version 0.3.0 made it a learner before any election', async () => {
+  test('a node that version 0.3.0 stored as a learner counts as a voter after the upgrade', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: L });
     for (const ip of [B, C])
@@ -261,7 +261,7 @@ describe('the first election with a registry', () => {
     expect(cluster.warnings.filter(({ code }) => code === 'LEARNING')).toEqual([]);
   });
 
-  test('leaves the store of a version 0.3.0 learner unchanged until every peer has answered', async () => {
+  test('a learner upgraded from 0.3.0 leaves its store unchanged until every peer has answered', async () => {
     const cluster = deployment();
     const state = { term: 0, voteFor: B, promisedMs: L, learner: 7 };
     await cluster.store(B).save(state);
@@ -270,7 +270,7 @@ describe('the first election with a registry', () => {
     expect(await cluster.store(B).open()).toEqual(state);
   });
 
-  test('lets nodes with empty stores vote if the only node with stored state has a term but no data', async () => {
+  test('nodes with empty stores may vote if the remaining node has stored a term but no data', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 9, voteFor: A, promisedMs: L });
     await cluster.start(THREE);
@@ -278,7 +278,7 @@ describe('the first election with a registry', () => {
     expect(cluster.node(leader).fencingToken).toBeGreaterThan(9);
   });
 
-  test('does not let a wiped node vote just because a quorum reports having no data', async () => {
+  test('a node with an empty store may not vote merely because a quorum reports having no data', async () => {
     const cluster = new Deployment({ members: FIVE, registry: true }).keepStores();
     for (const ip of [B, C, 'd:1']) await cluster.store(ip).save({ term: 1, voteFor: 'e:1', promisedMs: L });
     cluster.network.treat((_from, _to, { type }) => (type === 'vote' ? LOSE : null));

@@ -6,14 +6,14 @@ import { type NodeCluster, type Peer, registryCluster } from '../../support/virt
 
 forbidUnhandledRejections();
 
-describe('forwarded writes', () => {
+describe('writes that a follower forwards to the leader', () => {
   /** Returns the keys in each `writes` request that the node has sent. */
   const sentBy = (cluster: NodeCluster, { ip }: Peer): readonly (readonly string[])[] =>
     cluster.sent(ip, 'writes').map(({ request }) => {
       return request.type === 'writes' ? request.writes.map(({ key }) => key) : [];
     });
 
-  test('share one request when they are concurrent, but keep separate outcomes', async () => {
+  test('share one request if they are concurrent, but succeed or fail individually', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     await cluster.resultOf(leader.node.publish('b', 0));
@@ -34,7 +34,7 @@ describe('forwarded writes', () => {
     expect(leader.store.asked.length - length).toBe(1);
   });
 
-  test('are batched while two requests are in flight', async () => {
+  test('are queued and batched while two earlier requests are in flight', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const release = cluster.network.treatType('writes', () => HOLD);
@@ -50,7 +50,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b'], ['c', 'd']]);
   });
 
-  test('stay batched in one request per round when several callers each write in a loop', async () => {
+  test('keep sharing requests when several callers each write in a loop', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const writer = async (key: string): Promise<void> => {
@@ -80,7 +80,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower).map(({ length }) => length)).toEqual([1_000, 500]);
   });
 
-  test('fail with a definite error if the leader is lost while they are queued', async () => {
+  test('fail with NO_LEADER if the leader is lost before they are sent', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     cluster.network.treatType('writes', () => LOSE);
@@ -95,7 +95,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b']]);
   });
 
-  test('are handled locally if the node becomes the leader while they are queued', async () => {
+  test('are handled locally if the follower becomes the leader before they are sent', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     cluster.network.treatType('writes', () => LOSE);
@@ -112,7 +112,7 @@ describe('forwarded writes', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b']]);
   });
 
-  test('fail with a definite error if the node stops while they are queued', async () => {
+  test('fail with NOT_RUNNING if the follower stops before they are sent', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     cluster.network.treatType('writes', () => LOSE);
@@ -140,7 +140,7 @@ describe('forwarded writes', () => {
   });
 });
 
-describe('a forwarded write', () => {
+describe('a write forwarded to the leader', () => {
   test('is applied once if the network duplicates it', async () => {
     const { cluster, followers } = await registryCluster();
     cluster.network.treatType('writes', () => ({ ...CARRY, times: 3 }));
@@ -151,10 +151,10 @@ describe('a forwarded write', () => {
 
   test.each([
     { what: 'is lost', treatment: LOSE },
-    { what: 'loses its reply', treatment: { does: 'loseReply' } as const },
+    { what: 'gets no reply', treatment: { does: 'loseReply' } as const },
     { what: 'gets a malformed reply', treatment: { does: 'answer', reply: 7 } as const },
     { what: 'fails in the transport', treatment: { does: 'reject', cause: new Error('reset') } as const },
-  ])('that $what is not retried, and rejects with OUTCOME_UNKNOWN', async ({ treatment }) => {
+  ])('rejects with OUTCOME_UNKNOWN, without a retry, if the request $what', async ({ treatment }) => {
     const { cluster, followers } = await registryCluster();
     cluster.network.treatType('writes', () => treatment);
     expect(await cluster.resultOf(followers[0].node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
@@ -162,7 +162,7 @@ describe('a forwarded write', () => {
     expect(cluster.sent(followers[0].ip, 'writes')).toHaveLength(1);
   });
 
-  test('that fails with OUTCOME_UNKNOWN names the leader and the cause', async () => {
+  test("reports the leader's id and the cause in an OUTCOME_UNKNOWN error", async () => {
     const { cluster, leader, followers } = await registryCluster();
     const cause = new Error('reset');
     cluster.network.treatType('writes', () => ({ does: 'reject', cause }));
@@ -171,7 +171,7 @@ describe('a forwarded write', () => {
     await expect(published).rejects.toMatchObject({ ip: leader.ip, cause: { code: 'UNREACHABLE', cause } });
   });
 
-  test('rejects with OUTCOME_UNKNOWN if the node stops while it is in flight', async () => {
+  test('rejects with OUTCOME_UNKNOWN if the follower stops before the reply arrives', async () => {
     const { cluster, leader, followers } = await registryCluster();
     cluster.network.treatType('writes', () => ({ ...CARRY, replyMs: L }));
     const published = followers[0].node.publish('k', 1);
@@ -182,7 +182,7 @@ describe('a forwarded write', () => {
     await cluster.resultOf(stopped);
   });
 
-  test('gets a definite error from a former leader', async () => {
+  test('fails with NO_LEADER if the leader resigns before the write arrives', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const release = cluster.network.treatType('writes', () => HOLD);
     const published = followers[0].node.publish('k', 1);
@@ -196,7 +196,7 @@ describe('a forwarded write', () => {
     expect(leader.node.getDatum('k')).toBeNull();
   });
 
-  test("is not mistaken for another process's write with the same number", async () => {
+  test('is not discarded as a duplicate if another follower uses the same sequence number', async () => {
     const { cluster, followers } = await registryCluster();
     const [one, other] = followers as readonly [Peer, Peer];
     const both = Promise.all([one.node.publish('k', 1), other.node.publish('k', 2)]);

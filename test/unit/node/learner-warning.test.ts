@@ -26,7 +26,7 @@ async function withLateMember(ms = 3 * L): Promise<NodeCluster> {
 const warnings = (cluster: NodeCluster, ip: string): readonly string[] =>
   cluster.peer(ip).events.filter((event) => event.startsWith('warning'));
 
-test('a member that first starts when its cluster already has data emits one LEARNING warning on each start', async () => {
+test('a member that joins after the cluster already has data emits one LEARNING warning on each start', async () => {
   const cluster = await withLateMember();
   expect(
     [A, B, C].map((ip) => warnings(cluster, ip).filter((it) => it === 'warning LEARNING').length),
@@ -39,14 +39,14 @@ test('a member that first starts when its cluster already has data emits one LEA
   expect(warnings(cluster, C).filter((it) => it === 'warning LEARNING')).toHaveLength(2);
 });
 
-test('LEARNING is emitted as soon as the learner state is saved', async () => {
+test('a node emits the LEARNING warning as soon as it has saved its status as a learner', async () => {
   const cluster = await withLateMember(0);
   await cluster.until(() => cluster.node(C).metrics().learning === true);
   await cluster.advance(1);
   expect(warnings(cluster, C)).toContain('warning LEARNING');
 });
 
-test('following the advice in the LEARNING warning makes the node a voter again', async () => {
+test('a learner becomes a voter after removePeer(), addPeer() and promote(), as the LEARNING warning advises', async () => {
   const cluster = await withLateMember();
   const messages: string[] = [];
   cluster.node(C).on('warning', ({ message }) => messages.push(message));
@@ -65,7 +65,7 @@ test('following the advice in the LEARNING warning makes the node a voter again'
   expect(cluster.leaders).toEqual([leader]);
 });
 
-test('a node that joins through addPeer() does not emit LEARNING', async () => {
+test('a node that joins through addPeer() does not emit the LEARNING warning', async () => {
   const network = new MemoryNetwork();
   const [leader, joiner] = ['a', 'd'].map(
     (ip) =>

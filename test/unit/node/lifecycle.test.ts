@@ -30,7 +30,7 @@ describe('RaftNode.start()', () => {
   });
 
   test.each(['reject', 'throw'] as const)(
-    'rejects with a store error (%s) before starting the transport, and can be retried',
+    'rejects if the store fails to open, and can be retried (failure mode: %s)',
     async (how) => {
       const cluster = new NodeCluster([A]);
       const { node, store, transport } = cluster.peer(A);
@@ -47,7 +47,7 @@ describe('RaftNode.start()', () => {
   );
 
   test.each(['reject', 'throw'] as const)(
-    'rejects with a transport error (%s), closes the store and transport, and can be retried',
+    'rejects and cleans up if the transport fails to start, and can be retried (failure mode: %s)',
     async (how) => {
       const cluster = new NodeCluster([A]);
       const { node, store, transport } = cluster.peer(A);
@@ -71,7 +71,7 @@ describe('RaftNode.start()', () => {
     expect([store.closes, transport.stops]).toEqual([1, 1]);
   });
 
-  test('is required before the node joins elections', async () => {
+  test('must be called before the node takes part in elections', async () => {
     const cluster = new NodeCluster([A]);
     await cluster.advance(10 * L);
     expect(cluster.node(A).isLeader()).toBe(false);
@@ -94,7 +94,7 @@ describe('RaftNode.start()', () => {
     await cluster.until(() => node.isLeader());
   });
 
-  test('starts the node only once, however often it is called during a stop()', async () => {
+  test('starts the node only once when called repeatedly during a stop()', async () => {
     const { node, store, transport } = new NodeCluster([A]).peer(A);
     const serving = gate();
     transport.startGate = serving.shut;
@@ -122,7 +122,7 @@ describe('RaftNode.start()', () => {
     expect(node.isLeader()).toBe(false);
   });
 
-  test('succeeds after waiting for a stop() that fails', async () => {
+  test('succeeds even if a pending stop() fails', async () => {
     const cluster = new NodeCluster([A]);
     const { node, transport } = cluster.peer(A);
     transport.stopFault = { how: 'reject', cause: new Error('stuck') };
@@ -172,7 +172,7 @@ describe('RaftNode.stop()', () => {
     expect(node.metrics()).toMatchObject({ isRunning: true, isLeader: true, errors: {} });
   });
 
-  test('waits for a pending start, then closes everything', async () => {
+  test('waits for a pending start(), then closes the store and the transport', async () => {
     const cluster = new NodeCluster();
     const { node, store, transport } = cluster.peer(A);
     const opening = gate();
@@ -186,7 +186,7 @@ describe('RaftNode.stop()', () => {
     expectClosed(cluster, A);
   });
 
-  test('succeeds even if the pending start fails', async () => {
+  test('succeeds even if a pending start() fails', async () => {
     const cluster = new NodeCluster();
     const { node, store } = cluster.peer(A);
     store.openFault = { how: 'reject', cause: new Error('broken') };
@@ -257,7 +257,7 @@ describe('RaftNode.stop()', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('finishes within one request deadline if no peer responds', async () => {
+  test('finishes within one request timeout if no peer answers the leadership transfer', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
@@ -295,7 +295,7 @@ describe('RaftNode.stop()', () => {
     expect(leader.host.timers).toBe(0);
   });
 
-  test('clears the leader and rejects further requests', async () => {
+  test('makes the node forget the leader and reject further requests', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     for (const { ip, node, transport } of [leader, followers[0]]) {
@@ -358,7 +358,7 @@ test('a single-node cluster needs neither a transport nor a store', async () => 
   expect(node.isLeader()).toBe(false);
 });
 
-describe('a start() that is queued behind a stop()', () => {
+describe('when start() is queued behind a pending stop()', () => {
   /** Calls start, stop and start again while the first start is still pending. */
   function restarting() {
     let isListening = false;
@@ -374,14 +374,14 @@ describe('a start() that is queued behind a stop()', () => {
     return { lifecycle, first, stop, failing, stopping, starting, listens: () => isListening };
   }
 
-  test('stays queued when the previous start() fails', async () => {
+  test('the start() stays queued even if an earlier start() fails', async () => {
     const { lifecycle, first, failing, starting, listens } = restarting();
     first.open();
     await expect(failing).rejects.toThrow('too late');
     expect([lifecycle.start(async () => {}) === starting, listens()]).toEqual([true, true]);
   });
 
-  test('is followed by only one shutdown if stop() is called both before and after the earlier stop() finishes', async () => {
+  test('two further stop() calls share one shutdown, even if the pending stop() finishes between them', async () => {
     const { lifecycle, stop, stopping } = restarting();
     const later = lifecycle.stop(() => new Promise(() => {}));
     stop.open();
@@ -389,7 +389,7 @@ describe('a start() that is queued behind a stop()', () => {
     expect(lifecycle.stop(async () => {}) === later).toBe(true);
   });
 
-  test('stays queued if the node fails before the stop() finishes', async () => {
+  test('the start() stays queued even if the node fails in the meantime', async () => {
     const { lifecycle, first, stop, failing, stopping, starting } = restarting();
     lifecycle.fail(() => Promise.reject(new Error('closed twice')));
     expect(lifecycle.start(async () => {})).toBe(starting);
@@ -399,7 +399,7 @@ describe('a start() that is queued behind a stop()', () => {
     expect(lifecycle.start(async () => {})).toBe(starting);
   });
 
-  test('keeps listening for exit signals after the stop() finishes', async () => {
+  test('the node still listens for exit signals after the stop() finishes', async () => {
     const { stop, stopping, listens } = restarting();
     stop.open();
     await stopping;
@@ -407,7 +407,7 @@ describe('a start() that is queued behind a stop()', () => {
   });
 });
 
-test('a bug in the core stops the node and is reported with its cause', async () => {
+test('when the Raft core throws unexpectedly, the node stops and emits an INTERNAL error with the cause', async () => {
   const cluster = new NodeCluster();
   const { leader } = await cluster.elect();
   const cause = new TypeError('undefined is not a function');

@@ -60,7 +60,7 @@ const BAD_LISTENERS: readonly (readonly [string, Listener])[] = [
 
 describe.each(BAD_LISTENERS)('when a listener %s', (_, fail) => {
   test.each(NAMES)(
-    'during a %s event, the failure is reported and affects neither the node nor other listeners',
+    'during a %s event, the node emits LISTENER_FAILED, keeps running and calls the other listeners',
     async (name) => {
       const cluster = new NodeCluster();
       const after: string[] = [];
@@ -95,8 +95,8 @@ describe.each(BAD_LISTENERS)('when a listener %s', (_, fail) => {
   });
 });
 
-describe('a listener', () => {
-  test("that throws is reported with the cause and the event's name", async () => {
+describe('an event listener', () => {
+  test("that throws causes a LISTENER_FAILED error with the cause and the event's name", async () => {
     const cluster = new NodeCluster([A]);
     const { node, errors } = cluster.peer(A);
     const cause = new Error('a listener');
@@ -122,7 +122,7 @@ describe('a listener', () => {
     expect(calls).toBe(1);
   });
 
-  test('does not block the node with a promise that never settles', async () => {
+  test('that returns a promise that never settles does not block the node', async () => {
     const cluster = new NodeCluster();
     for (const { node } of cluster.peers)
       for (const name of NAMES) node.on(name, () => new Promise<void>(() => {}) as unknown as undefined);
@@ -147,7 +147,7 @@ describe('a listener', () => {
     await cluster.until(() => cluster.leaders.length === 1);
   });
 
-  test.each(NAMES)('for the %s event can call methods of the node', async (name) => {
+  test.each(NAMES)('for %s can call methods of the node', async (name) => {
     const cluster = new NodeCluster();
     const answers: unknown[] = [];
     for (const { node } of cluster.peers) {
@@ -165,7 +165,7 @@ describe('a listener', () => {
     expect(cluster.peers.map(({ store }) => store.opens)).toEqual([1, 1, 1]);
   });
 
-  test.each(NAMES)('for the %s event can stop its own node without affecting other nodes', async (name) => {
+  test.each(NAMES)('for %s can stop the emitting node without affecting other nodes', async (name) => {
     const cluster = new NodeCluster();
     const stopped = new Set<string>();
     const stops: Promise<void>[] = [];
@@ -196,7 +196,7 @@ describe('a listener', () => {
     expect(cluster.leaders).toHaveLength(1);
   });
 
-  test('for the makeLeader event can resign immediately after every election', async () => {
+  test('for makeLeader can call resign() immediately after every election', async () => {
     const cluster = new NodeCluster();
     let resigns = 0;
     for (const { node } of cluster.peers) {
@@ -211,7 +211,7 @@ describe('a listener', () => {
     expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('that triggers another event does not interrupt delivery of the current one', async () => {
+  test('that triggers a second event does not interrupt delivery of the first event', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const { node } = followers[0];

@@ -19,15 +19,18 @@ test.each([
   ['10.0.0.2', "'10.0.0.2:7001'"],
   ['web-2:99999', "'web-2:7001'"],
   ['web-2:', "'web-2:7001'"],
-])('rejects the invalid HTTP member %s and shows the expected form', (member, better) => {
-  const make = (options = {}) =>
-    new RaftNode({ ip: OWN, members: [OWN, member], transport: new HttpTransport(options) });
-  expect(make).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
-  expect(make).toThrow(`got '${member}'; try ${better}`);
-  expect(() => make({ address: () => OWN })).not.toThrow();
-});
+])(
+  'a node with HttpTransport rejects the malformed member address %s and suggests a valid address',
+  (member, better) => {
+    const make = (options = {}) =>
+      new RaftNode({ ip: OWN, members: [OWN, member], transport: new HttpTransport(options) });
+    expect(make).toThrow(expect.objectContaining({ code: 'BAD_OPTION' }));
+    expect(make).toThrow(`got '${member}'; try ${better}`);
+    expect(() => make({ address: () => OWN })).not.toThrow();
+  },
+);
 
-test('rejects a member id that contains whitespace', () => {
+test('the RaftNode constructor rejects a member id that contains whitespace', () => {
   const members = [OWN, ' 10.0.0.2:7001'];
   expect(() => new RaftNode({ ip: OWN, members, transport: new HttpTransport() })).toThrow('whitespace');
 });
@@ -60,7 +63,7 @@ describe('a single-node cluster', () => {
   );
 });
 
-test('an unknown peer is reported with both member lists, and does not depose the leader', async () => {
+test("when an unknown peer contacts a node, the node's warning shows both member lists and the leader stays in place", async () => {
   const network = new MemoryNetwork();
   const clock = new PatientClock();
   const own = ['a:1', 'b:1'];
@@ -77,7 +80,7 @@ test('an unknown peer is reported with both member lists, and does not depose th
 });
 
 test.each([HttpTransport, WebSocketTransport])(
-  'a duplicate node id is reported (transport: %o)',
+  'when two processes use the same node id, the second process emits DUPLICATE_PEER (transport: %o)',
   async (Served) => {
     const clock = new PatientClock();
     const [reached, other] = [await freeAddress(), await freeAddress()];

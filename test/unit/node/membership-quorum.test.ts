@@ -27,9 +27,9 @@ async function addObserver(cluster: Deployment, ip: string) {
 const votersOf = (cluster: Deployment) =>
   cluster.node(A).members.flatMap(({ ip, observer }) => (observer ? [] : ip));
 
-describe('a membership change that lacks the quorum to commit', () => {
+describe('when too few voters are available to commit a membership change', () => {
   test.each([A, B])(
-    'is rejected after one election timeout with an error that gives the reason (called on node %s)',
+    'the change fails after one election timeout, and the error says why (called on node %s)',
     async (caller) => {
       const cluster = await ledByA();
       await cluster.crash(C);
@@ -45,7 +45,7 @@ describe('a membership change that lacks the quorum to commit', () => {
     },
   );
 
-  test('succeeds if the missing voter returns in time', async () => {
+  test('the change succeeds if the missing voter returns in time', async () => {
     const cluster = await ledByA();
     await cluster.stop(C);
     const removal = cluster.node(A).removePeer(B);
@@ -59,7 +59,7 @@ describe('a membership change that lacks the quorum to commit', () => {
   test.each([
     ['becomes unreachable', { does: 'reject', cause: new Error('down') } as const],
     ['falls silent', LOSE],
-  ])('is still rejected if a missing voter returns after another voter %s', async (_name, treatment) => {
+  ])('the change still fails if one voter returns but another voter %s', async (_name, treatment) => {
     const cluster = await ledByA([B, C, D, 'e:1']);
     for (const ip of [D, 'e:1']) await cluster.stop(ip);
     const removal = cluster.node(A).removePeer(B);
@@ -72,7 +72,7 @@ describe('a membership change that lacks the quorum to commit', () => {
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('does not count a voter that has not been readmitted', async () => {
+  test('a wiped voter does not count as available until it is readmitted', async () => {
     const cluster = await ledByA([B, C], { readmit: false });
     await cluster.wipe(C);
     await cluster.start([C]);
@@ -82,7 +82,7 @@ describe('a membership change that lacks the quorum to commit', () => {
     expect(cluster.leaders).toEqual([A]);
   });
 
-  test('does not block the readmission of the voter that it is waiting for', async () => {
+  test('the leader can still readmit a wiped voter, and the change then succeeds', async () => {
     const cluster = await ledByA();
     await cluster.wipe(C);
     await cluster.start([C]);
@@ -91,7 +91,7 @@ describe('a membership change that lacks the quorum to commit', () => {
     expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A, C]]);
   });
 
-  test('is rejected with NO_LEADER if the leader resigns meanwhile', async () => {
+  test('the change fails with NO_LEADER if the leader resigns while waiting', async () => {
     const cluster = await ledByA();
     await cluster.crash(C);
     const removal = cluster.node(A).removePeer(B);
@@ -110,7 +110,7 @@ describe('removing a dead node', () => {
     expect(cluster.world.now - began).toBeLessThan(H / 2);
   });
 
-  test('succeeds on the last remaining voter while its lease is valid', async () => {
+  test("from a two-node cluster succeeds while the leader's lease is still valid", async () => {
     const cluster = await ledByA([B]);
     await cluster.crash(B);
     await cluster.settle(cluster.node(A).removePeer(B));
@@ -119,9 +119,9 @@ describe('removing a dead node', () => {
   });
 });
 
-describe('a leader that removes itself', () => {
+describe('when removePeer() targets the leader', () => {
   test.each([A, B])(
-    'keeps its job running if removePeer() is rejected (called on node %s)',
+    "the leader's job keeps running if the removal is rejected (called on node %s)",
     async (caller) => {
       const cluster = await ledByA();
       const { signal } = await cluster.node(A).elect();
@@ -134,7 +134,7 @@ describe('a leader that removes itself', () => {
     },
   );
 
-  test("still hands over leadership if the removal is rejected after the leader's job was aborted", async () => {
+  test("and fails after aborting the leader's job, the leader still transfers leadership", async () => {
     const cluster = await ledByA();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
@@ -143,7 +143,7 @@ describe('a leader that removes itself', () => {
     expect([signal.aborted, cluster.leaders, votersOf(cluster)]).toEqual([true, [B], [A, B, C]]);
   });
 
-  test('still waits for its job to finish when the removal was first delayed by a missing voter', async () => {
+  test("the removal waits for the leader's job to finish, even after waiting for a missing voter", async () => {
     const cluster = await ledByA();
     let finish = () => {};
     void cluster.node(A).whileLeader(() => new Promise<void>((resolve) => (finish = resolve)));
@@ -158,7 +158,7 @@ describe('a leader that removes itself', () => {
     expect(votersOf(cluster)).toEqual([B, C]);
   });
 
-  test('also rejects a duplicate of a removePeer() request that it rejected earlier', async () => {
+  test('and is rejected, a duplicate of the request is rejected too', async () => {
     const cluster = await ledByA();
     await cluster.stop(C);
     await cluster.world.advance(2 * H);
@@ -170,7 +170,7 @@ describe('a leader that removes itself', () => {
     expect(votersOf(cluster)).toEqual([A, B, C]);
   });
 
-  test('gets an error if the only available voters are witnesses', async () => {
+  test('the call fails if all other available voters are witnesses (priority 0)', async () => {
     const cluster = await ledByA([B, { ip: C, priority: 0 }, { ip: D, priority: 0 }]);
     await cluster.crash(B);
     await expect(cluster.settle(cluster.node(A).removePeer(A))).rejects.toThrow(
@@ -179,7 +179,7 @@ describe('a leader that removes itself', () => {
   });
 });
 
-describe('a leader that removes itself while its only successor lags behind the witnesses', () => {
+describe('during removePeer()', () => {
   const WITH_WITNESSES = [B, { ip: C, priority: 0 }, { ip: D, priority: 0 }];
   /**
    * Adds a delay of `ms` to node B's reply whenever a heartbeat carries batches. Other heartbeats are
@@ -206,7 +206,7 @@ describe('a leader that removes itself while its only successor lags behind the 
   }
 
   test.each([false, true])(
-    'hands over after the successor has caught up (sendBeatOnly: %s)',
+    'a departing leader transfers leadership after its only successor has caught up (sendBeatOnly: %s)',
     async (sendBeatOnly) => {
       const cluster = await withLaggingSuccessor(20, 10, sendBeatOnly);
       await cluster.settle(cluster.node(A).removePeer(A));
@@ -217,7 +217,7 @@ describe('a leader that removes itself while its only successor lags behind the 
   );
 
   test.each([60, 200])(
-    'appends the removal after one election timeout if the successor is %i batches behind',
+    'a departing leader delays the removal by one election timeout if its only successor is %i batches behind',
     async (lag) => {
       const cluster = await withLaggingSuccessor(lag, H / 2);
       const removed = cluster.node(A).removePeer(A);
@@ -230,7 +230,7 @@ describe('a leader that removes itself while its only successor lags behind the 
     },
   );
 
-  test('does not wait if another successor is up to date', async () => {
+  test('a departing leader does not wait for a lagging successor if another successor is up to date', async () => {
     const cluster = await ledByA([B, C, { ip: D, priority: 0 }]);
     delayData(cluster, H);
     await cluster.settle(cluster.node(A).publish('k', 1));
@@ -240,9 +240,13 @@ describe('a leader that removes itself while its only successor lags behind the 
   });
 
   test.each([
-    ['it removes another node instead', WITH_WITNESSES, D],
-    ['the only node that cannot lead is an observer', [B, C, { ip: D, observer: true }], A],
-  ])('does not reject writes if %s', async (_, others, removed) => {
+    ['the node being removed is a witness (priority 0)', WITH_WITNESSES, D],
+    [
+      'it is removing itself and every other voter can become the leader',
+      [B, C, { ip: D, observer: true }],
+      A,
+    ],
+  ])('the leader keeps accepting writes if %s', async (_, others, removed) => {
     const cluster = await ledByA(others as never);
     cluster.network.treat((from) => (from === A ? { does: 'carry', replyMs: 10 } : null));
     void cluster.node(A).removePeer(removed);
@@ -251,7 +255,7 @@ describe('a leader that removes itself while its only successor lags behind the 
     expect(outcome).not.toBe('NO_LEADER');
   });
 
-  test('rejects further writes, and remains the leader until the successor has received the removal', async () => {
+  test('a departing leader keeps leading, but rejects writes, until its only successor has received the removal', async () => {
     const cluster = await ledByA(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,
@@ -300,7 +304,7 @@ describe('promote()', () => {
     await expect(cluster.settle(cluster.node(A).promote(D))).rejects.toThrow('d:1 is still catching up');
   });
 
-  test('rejects an observer that is down if the new quorum needs it', async () => {
+  test('rejects an offline observer if the cluster would have no quorum after the promotion', async () => {
     const cluster = await ledByA([]);
     await addObserver(cluster, B);
     await cluster.crash(B);
@@ -308,7 +312,7 @@ describe('promote()', () => {
     expect([cluster.leaders, votersOf(cluster)]).toEqual([[A], [A]]);
   });
 
-  test('accepts an observer that is down if the other voters are a quorum', async () => {
+  test('accepts an offline observer if the other voters still form a quorum', async () => {
     const cluster = await ledByA();
     await addObserver(cluster, D);
     await cluster.crash(D);
@@ -324,7 +328,7 @@ describe('with sendBeatOnly,', () => {
     return cluster.network.sent.slice(before).some(({ request }) => request.type === 'beat' && request.data);
   };
 
-  test('a wiped voter without a member list is readmitted, and heartbeats then omit data again', async () => {
+  test('heartbeats stop carrying data once a wiped voter has been readmitted', async () => {
     const cluster = await ledByA([B, C], { sendBeatOnly: true });
     await cluster.wipe(C);
     await cluster.start([C], { members: [] });
@@ -333,7 +337,7 @@ describe('with sendBeatOnly,', () => {
     expect(await sendsData(cluster)).toBe(false);
   });
 
-  test('a node that is down does not make heartbeats carry data', async () => {
+  test('heartbeats carry no data while a wiped voter is offline', async () => {
     const cluster = await ledByA([B, C], { sendBeatOnly: true });
     await cluster.wipe(C);
     await cluster.start([C], { members: [] });

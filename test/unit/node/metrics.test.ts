@@ -12,7 +12,7 @@ forbidUnhandledRejections();
 const NOTHING_SENT = { answered: 0, refused: 0, timedOut: 0, failed: 0 };
 
 describe('metrics()', () => {
-  test('is empty before the first start', () => {
+  test('reports zero counters and no leader before the first start()', () => {
     const never = {
       roundTripMs: null,
       smoothedRoundTripMs: null,
@@ -74,7 +74,7 @@ describe('metrics()', () => {
     expect(leader.node.metrics()).not.toEqual(copy);
   });
 
-  test('reports the leader and its election time on every node, but the remaining lease only on the leader', async () => {
+  test('reports the leader on every node, but the remaining lease only on the leader', async () => {
     const cluster = new NodeCluster();
     const heardAt = new Map<string, number>();
     for (const { ip, node, host } of cluster.peers)
@@ -120,7 +120,7 @@ describe('metrics()', () => {
     expect(cluster.node(A).metrics()).toMatchObject({ isLeader: true, leaseLeftMs: null });
   });
 
-  test('counts elections and leader changes, and lists the recent ones', async () => {
+  test('counts elections and leader changes, and lists the recent leader changes', async () => {
     const { cluster, leader, followers } = await electedCluster();
     const heal = cluster.network.isolate(leader.ip);
     await cluster.until(() => cluster.leaders.length === 1 && cluster.leaders[0] !== leader.ip);
@@ -158,13 +158,13 @@ describe('metrics()', () => {
     expect([terms.length, terms.at(-1)]).toEqual([20, 29]);
   });
 
-  test('reports recovery from an empty store', async () => {
+  test('reports `rejoining: true` on a node that started with an empty store', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     await cluster.node(A).start();
     expect(cluster.node(A).metrics().rejoining).toBe(true);
   });
 
-  test('shows that a node is a learner, both on that node and on the leader', async () => {
+  test("reports a node's learner status both on the learner and on the leader", async () => {
     const random = smallNumbers();
     const cluster = new NodeCluster([A, B, C], {
       stored: null,
@@ -299,7 +299,7 @@ describe('store metrics', () => {
     expect(node.metrics().queueLength).toBe(0);
   });
 
-  test('count a failed save only as an error', async () => {
+  test('count a failed save as an error, not as a save', async () => {
     const { cluster, followers } = await electedCluster();
     const [{ node, store, ip }] = followers;
     const { count } = node.metrics().saves;
@@ -343,7 +343,7 @@ describe('registry metrics', () => {
     });
   });
 
-  test('report call outcomes and pending calls', async () => {
+  test('count reads and writes by outcome, and report the number of pending calls', async () => {
     const { cluster, leader, followers } = await electedCluster({ registry: true });
     const [{ node }] = followers;
     const calls = [
@@ -377,7 +377,7 @@ describe('registry metrics', () => {
 });
 
 describe('a metrics request', () => {
-  test('is answered even during a save', async () => {
+  test('is answered even while the node is waiting for a save to its store', async () => {
     const { cluster, followers } = await electedCluster();
     const [{ node, store, ip }] = followers;
     store.hangs = true;
@@ -391,7 +391,7 @@ describe('a metrics request', () => {
     store.release();
   });
 
-  test('is rejected by a controller without metrics', async () => {
+  test('is rejected with UNSUPPORTED by a RaftController that has no source of metrics', async () => {
     const controller = new RaftController(() => Promise.reject(new Error('not to be asked')));
     expect(await controller.receive({ type: 'metrics' })).toMatchObject({ code: 'UNSUPPORTED' });
   });

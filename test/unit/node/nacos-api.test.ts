@@ -60,7 +60,7 @@ describe('node.nacos', () => {
     expect(changeLogs).toEqual([expected, expected]);
   });
 
-  test('emits changes to ephemeral keys', async () => {
+  test('emits an event when an ephemeral key changes', async () => {
     const { cluster, leader, follower } = await newCluster();
     const changeLogs = [leader, follower].map(changesOf);
     const key = 'com.alibaba.nacos.naming.iplist.ephemeral.public##a';
@@ -70,7 +70,7 @@ describe('node.nacos', () => {
     expect(changeLogs).toEqual([expected, expected]);
   });
 
-  test('loads the store on start and closes it on stop', async () => {
+  test('loads the datum store when the node starts, and closes the store when the node stops', async () => {
     const datum = { key: KEY, value: VALUE, timestamp: 7 };
     let isOpen = false;
     const nacosDatums: NacosDatumStore = {
@@ -112,7 +112,7 @@ describe('node.nacos', () => {
     await expect(nacos.remove(KEY)).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('requires the Nacos rules, whereas node.publish() is unsupported under those rules', async () => {
+  test('works only under the Nacos rules, and node.publish() works only under the raftbeat rules', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const { nacos } = leader.node;

@@ -56,7 +56,7 @@ const remove = { type: 'nacosRemove', key: KEY } as const;
 const held = (timestamp: number) => ({ datums: [{ key: KEY, value: VALUE, timestamp }] });
 
 describe('with the Nacos rules,', () => {
-  test('the sendBeatOnly option applies from startup', async () => {
+  test('a node started with sendBeatOnly never lists keys in heartbeats', async () => {
     const { cluster, leader } = await newCluster({ sendBeatOnly: true });
     await ask(cluster, leader.ip, publish);
     await cluster.advance(2 * H);
@@ -65,7 +65,7 @@ describe('with the Nacos rules,', () => {
     expect(beats.length).toBeGreaterThan(2);
   });
 
-  test('heartbeats list keys only while sendBeatOnly is off', async () => {
+  test('heartbeats include the list of keys only while sendBeatOnly is off', async () => {
     const { cluster, leader } = await newCluster();
     await ask(cluster, leader.ip, publish);
     const named = async (): Promise<unknown> => {
@@ -92,7 +92,7 @@ describe('with the Nacos rules,', () => {
     expect(nacosDatums.calls).toEqual(Array(3).fill(`write ${KEY} 1`));
   });
 
-  test.each(['leader', 'follower'])('a removal on a %s reaches every node', async (role) => {
+  test.each(['leader', 'follower'])('a key removal requested on a %s reaches every node', async (role) => {
     const { cluster, leader, followers, nacosDatums } = await newCluster();
     const at = role === 'leader' ? leader.ip : (followers[0]?.ip as string);
     await ask(cluster, leader.ip, publish);
@@ -104,7 +104,7 @@ describe('with the Nacos rules,', () => {
     expect(new Set(nacosDatums.calls)).toEqual(new Set([`remove ${KEY}`]));
   });
 
-  test('a removal is replicated without heartbeats', async () => {
+  test('a key removal reaches every node even if heartbeats carry no keys', async () => {
     const { cluster, leader } = await newCluster({ sendBeatOnly: true });
     await ask(cluster, leader.ip, publish);
     await ask(cluster, leader.ip, remove);
@@ -113,9 +113,9 @@ describe('with the Nacos rules,', () => {
   });
 
   test.each([
-    ['is acknowledged resets the election timer, as in Nacos', { done: true }, LATENCY],
-    ['gets a malformed reply does not reset the election timer', { done: false }, 0],
-  ])('a removal that %s', async (_what, reply, laterMs) => {
+    ['with an acknowledgement, the leader resets its election timer', { done: true }, LATENCY],
+    ['with a malformed reply, the leader does not reset its election timer', { done: false }, 0],
+  ])('when a peer answers a key removal %s', async (_what, reply, laterMs) => {
     let draws = 0;
     let isElecting = true;
     const { cluster, leader } = await newCluster({ random: () => (isElecting ? (++draws % 7) / 7 : 0) });
@@ -172,7 +172,7 @@ describe('with the Nacos rules,', () => {
     expect(new Set(await Promise.all(terms)).size).toBe(1);
   });
 
-  test('commits queued for an unresponsive peer are dropped, and the peer catches up later', async () => {
+  test('the leader drops writes queued for an unresponsive peer, and the peer catches up later', async () => {
     const { cluster, leader, followers } = await newCluster();
     const silent = followers[0]?.ip as string;
     const release = cluster.network.isolate(silent);
@@ -214,7 +214,7 @@ describe('with the Nacos rules,', () => {
     ['requests time out', LOSE],
     ['peers reject its requests', { does: 'answer', reply: { code: 'NOT_LEADER', message: 'deposed' } }],
   ] as const)(
-    "failed publishes raise a partitioned leader's term by at most 100 every 5 s, so the new leader's writes survive (fault: %s)",
+    "failed publishes on a partitioned leader do not raise its term enough to overwrite the new leader's writes (%s)",
     async (_, fault) => {
       const { cluster, leader, followers } = await newCluster();
       await ask(cluster, leader.ip, publish);
@@ -246,7 +246,7 @@ describe('with the Nacos rules,', () => {
     expect(await ask(cluster, leader.ip, publish)).toMatchObject({ code: 'TIMEOUT' });
   });
 
-  test('a failed datum store stops the node', async () => {
+  test('a node stops if a write to its datum store fails', async () => {
     const { cluster, leader, nacosDatums } = await newCluster();
     nacosDatums.fault = new Error('full');
     void cluster.network.receive(leader.ip, publish);
@@ -277,7 +277,7 @@ test.each([publish, remove, get])(
   },
 );
 
-test('under the Nacos rules, a node shows random timer values for a peer until it first hears from that peer', async () => {
+test('under the Nacos rules, node.peers shows random timer values for a peer that has not been heard from yet', async () => {
   const { node } = new NodeCluster([A, B, C], { rules: 'nacos', random: () => 0.5 }).peer(A);
   expect(node.peers[1]).toMatchObject({ ip: B, leaderDueMs: 0.5 * L, heartbeatDueMs: 0.5 * H });
   expect(new NodeCluster([A, B, C], { random: () => 0.5 }).peer(A).node.peers[1]).toMatchObject({

@@ -65,7 +65,7 @@ describe('a Nacos publish', () => {
     [{ code: 'BAD_OPTION', message: 'what no peer says' }, 'BAD_REPLY'],
     [{ done: false }, 'BAD_REPLY'],
     [null, 'BAD_REPLY'],
-  ])('turns the reply %j from the leader into the error %s', async (answer, code) => {
+  ])('that gets the reply %j from the leader rejects with %s', async (answer, code) => {
     const { nacos, answerWith } = registry(B);
     answerWith(() => answer);
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code });
@@ -113,17 +113,17 @@ describe('a Nacos publish', () => {
 
   test.each([
     [
-      'also fails the queued writes if no peer responded',
+      'because no peer responded also fails the queued writes',
       new RaftError('TIMEOUT', 'no peer responded'),
       'rejected',
     ],
     [
-      'also fails the queued writes if peers are unreachable',
+      'because peers are unreachable also fails the queued writes',
       new RaftError('TIMEOUT', '', { cause: new RaftError('UNREACHABLE', '') }),
       'rejected',
     ],
-    ['lets the next write run if the peers did respond, but with a rejection', refused, 'pending'],
-  ])('that misses its quorum %s', async (_what, error, next) => {
+    ['because peers rejected the write lets the next queued write run', refused, 'pending'],
+  ])('that fails to reach a quorum %s', async (_what, error, next) => {
     const { nacos } = registry(A);
     const first = nacos.publish({ key, value });
     const second = nacos.publish({ key, value });
@@ -146,7 +146,7 @@ describe('a Nacos publish', () => {
   });
 });
 
-test('a Nacos removal runs on the leader, or fails with NO_LEADER if there is none', async () => {
+test('removing a Nacos key is handled by the leader, and fails with NO_LEADER if there is no leader', async () => {
   const { nacos, asked } = registry(C);
   await nacos.remove({ key });
   expect(asked).toEqual([[C, { type: 'nacosRemove', key, forwarded: true }]]);

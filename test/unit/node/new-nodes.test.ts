@@ -9,8 +9,8 @@ forbidUnhandledRejections();
 
 const members = [A, B, C];
 
-describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => {
-  test('keeps fencing tokens increasing when all nodes restart within one startup wait', async () => {
+describe.each(['node', 'group'] as const)('when each %s starts with an empty store', (kind) => {
+  test('fencing tokens keep increasing even if all nodes restart in quick succession', async () => {
     const cluster = new Deployment({ members }, kind);
     await cluster.start(members);
     for (let deploy = 0; deploy < 3; deploy++) {
@@ -23,7 +23,7 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
     }
   });
 
-  test('bootstraps with a higher fencing token if the leader stops during the startup wait', async () => {
+  test('fencing tokens keep increasing if the leader stops just after the followers restart with `bootstrap: true`', async () => {
     const cluster = new Deployment({ members, bootstrap: true }, kind);
     await cluster.start(members);
     const leader = await cluster.leader();
@@ -37,10 +37,10 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
   });
 
   test.each([
-    ['does not list it as a member', [A], false],
-    ['does not list it as a member, even with bootstrap: true', [A], true],
-    ['lists it as an observer', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],
-  ])('does not start a second cluster if an already running node %s', async (_name, running, bootstrap) => {
+    ['does not list them as members', [A], false],
+    ['does not list them as members, even with `bootstrap: true`', [A], true],
+    ['lists them as observers', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],
+  ])('the new nodes do not form a second cluster if a running node %s', async (_name, running, bootstrap) => {
     const cluster = new Deployment({ members, bootstrap }, kind);
     await cluster.start([A], { members: running });
     const token = cluster.peer(await cluster.leader()).term;
@@ -53,7 +53,7 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
     expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
   });
 
-  test("accepts replies from older versions, which do not report the sender's role", async () => {
+  test('a leader is elected even if replies omit `senderRole`, as in older versions', async () => {
     const cluster = new Deployment({ members }, kind);
     const alter = (reply: unknown): unknown =>
       JSON.parse(JSON.stringify(reply, (key, value) => (key === 'senderRole' ? undefined : value)));
@@ -64,7 +64,7 @@ describe.each(['node', 'group'] as const)('a %s with an empty store', (kind) => 
 });
 
 describe('with a registry,', () => {
-  test('unlisted nodes become learners, and vote after they are added and promoted', async () => {
+  test("nodes missing from the leader's member list stay learners until they are added and promoted", async () => {
     const cluster = new Deployment({ members, registry: true, bootstrap: true });
     await cluster.start([A], { members: [A] });
     await cluster.start([B, C]);
@@ -85,7 +85,7 @@ describe('with a registry,', () => {
     ['emitted once after a restart with a different priority', [{ ip: A, priority: 2 }], 1],
     ['not emitted after a restart with the same members', [A], 0],
     ['not emitted after a restart with an empty member list', [], 0],
-  ])('MEMBERS_IGNORED is %s', async (_name, configured, count) => {
+  ])('the MEMBERS_IGNORED warning is %s', async (_name, configured, count) => {
     const cluster = new Deployment({ registry: true, store: new MemoryStore() });
     await cluster.start([A], { members: [A] });
     await cluster.leader();
@@ -94,7 +94,7 @@ describe('with a registry,', () => {
     expect(cluster.messages(A, 'MEMBERS_IGNORED')).toHaveLength(count);
   });
 
-  test('MEMBERS_IGNORED shows both the configured member list and the one replicated from the leader', async () => {
+  test('the MEMBERS_IGNORED warning shows both the configured and the replicated member list', async () => {
     const cluster = new Deployment({ members, registry: true });
     await cluster.start(members);
     await cluster.leader();
@@ -111,8 +111,8 @@ describe('with a registry,', () => {
     ['not emitted for a single node', { members: [A] }, false],
     ['not emitted for a durable store', { store: new TestStore(null, true) }, false],
     ['not emitted on a MemoryNetwork', { transport: new MemoryNetwork().transport() }, false],
-    ['not emitted if the registry is disabled', { registry: false }, false],
-  ])('VOLATILE_REGISTRY is %s', async (_name, options, warns) => {
+    ['not emitted once the `registry` option is set to false', { registry: false }, false],
+  ])('the VOLATILE_REGISTRY warning is %s', async (_name, options, warns) => {
     const transport = {
       start: async () => {},
       stop: async () => {},

@@ -3,7 +3,7 @@ import { Discovery, follow } from 'raftbeat/discovery';
 import { RaftHost } from 'raftbeat/host';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
-test('a host does not treat itself as a peer when `members` spells its id in a different case', () => {
+test('a RaftHost recognizes its own id in `members` even if the letter case differs', () => {
   const host = new RaftHost({
     ip: 'A:1',
     members: ['a:1', 'b:1'],
@@ -12,7 +12,7 @@ test('a host does not treat itself as a peer when `members` spells its id in a d
   expect(host.metrics().peers.map(({ ip }) => ip)).toEqual(['b:1']);
 });
 
-test('follow() recognizes a member whose id discovery reports in a different case', async () => {
+test('follow() matches discovered node ids to members case-insensitively', async () => {
   const transport = new MemoryNetwork().transport();
   const node = new RaftNode({
     ip: 'a',
@@ -39,7 +39,7 @@ test('follow() recognizes a member whose id discovery reports in a different cas
   expect(new Set(calls)).toEqual(new Set(['promote B']));
 });
 
-test('discovery resolves the address of a node regardless of the case of its id', async () => {
+test('Discovery.address() looks up node ids case-insensitively', async () => {
   const discovery = new Discovery({
     find: async () => [{ ip: 'web-1', address: '127.0.0.1:7001' }],
     refreshMs: 10,

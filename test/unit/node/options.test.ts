@@ -119,7 +119,7 @@ test.each([-1, 2 ** 31, Number.NaN, '5', null])('handoverMs must not be %j', (ha
   expect(optionError({ ip: IP, handoverMs }).message).toMatch(/^handoverMs: expected/);
 });
 
-test('the transport validates every member id except the local one', () => {
+test('a node asks its transport to validate the id of every other member', () => {
   const checked: string[] = [];
   const transport = Object.assign(new MemoryNetwork().transport(), {
     checkPeer: (ip: string) => checked.push(ip),
@@ -162,7 +162,7 @@ describe('a preset', () => {
     expect(resolveOptions({ ip: IP, rules: 'nacos' }).timing.leaderTimeoutMs).toBe(500);
   });
 
-  test('scales with an explicit leaderTimeoutMs', () => {
+  test('scales its other timing values in proportion to an explicit leaderTimeoutMs', () => {
     expect(resolveOptions({ ip: IP, leaderTimeoutMs: 2_000 }).timing).toEqual({
       leaderTimeoutMs: 2_000,
       heartbeatMs: 400,
@@ -174,7 +174,7 @@ describe('a preset', () => {
   });
 
   test.each(['LAN', '', 'toString', '__proto__', 'constructor', null, 5, {}, circular(), 5n])(
-    'is rejected if unknown: %s',
+    'with the unknown name %s is rejected',
     (preset) => {
       expect(optionError({ ip: IP, preset }).message).toMatch(
         /^preset: expected one of lan, service, wan, nacos, got /,
@@ -343,7 +343,7 @@ describe('option validation', () => {
   );
 
   test.each([null, 'nacos1', 'toString', '__proto__', 5, {}, circular()])(
-    'rejects the unknown rules %s',
+    'rejects %s as the value of the `rules` option',
     (rules) => {
       expect(optionError({ ip: IP, rules }).message).toMatch(/^rules: expected one of raftbeat, nacos, got /);
     },
@@ -422,7 +422,7 @@ describe('option validation', () => {
     },
   );
 
-  test('rejects an unknown option even if it is undefined', () => {
+  test('rejects an unknown option even if its value is undefined', () => {
     expect(optionError({ ip: IP, leaderTimeout: undefined }).message).toContain('leaderTimeout');
   });
 });
@@ -431,7 +431,7 @@ test.each([undefined, null, 5, 'a:1', true, () => {}])('options must be an objec
   expect(optionError(options).message).toMatch(/^options: expected an object/);
 });
 
-test('valid options are kept unchanged', () => {
+test('resolveOptions() returns valid options unchanged', () => {
   const given = {
     ip: IP,
     members: [IP, 'b:1'],
@@ -457,7 +457,7 @@ describe('the registry option', () => {
     expect(resolveOptions({ ip: IP, registry: true }).registry).toEqual(REGISTRY_LIMITS);
   });
 
-  test.each(BOUNDS)('accepts %s and keeps the defaults for other limits', (name) => {
+  test.each(BOUNDS)('accepts a custom %s and keeps the defaults for the other limits', (name) => {
     expect(resolveOptions({ ip: IP, registry: { [name]: 1 } }).registry).toEqual({
       ...REGISTRY_LIMITS,
       [name]: 1,
@@ -468,7 +468,7 @@ describe('the registry option', () => {
       );
   });
 
-  test('rejects key and value limits above those of the wire format', () => {
+  test('rejects a maxKeyLength or maxValueLength that exceeds what the wire format allows', () => {
     for (const [name, most] of [
       ['maxKeyLength', MAX_KEY_LENGTH],
       ['maxValueLength', MAX_VALUE_LENGTH],
@@ -480,7 +480,7 @@ describe('the registry option', () => {
     }
   });
 
-  test("caps messages at the transport's limit, allowing three bytes per character", () => {
+  test("lowers maxMessageSize to fit the transport's byte limit, assuming three bytes per character", () => {
     const transport: Transport = {
       start: async () => {},
       request: async () => ({}),
@@ -491,7 +491,7 @@ describe('the registry option', () => {
     expect(registry).toEqual({ ...REGISTRY_LIMITS, maxMessageSize: 1_000 });
   });
 
-  test('rejects unknown limits', () => {
+  test('rejects a limit with an unknown name', () => {
     expect(optionError({ ip: IP, registry: { maxKeys: 1 } }).message).toMatch(/^registry\.maxKeys/);
   });
 
@@ -499,7 +499,7 @@ describe('the registry option', () => {
     expect(optionError({ ip: IP, registry }).message).toMatch(/^registry: expected/);
   });
 
-  test('is rejected with the Nacos rules or a store without fold()', () => {
+  test('cannot be combined with the Nacos rules, or with a store that lacks fold()', () => {
     expect(optionError({ ip: IP, registry: true, rules: 'nacos' }).message).toMatch(/^registry: expected/);
     const store = { open: () => {}, save: () => {}, close: () => {} };
     expect(optionError({ ip: IP, registry: true, store }).message).toMatch(/^store: expected/);

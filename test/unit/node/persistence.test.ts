@@ -16,8 +16,8 @@ async function voter(): Promise<{ readonly cluster: NodeCluster; readonly own: P
   return { cluster, own };
 }
 
-describe('until a save is durable,', () => {
-  test('a candidate neither requests votes nor counts its own', async () => {
+describe('while a node waits for its store to finish a save,', () => {
+  test('it neither requests votes nor counts its own vote as a candidate', async () => {
     const cluster = new NodeCluster();
     for (const { store } of cluster.peers) store.hangs = true;
     await cluster.start();
@@ -32,7 +32,7 @@ describe('until a save is durable,', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('a single node does not become the leader', async () => {
+  test('it does not become the leader, even in a single-node cluster', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store, events } = cluster.peer(A);
     store.hangs = true;
@@ -47,7 +47,7 @@ describe('until a save is durable,', () => {
     expect(events.at(-1)).toBe(`makeLeader ${A} 1`);
   });
 
-  test('no vote reply is sent', async () => {
+  test('it sends no reply to a vote request', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, vote(B, 4));
@@ -57,7 +57,7 @@ describe('until a save is durable,', () => {
     expect(await reply).toMatchObject({ granted: true, term: 4, voteFor: B });
   });
 
-  test('a vote rejection that would reveal the new term is not sent', async () => {
+  test('it delays a vote rejection that would reveal the unsaved term', async () => {
     const { cluster, own } = await voter();
     await cluster.network.receive(A, vote(B, 4));
     own.store.hangs = true;
@@ -71,7 +71,7 @@ describe('until a save is durable,', () => {
     ]);
   });
 
-  test('no heartbeat is acknowledged and no leader is announced', async () => {
+  test("it neither acknowledges a new leader's heartbeat nor announces that leader", async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, beat(B, 4));
@@ -86,7 +86,7 @@ describe('until a save is durable,', () => {
     expect((await waiting).ip).toBe(B);
   });
 
-  test('a follower does not acknowledge a heartbeat that raises `promisedMs`, the time for which it withholds its vote', async () => {
+  test('it does not acknowledge a heartbeat that announces a longer election timeout', async () => {
     const { cluster, own } = await voter();
     await cluster.network.receive(A, beat(B, 4));
     own.store.hangs = true;
@@ -97,7 +97,7 @@ describe('until a save is durable,', () => {
     expect(await outcome(reply)).toBe('resolved');
   });
 
-  test('later inputs wait, and are then processed in order', async () => {
+  test('incoming requests are queued, and are later processed in order', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const order: string[] = [];
@@ -130,7 +130,7 @@ describe('until a save is durable,', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('no other save starts', async () => {
+  test('it starts no second save', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     void cluster.network.receive(A, vote(B, 4));
@@ -144,9 +144,9 @@ describe('until a save is durable,', () => {
   });
 });
 
-describe('a failed save', () => {
+describe('when a save to the store fails', () => {
   test.each(['reject', 'throw'] as const)(
-    'stops the node and emits an error (failure mode: %s)',
+    'the node stops and emits an error (failure mode: %s)',
     async (how) => {
       const { cluster, own } = await voter();
       const cause = new Error('the disk is full');
@@ -167,7 +167,7 @@ describe('a failed save', () => {
     },
   );
 
-  test('is reported unchanged if the store rejects with a RaftError', async () => {
+  test('with a RaftError, the node emits that error unchanged', async () => {
     const { cluster, own } = await voter();
     const cause = new RaftError('STORE_CORRUPT', 'it holds something else');
     own.store.saveFault = { how: 'reject', cause };
@@ -176,14 +176,14 @@ describe('a failed save', () => {
     expect(own.errors[0]).toBe(cause);
   });
 
-  test('is reported as STORE_FAILED even if the store rejects with an unprintable value', async () => {
+  test('with an unprintable value, the node still emits STORE_FAILED', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: Object.create(null) };
     expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_FAILED' });
     expect(own.errors).toMatchObject([{ code: 'STORE_FAILED' }]);
   });
 
-  test('discards the work queued behind it', async () => {
+  test('the node rejects queued requests and sends no queued messages', async () => {
     const cluster = new NodeCluster();
     for (const { store } of cluster.peers) store.hangs = true;
     await cluster.start();
@@ -200,7 +200,7 @@ describe('a failed save', () => {
     expect(candidate.transport.isServing).toBe(false);
   });
 
-  test('does not expose or announce the leader whose heartbeat was being saved', async () => {
+  test("during a new leader's first heartbeat, the follower never reports that leader", async () => {
     const { cluster, own } = await voter();
     const waiting = own.node.waitForLeader();
     waiting.catch(() => {});
@@ -212,7 +212,7 @@ describe('a failed save', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
   });
 
-  test('makes the leader emit leaderLost', async () => {
+  test('on the leader, the leader emits leaderLost', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -224,7 +224,7 @@ describe('a failed save', () => {
     await cluster.until(() => cluster.leaders.length === 1);
   });
 
-  test('does not prevent the node from being stopped and restarted', async () => {
+  test('the node can still be stopped and restarted', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     await cluster.network.receive(A, vote(B, 4));
@@ -236,7 +236,7 @@ describe('a failed save', () => {
     expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ granted: true });
   });
 
-  test('during a restart does not stop the restarted node', async () => {
+  test('during a restart, the restarted node keeps running', async () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store, errors } = cluster.peer(A);
     await cluster.elect();
@@ -254,7 +254,7 @@ describe('a failed save', () => {
     expect(store.isOpen).toBe(false);
   });
 
-  test('lets an error listener restart the node', async () => {
+  test('an error listener can restart the node', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     let started: Promise<void> | null = null;
@@ -269,7 +269,7 @@ describe('a failed save', () => {
     expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 
-  test('closes the store and transport without an unhandled rejection, even if closing fails', async () => {
+  test('the node shuts down without an unhandled rejection, even if closing the store and transport also fails', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: new Error('full') };
     own.store.closeFault = { how: 'throw', cause: new Error('stuck') };
@@ -281,8 +281,8 @@ describe('a failed save', () => {
   });
 });
 
-describe('a hanging save', () => {
-  test('blocks neither isLeader() nor stop()', async () => {
+describe('when a save to the store hangs', () => {
+  test('isLeader() and stop() still return', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     leader.store.hangs = true;
@@ -296,7 +296,7 @@ describe('a hanging save', () => {
     expect([leader.transport.isServing, leader.store.isOpen, leader.host.timers]).toEqual([false, false, 0]);
   });
 
-  test('does not keep stop() from rejecting the requests that are waiting for it', async () => {
+  test('stop() rejects the requests that are waiting for the save', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, vote(B, 4));
@@ -306,7 +306,7 @@ describe('a hanging save', () => {
     expect(await reply).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('lets 1,000 inputs queue behind it, after which requests are rejected with BUSY', async () => {
+  test('the node queues 1,000 requests and rejects further requests with BUSY', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const first = cluster.network.receive(A, vote(B, 4));
@@ -322,7 +322,7 @@ describe('a hanging save', () => {
     expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 
-  test('does not prevent failover', async () => {
+  test('on the leader, another node becomes the leader', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.store.hangs = true;
@@ -331,7 +331,7 @@ describe('a hanging save', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('emits no events if it completes after stop()', async () => {
+  test('and completes after stop(), the node emits no events', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, beat(B, 4));
@@ -342,7 +342,7 @@ describe('a hanging save', () => {
     expect([own.node.leader, own.events, own.errors]).toEqual([null, [], []]);
   });
 
-  test('does not make the node the leader if it completes after stop()', async () => {
+  test('and completes after stop(), the node does not become the leader', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store, events } = cluster.peer(A);
     store.hangs = true;
@@ -354,7 +354,7 @@ describe('a hanging save', () => {
     expect([node.isLeader(), node.leader, events]).toEqual([false, null, []]);
   });
 
-  test('is not reported if it fails after stop()', async () => {
+  test('and fails after stop(), the node emits no error', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, beat(B, 4));
@@ -369,7 +369,7 @@ describe('a hanging save', () => {
   test.each([
     ['completes', (own: Peer) => own.store.release()],
     ['fails', (own: Peer) => own.store.fail(new Error('closed'))],
-  ])('that %s after a restart does not affect the restarted node', async (_, end) => {
+  ])('and %s after a restart, the restarted node is unaffected', async (_, end) => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     void cluster.network.receive(A, beat(B, 4));

@@ -44,8 +44,8 @@ async function duringReadmission(options: Partial<RaftNodeOptions> = {}): Promis
 }
 
 test.each<[string, Partial<RaftNodeOptions>]>([
-  ['from the log', {}],
-  ['from a snapshot', { registry: { maxHistorySize: 1 } }],
+  ['catching up from the log', {}],
+  ['catching up from a snapshot', { registry: { maxHistorySize: 1 } }],
   ['with sendBeatOnly', { sendBeatOnly: true }],
 ])(
   'a wiped node regains its vote and priority within 1.5 election timeouts after it catches up (%s)',
@@ -62,7 +62,7 @@ test.each<[string, Partial<RaftNodeOptions>]>([
   },
 );
 
-test('no acknowledged write is lost in ten rolling restarts with wiped stores, if each step waits for health.ok', async () => {
+test('ten rolling restarts with wiped stores keep every acknowledged write, provided that each restart waits for health.ok', async () => {
   const cluster = await running();
   const keys = ['key'];
   for (let deploy = 0; deploy < 10; deploy++) {
@@ -76,7 +76,7 @@ test('no acknowledged write is lost in ten rolling restarts with wiped stores, i
   for (const ip of [A, B, C]) expect(cluster.node(ip).keys()).toEqual(keys.toSorted());
 });
 
-test('the leader readmits two wiped nodes one at a time', async () => {
+test('when two voters lose their stores, the leader restores their votes one at a time', async () => {
   const cluster = await running({ members: [FIRST, B, C, D, E] });
   await cluster.start([D, E]);
   const seen = new Set<string>();
@@ -94,14 +94,14 @@ test('the leader readmits a node that is wiped again during its readmission', as
   expect(cluster.node(C).keys()).toEqual(['key']);
 });
 
-test('a leadership transfer skips a node that is being readmitted, and the new leader finishes the readmission', async () => {
+test('resign() does not choose a wiped node as the successor, and the new leader finishes readmitting that node', async () => {
   const cluster = await duringReadmission({ members: [FIRST, C, B] });
   expect(await cluster.settle(cluster.node(A).resign())).toBe(B);
   await cluster.until(() => votes(cluster, C), L / 2);
 });
 
 test.each([A, B])(
-  'removePeer() cancels a readmission, so the removed node must be added and promoted to vote again (called on node %s)',
+  'a wiped node that is removed during its readmission votes again only after addPeer() and promote() (called on node %s)',
   async (ip) => {
     const cluster = await duringReadmission();
     await cluster.settle(cluster.node(ip).removePeer(C));
@@ -123,7 +123,7 @@ test('removePeer(), addPeer() and promote() still work on a node that was readmi
   expect([B, C]).toContain(await cluster.leader());
 });
 
-test('a membership change that is waiting for a readmission step fails if leadership is lost', async () => {
+test('when the leader loses leadership while readmitting a wiped node, a queued membership change fails with NO_LEADER', async () => {
   const cluster = await running();
   await cluster.start([C]);
   cluster.network.treat(() => (suspended(cluster).length > 0 ? HOLD : null));
@@ -154,7 +154,7 @@ test("with sendBeatOnly, a learner's replies do not renew the lease", async () =
   expect(cluster.leaders).toEqual([]);
 });
 
-test('a node that was readmitted with a new store needs another readmission if it switches back to its old store', async () => {
+test('when a node switches from a new store back to its old store, it cannot vote until it is readmitted', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   for (const options of [{ store }, {}]) {
@@ -167,7 +167,7 @@ test('a node that was readmitted with a new store needs another readmission if i
   await cluster.until(() => votes(cluster, C));
 });
 
-test('a readmitted node saves the member list before it drops its learner id, so a crash between the two steps is harmless', async () => {
+test('a readmitted node saves the new member list first, and clears its learner status in a separate save', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   const save = vi.spyOn(store, 'save');
@@ -178,7 +178,7 @@ test('a readmitted node saves the member list before it drops its learner id, so
   expect(data).toBeUndefined();
 });
 
-test('health reports a wiped voter even if heartbeats carry no data', async () => {
+test("the leader's health report lists a wiped voter as non-voting, even with sendBeatOnly", async () => {
   const cluster = await running({ sendBeatOnly: true, readmit: false });
   await cluster.world.advance(L);
   await cluster.start([C]);

@@ -30,7 +30,7 @@ async function followAdvice(cluster: Deployment, adviser: string) {
   return cluster.node(await cluster.leader()).keys();
 }
 
-test('health advises recovery when the only electable voter has lost its data', async () => {
+test('the health text advises recovery when the only voter that can become the leader has lost its data', async () => {
   const cluster = await withData([A, { ip: B, priority: 0 }, { ip: C, priority: 0 }]);
   await cluster.wipe(A);
   await cluster.start([A]);
@@ -39,7 +39,7 @@ test('health advises recovery when the only electable voter has lost its data', 
   expect(await followAdvice(cluster, A)).toEqual(['k']);
 });
 
-test('health advises recovery when a quorum restarts with empty stores and no member list', async () => {
+test('the health text advises recovery when a quorum restarts with empty stores and no member list', async () => {
   const cluster = await withData([A, B, C]);
   for (const ip of [B, C]) await cluster.wipe(ip);
   await cluster.world.advance(2 * L);
@@ -57,7 +57,7 @@ async function publishVia(cluster: Deployment, ip: string) {
   await cluster.world.advance(L);
 }
 
-test('the health text of a removed node advises recovering a member that has newer data', async () => {
+test("after quorum loss, a removed node's health text advises recovering the cluster from a member with newer data", async () => {
   const cluster = await withData([A, B, C]);
   await cluster.settle(cluster.node(B).removePeer(A));
   await publishVia(cluster, B);
@@ -70,7 +70,7 @@ test('the health text of a removed node advises recovering a member that has new
 });
 
 test.each([A, D])(
-  'the health text of node %s advises recovering an observer that has the newest data',
+  'after quorum loss, the health text of node %s advises recovering from the observer with the newest data',
   async (adviser) => {
     const cluster = await withData([A, B, C]);
     await cluster.start([D], { members: [] });
@@ -85,7 +85,7 @@ test.each([A, D])(
   },
 );
 
-test('the recovery advice asks the operator to check for survivors with newer data', async () => {
+test('after quorum loss, the health text asks the operator to check whether another surviving node has newer data', async () => {
   const cluster = await withData([A, B, C]);
   for (const ip of [B, C]) await cluster.crash(ip);
   await cluster.world.advance(6 * L);
@@ -94,7 +94,7 @@ test('the recovery advice asks the operator to check for survivors with newer da
   );
 });
 
-test('if the node that founded the cluster is wiped and starts a second cluster, the health text of the last survivor explains the fix', async () => {
+test("when a cluster's first node is wiped and starts a second cluster, the remaining node's health text explains the fix", async () => {
   const cluster = new Deployment({ members: [], registry: true }).keepStores();
   await cluster.start([A], { members: [A] });
   await cluster.settle(cluster.node(await cluster.leader()).publish('k', 1));
@@ -114,7 +114,7 @@ test('if the node that founded the cluster is wiped and starts a second cluster,
   expect(await followAdvice(cluster, B)).toEqual(['k']);
 });
 
-test('health advises recovery when a quorum restarts with empty stores and an outdated member list', async () => {
+test('the health text advises recovery when a quorum restarts with empty stores and an outdated member list', async () => {
   const cluster = await withData([A, B, C]);
   await cluster.start([D], { members: [] });
   await cluster.settle(cluster.node(A).addPeer(D));
@@ -127,7 +127,7 @@ test('health advises recovery when a quorum restarts with empty stores and an ou
   expect(await followAdvice(cluster, D)).toEqual(['k']);
 });
 
-test('a node that was removed while it was down reports its removal, and does not advise wiping or recovering the members', async () => {
+test('when a node was removed while offline, its health text reports the removal instead of advising recovery', async () => {
   const cluster = await withData([A, B, C]);
   await cluster.stop(C);
   await cluster.settle(cluster.node(await cluster.leader()).removePeer(C));
@@ -137,7 +137,7 @@ test('a node that was removed while it was down reports its removal, and does no
   expect(cluster.health(C).text).not.toMatch(/aside|recover/);
 });
 
-test('a new leader reports a voter that it has never reached as missing', async () => {
+test('when a voter has been down since before the election, the new leader reports the voter as missing', async () => {
   const cluster = await withData([A, B, C]);
   const leader = await cluster.leader();
   const [down, next] = [A, B, C].filter((ip) => ip !== leader) as [string, string];
@@ -148,7 +148,7 @@ test('a new leader reports a voter that it has never reached as missing', async 
   expect(cluster.health(next)).toMatchObject({ ok: false, missing: [down], failuresTolerated: 0 });
 });
 
-test('one lost heartbeat does not mark a voter as missing, even after a wall clock jump', async () => {
+test("the leader's health stays ok after one lost heartbeat, even if the wall clock has jumped", async () => {
   const cluster = new Deployment({ members: [A, B, C] });
   const clock = cluster.world.host();
   await cluster.start([A], { clock, members: [{ ip: A, priority: 9 }, B, C] });
@@ -164,7 +164,7 @@ test('one lost heartbeat does not mark a voter as missing, even after a wall clo
 const ONE_ELECTABLE = [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
 
 test.each([A, B])(
-  'removing the last electable voter succeeds with a warning, and recovery restores a leader (called on node %s)',
+  'removing the last voter with a priority above 0 succeeds, but warns that the cluster needs recovery (called on node %s)',
   async (via) => {
     const cluster = await withData(ONE_ELECTABLE);
     await cluster.settle(cluster.node(via).removePeer(A));
@@ -181,7 +181,7 @@ test.each([A, B])(
   },
 );
 
-test('health advises recovery immediately if no voter is electable, even while a quorum is down', async () => {
+test('the health text advises recovery if no voter has a priority above 0, even while a quorum is down', async () => {
   const cluster = await withData(ONE_ELECTABLE);
   await cluster.settle(cluster.node(A).removePeer(A));
   for (const ip of [A, C]) await cluster.stop(ip);
@@ -191,7 +191,7 @@ test('health advises recovery immediately if no voter is electable, even while a
 });
 
 test.each([A, B])(
-  'requireElectable rejects the removal of the last electable voter (called on node %s)',
+  'with requireElectable, removePeer() refuses to remove the last voter with a priority above 0 (called on node %s)',
   async (via) => {
     const cluster = await withData(ONE_ELECTABLE, { requireElectable: true });
     await expect(cluster.settle(cluster.node(via).removePeer(A))).rejects.toMatchObject({

@@ -57,7 +57,7 @@ describe('a registry listener', () => {
     for (const calls of all) expect(calls.slice(2)).toEqual(changes);
   });
 
-  test('receives only the changes that match its key or prefix', async () => {
+  test('receives changes only for the key or prefix that it subscribed to', async () => {
     const { cluster, leader } = await registryCluster();
     const one = listen(leader.node, 'a/1');
     const some = listen(leader.node, { prefix: 'a/' });
@@ -85,7 +85,7 @@ describe('a registry listener', () => {
     expect(all[0]).toEqual([]);
   });
 
-  test('that is added during a save receives the data being saved exactly once', async () => {
+  test('that is added while a write is being saved receives the write exactly once', async () => {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { node, store, transport } = cluster.peer(A);
     const early = listen(node);
@@ -101,7 +101,7 @@ describe('a registry listener', () => {
     await cluster.settle(node.stop());
   });
 
-  test('that throws or rejects is reported without affecting the node', async () => {
+  test('that throws or rejects causes a LISTENER_FAILED error, and the node keeps running', async () => {
     const { cluster, leader } = await registryCluster();
     leader.node.listen('k', () => {
       throw new Error('no');
@@ -157,7 +157,7 @@ describe('a registry listener', () => {
   });
 });
 
-describe('across restarts, a registry listener', () => {
+describe('when a node restarts, a registry listener', () => {
   test('receives the stored data before any change that arrives while the transport starts', async () => {
     const datum = { key: 'old', value: '1', timestamp: 1, revision: NO_REVISION };
     const base = { revision: NO_REVISION, stampFloor: 0, datums: new Map([['old', datum]]) };
@@ -185,7 +185,7 @@ describe('across restarts, a registry listener', () => {
     expect(calls).toEqual(['k=1@1']);
   });
 
-  test('receives the changes made while its node was stopped, without duplicates', async () => {
+  test('receives the changes made while the node was stopped, without duplicates', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     await cluster.settle(leader.node.publish('old', 1));
@@ -200,7 +200,7 @@ describe('across restarts, a registry listener', () => {
     expect(calls).toEqual(['old=1@1', 'gone=1@1', 'new=1@1', 'gone gone']);
   });
 
-  test('receives no duplicates if the store is behind what the listener has already seen', async () => {
+  test("receives no change twice, even if the node's store lags behind the changes already delivered", async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     follower.store.fold = () => {};
@@ -217,7 +217,7 @@ describe('across restarts, a registry listener', () => {
     expect(calls).toEqual(['k=1@1', 'k=2@2', 'k=3@3', 'k gone', 'k=4@4']);
   });
 
-  test('receives a change whose first save failed', async () => {
+  test('still receives a change that the node failed to save before the restart', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     const calls = listen(follower.node);
@@ -232,7 +232,7 @@ describe('across restarts, a registry listener', () => {
     expect(calls).toEqual(['k=1@1', 'k=2@2']);
   });
 
-  test('misses no stored change, no matter when stop() interrupts the handling of a message', async () => {
+  test('misses no change, even if stop() interrupted the handling of a heartbeat', async () => {
     for (let steps = 0; steps < 25; steps++) {
       const cluster = new NodeCluster([A, B, C], { registry: true });
       const { node, transport } = cluster.peer(A);
@@ -249,7 +249,7 @@ describe('across restarts, a registry listener', () => {
     }
   });
 
-  test('receives only the differences after its node catches up from a snapshot', async () => {
+  test('receives only the changed keys after the node catches up from a snapshot', async () => {
     const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     const calls = listen(follower.node);
@@ -264,7 +264,7 @@ describe('across restarts, a registry listener', () => {
     expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
   });
 
-  test('is told about the removals that it missed when a snapshot replaces stale data', async () => {
+  test('learns which keys were removed while the node was down, even if the node catches up from a snapshot', async () => {
     const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
     const [follower] = followers;
     follower.store.fold = () => {};
@@ -284,7 +284,7 @@ describe('across restarts, a registry listener', () => {
     ['succeeded', (store: TestStore) => store.release()],
     ['failed', (store: TestStore) => store.fail(new Error('gone'))],
   ])(
-    'receives a snapshot exactly once, even if saving the snapshot hung during stop() and later %s',
+    "receives a snapshot's changes exactly once, even if the snapshot's save %s only after stop()",
     async (_, end) => {
       const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
       const [follower] = followers;
@@ -309,7 +309,7 @@ describe('across restarts, a registry listener', () => {
     },
   );
 
-  test('receives each change exactly once, even if a change was visible to getDatum() but failed to save', async () => {
+  test('receives each change exactly once, even if a save failed after getDatum() had shown the change', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [{ ip, node, store }] = followers;
     const calls = listen(node);
@@ -330,7 +330,7 @@ describe('across restarts, a registry listener', () => {
     expect(late).toEqual(['k=2@2', 'k=3@3', 'k=4@4']);
   });
 
-  test('sees every key removed when the cluster loses all stores and starts over', async () => {
+  test('is told that every key was removed if all stores in the cluster were wiped', async () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store } = cluster.peer(A);
     await cluster.elect();
@@ -375,7 +375,7 @@ describe('getDatum() and keys()', () => {
   }
 
   test.each<[string, (store: TestStore) => void]>([
-    ['has the data but no record that it was committed', () => {}],
+    ['did not record that the data was committed', () => {}],
     [
       'lost everything',
       (store) => {
@@ -383,7 +383,7 @@ describe('getDatum() and keys()', () => {
         store.state = null;
       },
     ],
-  ])('never return older data after a restart in which the store %s', async (_, spoil) => {
+  ])('never go back to older data after a restart, even if the store %s', async (_, spoil) => {
     expect(await readsAcrossRestart(spoil)).toEqual(['2 k', '3 k']);
   });
 });

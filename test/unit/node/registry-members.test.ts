@@ -54,7 +54,7 @@ describe('addPeer()', () => {
     },
   );
 
-  test("records the priority and the new node's learner id", async () => {
+  test("records the new node's priority and learner id in the member list", async () => {
     for (const [view, learner] of [
       [{ learner: 5, rejoinId: 6 }, 5],
       [{ rejoinId: 6 }, 6],
@@ -65,7 +65,7 @@ describe('addPeer()', () => {
     }
   });
 
-  test('fails without a change if the new node does not respond', async () => {
+  test('fails and leaves the member list unchanged if the new node does not respond', async () => {
     const { cluster, leader } = await newCluster();
     cluster.network.treat((_from, to) => (to === D ? LOSE : null));
     expect(await statusOf(cluster, leader.node.addPeer(D))).toBe('TIMEOUT');
@@ -97,7 +97,7 @@ describe('addPeer()', () => {
 
 describe('membership changes', () => {
   test.each(['leader', 'follower'] as const)(
-    'fail with a definite error if they are invalid (requested on a %s)',
+    'fail with BAD_TARGET or BUSY if the target node is unsuitable (requested on a %s)',
     async (role) => {
       const { cluster, leader, follower } = await newCluster();
       const { node } = role === 'leader' ? leader : follower;
@@ -161,18 +161,13 @@ describe('when a forwarded write is rejected', () => {
       code,
       reported: 'OUTCOME_UNKNOWN',
     })),
-  ])(
-    'by the leader with $code, the caller gets $reported, whether the leader rejected one write or the whole request',
-    async ({ code, reported }) => {
-      for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
-        const { cluster, follower } = await newCluster();
-        cluster.network.treat((_from, _to, { type }) =>
-          type === 'writes' ? { does: 'answer', reply } : null,
-        );
-        expect(await statusOf(cluster, follower.node.publish('k', 1))).toBe(reported);
-      }
-    },
-  );
+  ])('by the leader with $code, the caller on the follower gets $reported', async ({ code, reported }) => {
+    for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
+      const { cluster, follower } = await newCluster();
+      cluster.network.treat((_from, _to, { type }) => (type === 'writes' ? { does: 'answer', reply } : null));
+      expect(await statusOf(cluster, follower.node.publish('k', 1))).toBe(reported);
+    }
+  });
 
   test('by the transport as too large, the caller gets the original TOO_LARGE error', async () => {
     const { cluster, follower } = await newCluster();
@@ -185,7 +180,7 @@ describe('when a forwarded write is rejected', () => {
 });
 
 describe('a node with many concurrent callers', () => {
-  test('rejects with BUSY beyond 10,000 pending calls, and accepts new calls after the pending calls settle', async () => {
+  test('rejects new calls with BUSY while 10,000 calls are pending', async () => {
     const { cluster, leader } = await newCluster();
     const release = cluster.network.treat((from, to) =>
       from === leader.ip || to === leader.ip ? LOSE : null,

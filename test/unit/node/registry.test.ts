@@ -34,7 +34,7 @@ describe('publish()', () => {
   test.each([
     { who: 'both followers', hang: [false, true, true] },
     { who: 'the leader and a follower', hang: [true, true, false] },
-  ])('neither resolves nor makes the write visible while saves hang on $who', async ({ hang }) => {
+  ])('stays pending, and the write stays invisible, while the stores of $who hang', async ({ hang }) => {
     const { cluster, leader, followers } = await registryCluster();
     const hanging = [leader, ...followers].filter((_, at) => hang[at]);
     for (const { store } of hanging) store.hangs = true;
@@ -60,12 +60,12 @@ describe('publish()', () => {
     expect(await cluster.resultOf(leader.node.remove(key as string))).toBe('BAD_REQUEST');
   });
 
-  test('accepts a key that ends with the reserved prefix', async () => {
+  test('accepts a key that has the reserved prefix `raftbeat:` only at the end', async () => {
     const { cluster, leader } = await registryCluster();
     expect(await cluster.resultOf(leader.node.publish('of-raftbeat:', 1))).toMatchObject({ timestamp: 1 });
   });
 
-  test('rejects reserved and empty keys in forwarded writes too', async () => {
+  test('rejects reserved and empty keys even when another node forwards the write', async () => {
     const { cluster, leader } = await registryCluster();
     for (const key of ['raftbeat:members', '']) {
       const request = { type: 'writes', process: 1, term: 1, writes: [{ number: 1, key, value: '1' }] };
@@ -116,15 +116,18 @@ describe('publish()', () => {
     ['x', 993],
     ['€', 331],
     ['"', 248],
-  ])("rejects a string of %s characters that exceeds the transport's byte limit", async (letter, most) => {
-    const cluster = new NodeCluster([A], { registry: true });
-    Object.assign(cluster.peer(A).transport, { maxRequestBytes: MESSAGE_FRAME_BYTES + 1_000 });
-    const { node } = (await cluster.elect()).leader;
-    expect(await cluster.resultOf(node.publish('k', letter.repeat(most)))).toMatchObject({ key: 'k' });
-    expect(await cluster.resultOf(node.publish('k', letter.repeat(most + 1)))).toBe('TOO_LARGE');
-  });
+  ])(
+    "rejects a value that exceeds the transport's byte limit (a string of repeated %s)",
+    async (letter, most) => {
+      const cluster = new NodeCluster([A], { registry: true });
+      Object.assign(cluster.peer(A).transport, { maxRequestBytes: MESSAGE_FRAME_BYTES + 1_000 });
+      const { node } = (await cluster.elect()).leader;
+      expect(await cluster.resultOf(node.publish('k', letter.repeat(most)))).toMatchObject({ key: 'k' });
+      expect(await cluster.resultOf(node.publish('k', letter.repeat(most + 1)))).toBe('TOO_LARGE');
+    },
+  );
 
-  test('rejects an oversized write with TOO_LARGE, locally and on the leader', async () => {
+  test('rejects an oversized key or value with TOO_LARGE, on both a follower and the leader', async () => {
     const { cluster, leader, followers } = await registryCluster({
       registry: { maxKeyLength: 5, maxValueLength: 10 },
     });
@@ -164,7 +167,7 @@ describe('publish()', () => {
     expect(new Set(codes)).toEqual(new Set(['OUTCOME_UNKNOWN', 'BUSY']));
   });
 
-  test('rejects growth beyond maxDataSize, but accepts writes that do not grow the data', async () => {
+  test('rejects a write that would grow the registry beyond maxDataSize', async () => {
     const { cluster, leader } = await registryCluster({ registry: { maxDataSize: 3_000 } });
     const { node } = leader;
     const warnings: string[] = [];
@@ -200,7 +203,7 @@ describe('publish()', () => {
     expect(await cluster.resultOf(leader.node.publish('k', 1))).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('rejects with OUTCOME_UNKNOWN if the leader is stopped', async () => {
+  test('rejects with OUTCOME_UNKNOWN if the leader is stopped before the write commits', async () => {
     const { cluster, leader } = await registryCluster();
     cluster.network.treatType('beat', () => LOSE);
     const published = leader.node.publish('k', 1);
@@ -256,7 +259,7 @@ describe('publish()', () => {
       expect(await cluster.resultOf(cluster.network.receive(leader.ip, request))).toMatchObject(unsupported);
   });
 
-  test('rejects with OUTCOME_UNKNOWN if a failed save stops the node, and a pending read fails too', async () => {
+  test('rejects with OUTCOME_UNKNOWN if the leader fails to save the write', async () => {
     // With releaseOnDisconnect, a read stays pending until other nodes have replied.
     const { cluster, leader } = await registryCluster({ releaseOnDisconnect: true });
     const read = leader.node.readDatum('k');
@@ -345,7 +348,7 @@ describe('with a registry,', () => {
 });
 
 describe('sendBeatOnly', () => {
-  test('still allows writes and reads, while idle heartbeats carry no data', async () => {
+  test('keeps data out of idle heartbeats, but still allows reads and writes', async () => {
     const { cluster, leader, followers } = await registryCluster({ sendBeatOnly: true });
     await cluster.advance(L);
     expect(await cluster.resultOf(followers[0].node.readDatum('k'))).toBeNull();
@@ -357,7 +360,7 @@ describe('sendBeatOnly', () => {
     expect(beats.filter(({ request }) => 'data' in request)).toEqual([]);
   });
 
-  test('is accepted and has no effect without a registry', async () => {
+  test('can be set on a node that has no registry', async () => {
     const { leader } = await registryCluster({ registry: false });
     leader.node.sendBeatOnly = true;
     expect(leader.node.sendBeatOnly).toBe(true);

@@ -20,8 +20,8 @@ async function newCluster(options: { releaseOnDisconnect?: boolean } = { release
   return { cluster, leader, follower, other, gone, ask };
 }
 
-describe('a `hold` request, which a follower keeps open to detect a disconnect,', () => {
-  test('gets no immediate reply from the leader, unless the request is only a probe', async () => {
+describe("a follower's long poll for detecting disconnects", () => {
+  test('is kept open by the leader, whereas a probe is answered immediately', async () => {
     const { leader, follower, ask } = await newCluster();
     expect(await ask(leader.ip, hold(follower.ip, false))).toEqual({ held: true });
     expect(await outcome(ask(leader.ip, hold(follower.ip)))).toBe('pending');
@@ -43,12 +43,12 @@ describe('a `hold` request, which a follower keeps open to detect a disconnect,'
     expect(await asked(await newCluster())).toMatchObject(expected);
   });
 
-  test('is rejected without releaseOnDisconnect', async () => {
+  test('is rejected if releaseOnDisconnect is off', async () => {
     const { leader, follower, ask } = await newCluster({});
     expect(await ask(leader.ip, hold(follower.ip))).toMatchObject({ code: 'UNSUPPORTED' });
   });
 
-  test('is rejected by a leader that has failed without stepping down', async () => {
+  test("is rejected with NOT_RUNNING after the leader's store has failed", async () => {
     const { cluster, leader, follower, gone, ask } = await newCluster();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
     await ask(leader.ip, beat(follower.ip, 4));
@@ -67,7 +67,7 @@ describe('a `hold` request, which a follower keeps open to detect a disconnect,'
     await stopped;
   });
 
-  test('lets the leader end its lease as soon as every follower has disconnected', async () => {
+  test('lets the leader give up the lease as soon as all followers have disconnected', async () => {
     const { leader, follower, other, gone, ask } = await newCluster();
     for (const { ip } of [follower, other]) void ask(leader.ip, hold(ip));
     await outcome(Promise.resolve());
@@ -82,7 +82,7 @@ describe('followers with releaseOnDisconnect', () => {
   const isHold = ({ request }: Sent): boolean => request.type === 'hold';
   const held: Treatment = { does: 'answer', reply: { held: true } };
 
-  test('send `hold` requests, which detect a disconnect, only while there is a leader', async () => {
+  test('send long polls to detect a disconnect only while there is a leader', async () => {
     const cluster = new NodeCluster([A, B, C], { releaseOnDisconnect: true });
     let isPartitioned = false;
     cluster.network.treat((_from, _to, { type }) => {
@@ -116,7 +116,7 @@ describe('followers with releaseOnDisconnect', () => {
   });
 });
 
-test('without releaseOnDisconnect, followers send no `hold` requests to detect a disconnect', async () => {
+test('without releaseOnDisconnect, followers send no long polls to the leader', async () => {
   const { cluster } = await newCluster({});
   await cluster.advance(10 * H);
   expect(cluster.network.sent.filter(({ request }) => request.type === 'hold')).toEqual([]);

@@ -52,9 +52,9 @@ async function writeInIsolation(cluster: Deployment) {
   return heal;
 }
 
-describe('after restarting as a single-node cluster with an empty store, the node that created the original cluster', () => {
+describe("when a cluster's first node is wiped and restarts as a second cluster", () => {
   test.each([false, true])(
-    "steps down at the original cluster's next heartbeat, and keeps its own writes (sendBeatOnly: %s)",
+    "the node steps down at the original cluster's next heartbeat (sendBeatOnly: %s)",
     async (sendBeatOnly) => {
       const cluster = await grown(deployment({ sendBeatOnly }));
       const [leader] = cluster.leaders;
@@ -80,7 +80,7 @@ describe('after restarting as a single-node cluster with an empty store, the nod
     },
   );
 
-  test('does not become the leader again after a restart, but still serves its own writes', async () => {
+  test('the node steps down for good, even across another restart', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     // Simulate a store that never compacts its log, which the store contract allows.
@@ -94,7 +94,7 @@ describe('after restarting as a single-node cluster with an empty store, the nod
     expect(cluster.messages(A, 'SECOND_CLUSTER')).toHaveLength(2);
   });
 
-  test('votes again after it is wiped and restarted with an empty member list, as its warning advises', async () => {
+  test('the node can rejoin as a voter after another wipe and a restart with `members: []`', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await startAlone(cluster);
@@ -107,7 +107,7 @@ describe('after restarting as a single-node cluster with an empty store, the nod
     expect(cluster.node(A).keys()).toEqual(['original']);
   });
 
-  test('steps down even if it ran an older version at first, provided that the cluster grew after the upgrade', async () => {
+  test('the node steps down even if an older version created the original cluster', async () => {
     const cluster = deployment();
     const op = {
       key: MEMBERS_KEY,
@@ -127,7 +127,7 @@ describe('after restarting as a single-node cluster with an empty store, the nod
     expect(cluster.node(A).isLeader()).toBe(false);
   });
 
-  test('rejects calls forwarded by members of the original cluster, which still consider it their leader', async () => {
+  test('the node rejects calls forwarded by members of the original cluster', async () => {
     const cluster = await grown(deployment(), false);
     await cluster.crash(A);
     await cluster.wipe(A);
@@ -144,7 +144,7 @@ describe('after restarting as a single-node cluster with an empty store, the nod
     expect(cluster.node(A).keys()).toEqual([]);
   });
 
-  test('steps down even if it has already added and promoted a new node', async () => {
+  test('the node steps down even if the second cluster has already gained another voter', async () => {
     const D = 'd:1';
     const cluster = await grown();
     const [leader] = cluster.leaders;
@@ -166,7 +166,7 @@ describe('after restarting as a single-node cluster with an empty store, the nod
     expect(cluster.health(D).text).not.toContain('raftbeat recover');
   });
 
-  test('cannot take over a member of the original cluster by calling addPeer()', async () => {
+  test('the node cannot take over members of the original cluster with addPeer()', async () => {
     const cluster = await grown();
     const [leader] = cluster.leaders;
     const { term } = cluster.node(leader!);
@@ -183,7 +183,7 @@ describe('after restarting as a single-node cluster with an empty store, the nod
 
 describe.each([
   [
-    'was founded by several nodes',
+    'began with several nodes',
     async () => {
       const cluster = deployment();
       await cluster.start([A, B, C], { members: [A, B, C] });
@@ -192,7 +192,7 @@ describe.each([
     },
   ],
   [
-    'had removed and re-added its first node',
+    'once removed and re-added that member',
     async () => {
       const cluster = await grown(deployment(), false);
       await cluster.settle(cluster.node(A).removePeer(A));
@@ -217,7 +217,7 @@ describe.each([
     return cluster;
   }
 
-  test('both clusters stay separate and keep their writes, even if the wiped node adds the other members', async () => {
+  test('both clusters keep their own data, even after the wiped node calls addPeer()', async () => {
     const cluster = await ledByA();
     await cluster.settle(cluster.node(A).publish('second', 2));
     for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
@@ -228,7 +228,7 @@ describe.each([
     await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
   });
 
-  test('the wiped node rejects calls that the other members forward to it', async () => {
+  test('the wiped node rejects calls forwarded by the other members', async () => {
     const cluster = await ledByA();
     await expect(cluster.settle(cluster.node(B).readDatum('original'))).rejects.toMatchObject({
       code: 'NOT_LEADER',
@@ -236,7 +236,7 @@ describe.each([
   });
 });
 
-test('a cluster that grew from one node serves forwarded calls', async () => {
+test('in a cluster that grew from one node, followers can forward reads and writes to the leader', async () => {
   const cluster = await grown(deployment(), false);
   await cluster.settle(cluster.node(B).publish('k', 1));
   expect(await cluster.settle(cluster.node(C).readDatum('k'))).toMatchObject({ value: 1 });
@@ -275,7 +275,7 @@ describe('after the only voter in a cluster loses its store, an observer', () =>
     },
   );
 
-  test('keeps its old data and warns, and catches up only after its own store is wiped', async () => {
+  test("keeps the old data and warns until the observer's store is wiped too", async () => {
     const cluster = await observed();
     await cluster.wipe(A);
     await foundAgain(cluster);
@@ -292,7 +292,7 @@ describe('after the only voter in a cluster loses its store, an observer', () =>
     expect(cluster.health(B).ok).toBe(true);
   });
 
-  test('receives data again when the voter gets its original store back', async () => {
+  test("receives updates again once the voter's original store is restored", async () => {
     const cluster = await observed();
     const original = cluster.store(A);
     await cluster.wipe(A);
@@ -319,7 +319,7 @@ describe('after the only voter in a cluster loses its store, an observer', () =>
   });
 });
 
-describe('a single-node cluster whose node is also listed as a member of another cluster', () => {
+describe('when another cluster lists the leader of a single-node cluster as a member', () => {
   async function expectUndisturbed(cluster: Deployment, keys: readonly string[]) {
     await cluster.world.advance(3 * L);
     expect(cluster.node(A).isLeader()).toBe(true);
@@ -328,7 +328,7 @@ describe('a single-node cluster whose node is also listed as a member of another
     expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
   }
 
-  test('warns but keeps its leader and data if the node was one of several initial members of the other cluster', async () => {
+  test('the leader warns but keeps leading if it was one of several initial members of the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([A, B, C], { members: [A, B, C] });
     await cluster.leader();
@@ -338,7 +338,7 @@ describe('a single-node cluster whose node is also listed as a member of another
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('warns but keeps its leader and data if a different node created the other cluster', async () => {
+  test('the leader warns but keeps leading if a different node created the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -346,7 +346,7 @@ describe('a single-node cluster whose node is also listed as a member of another
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('warns but keeps its leader and data if the node created the other cluster and is now only an observer there', async () => {
+  test('the leader warns but keeps leading if it is listed as an observer, even in a cluster that it created', async () => {
     const cluster = await grown();
     const leader = cluster.node(cluster.leaders[0]!);
     await cluster.settle(leader.removePeer(A));
@@ -356,14 +356,14 @@ describe('a single-node cluster whose node is also listed as a member of another
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('warns but keeps its leader and data if recoverCluster() was run on its store', async () => {
+  test('the leader warns but keeps leading if recoverCluster() created the single-node cluster', async () => {
     const cluster = await grown();
     await recoverCluster(cluster.store(A), A);
     await startAlone(cluster);
     await expectUndisturbed(cluster, ['original']);
   });
 
-  test('warns but keeps its leader and data if recoverCluster() was run after the node had stepped down', async () => {
+  test('the leader warns but keeps leading if it was restored with recoverCluster() after stepping down', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     (await writeInIsolation(cluster))();
@@ -375,7 +375,7 @@ describe('a single-node cluster whose node is also listed as a member of another
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('warns but keeps its leader if recoverCluster() was run before the store held any data', async () => {
+  test('the leader warns but keeps leading if recoverCluster() was run on a store without data', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: 0 });
@@ -384,7 +384,7 @@ describe('a single-node cluster whose node is also listed as a member of another
     await expectUndisturbed(cluster, []);
   });
 
-  test("still elects its leader and keeps its data if the other cluster's heartbeat arrives before the election", async () => {
+  test("a heartbeat from the other cluster during startup does not prevent the leader's re-election", async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -408,7 +408,7 @@ describe('a single-node cluster whose node is also listed as a member of another
   });
 });
 
-test('the node that created a cluster rejoins it if its store is intact, even though its `members` option lists only itself', async () => {
+test("a cluster's first node rejoins after a restart with an intact store, even if `members` names no other node", async () => {
   const cluster = await grown();
   await startAlone(cluster);
   await cluster.world.advance(2 * L);

@@ -26,7 +26,7 @@ describe('a leader whose event loop was blocked', () => {
     ]);
   });
 
-  test('returns false from isLeader() in an application timer that fires before the timer of the node', async () => {
+  test("returns false from isLeader() even in an application timer that fires before raftbeat's timers", async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const answers: boolean[] = [];
@@ -43,7 +43,7 @@ describe('a leader whose event loop was blocked', () => {
     expect(answers.slice(0, -1)).not.toContain(false);
   });
 
-  test('steps down and follows the leader that was elected in the meantime', async () => {
+  test('steps down and follows the new leader that was elected in the meantime', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const other = await stallUntilFailover(cluster, leader);
@@ -68,7 +68,7 @@ describe('a leader whose event loop was blocked', () => {
     expect(cluster.sent(leader.ip, 'beat').at(-1)!.at).toBe(last);
   });
 
-  test('does not regain an expired lease from queued acknowledgements', async () => {
+  test('does not renew an expired lease with heartbeat replies that were queued during the stall', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.until(() => cluster.sent(leader.ip, 'beat').at(-1)!.at === cluster.now);
@@ -150,7 +150,7 @@ describe('a follower whose event loop was blocked', () => {
     expect(cluster.leaders).toEqual([leader.ip]);
   });
 
-  test('reads queued heartbeats first even if the timer fired during a save', async () => {
+  test('reads queued heartbeats before campaigning, even if the election timer fired during a save', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [next, follower] = followers;
@@ -169,7 +169,7 @@ describe('a follower whose event loop was blocked', () => {
     expect(follower.node.leader?.ip).toBe(next.ip);
   });
 
-  test('campaigns if no heartbeat was queued', async () => {
+  test('starts an election if no heartbeat arrived during the stall', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [follower] = followers;
@@ -199,7 +199,7 @@ describe('a leader whose machine was suspended', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('aborts the signals of its jobs at once', async () => {
+  test('aborts its jobs as soon as isLeader() is called after the machine resumes', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;
@@ -214,7 +214,7 @@ describe('a leader whose machine was suspended', () => {
     expect((signal as AbortSignal | null)?.aborted).toBe(true);
   });
 
-  test('steps down and emits its events in the first event loop turn', async () => {
+  test('steps down and emits leaderLost within one heartbeat interval after resuming', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(H / 2);

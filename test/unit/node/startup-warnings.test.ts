@@ -38,7 +38,7 @@ describe('startup warnings:', () => {
     expect(events).toEqual(['warning NACOS_RULES', 'warning NACOS_RULES']);
   });
 
-  test('a failing warning listener does not fail start()', async () => {
+  test('start() succeeds even if a warning listener throws', async () => {
     const cluster = new NodeCluster([A, B, C], { durable: true, stored: null });
     const { node, errors } = cluster.peer(A);
     node.on('warning', () => {

@@ -9,19 +9,22 @@ import { World } from '../../support/virtual/time.js';
 test.each([
   ['RaftNode', RaftNode, { ip: 'a' }],
   ['Replica', Replica, { record: new MemoryRecord() }],
-])('a subclass of %s can use the names of internal members for its own fields', async (_, Base, options) => {
-  class Service extends (Base as typeof RaftNode) {
-    scheduling = 'round-robin';
-  }
-  const world = new World();
-  const raft = Object.assign(new Service({ ...options, clock: world.host() } as never), {
-    hasFailedJob: 'never',
-  });
-  cleanups.push(() => world.settle(raft.stop(), 10_000));
-  // A replica waits one election timeout, 5 s by default, before it claims leadership in a newly created
-  // record.
-  await world.settle(raft.elect(), 10_000);
-  void schedule(raft, { name: 'report', cron: '0 3 * * *', record: new MemoryRecord() }, () => {});
-  expect(raft.metrics().schedules).toMatchObject([{ name: 'report' }]);
-  expect(raft).toMatchObject({ scheduling: 'round-robin', hasFailedJob: 'never' });
-});
+])(
+  'a subclass of %s can define fields whose names raftbeat also uses internally',
+  async (_, Base, options) => {
+    class Service extends (Base as typeof RaftNode) {
+      scheduling = 'round-robin';
+    }
+    const world = new World();
+    const raft = Object.assign(new Service({ ...options, clock: world.host() } as never), {
+      hasFailedJob: 'never',
+    });
+    cleanups.push(() => world.settle(raft.stop(), 10_000));
+    // A replica waits one election timeout, 5 s by default, before it claims leadership in a newly created
+    // record.
+    await world.settle(raft.elect(), 10_000);
+    void schedule(raft, { name: 'report', cron: '0 3 * * *', record: new MemoryRecord() }, () => {});
+    expect(raft.metrics().schedules).toMatchObject([{ name: 'report' }]);
+    expect(raft).toMatchObject({ scheduling: 'round-robin', hasFailedJob: 'never' });
+  },
+);

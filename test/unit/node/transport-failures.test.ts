@@ -39,8 +39,8 @@ const IMMEDIATE_FAILURES: readonly Failure[] = [
   ['throws an unprintable value', { does: 'throw', cause: Object.create(null) }],
 ];
 
-describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])('a transport that %s', (_, treatment) => {
-  test('makes the leader step down, as in a network partition, but does not stop the node', async () => {
+describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])("when the leader's transport %s", (_, treatment) => {
+  test('for every request, the leader steps down but keeps running', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(2 * H);
@@ -55,7 +55,7 @@ describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])('a transport that %s', (_, t
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('does not end leadership if only one of two peers is affected', async () => {
+  test('for only one of two followers, the leader keeps its leadership', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     cluster.network.treat((from, to) => (from === leader.ip && to === followers[0].ip ? treatment : null));
@@ -65,7 +65,7 @@ describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])('a transport that %s', (_, t
     expect(leader.errors).toEqual([]);
   });
 
-  test('does not delay stop() or leave timers behind', async () => {
+  test('for every request, stop() finishes on time and leaves no timers behind', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((from) => (from === leader.ip ? treatment : null));
@@ -116,7 +116,7 @@ test.each(TIMEOUTS)(
   },
 );
 
-describe('a request', () => {
+describe('a request to a peer', () => {
   test('is aborted with TIMEOUT at its deadline, before the election timeout', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();

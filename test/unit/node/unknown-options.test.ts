@@ -49,16 +49,19 @@ test.each<[string, (extra: object) => unknown]>([
     async (extra) =>
       expect((await registry()).addPeer('b', extra)).rejects.toHaveProperty('code', 'UNREACHABLE'),
   ],
-])('an unknown field passed to %s causes one warning, which omits the value', async (name, use) => {
-  const warnings = processWarnings();
-  await use({ [`extra of ${name}`]: SECRET });
-  await use({ [`extra of ${name}`]: SECRET });
-  expect(warnings()).toEqual([expect.stringContaining(`extra of ${name}`)]);
-  expect(warnings().join()).not.toContain(SECRET);
-});
+])(
+  "an unknown field passed to %s causes one warning, and the warning omits the field's value",
+  async (name, use) => {
+    const warnings = processWarnings();
+    await use({ [`extra of ${name}`]: SECRET });
+    await use({ [`extra of ${name}`]: SECRET });
+    expect(warnings()).toEqual([expect.stringContaining(`extra of ${name}`)]);
+    expect(warnings().join()).not.toContain(SECRET);
+  },
+);
 
 test.each(['secrt', 'Secret', 'secrets', 'secert', 'TLS', 'tsl', 'mtls', 'remote_order'])(
-  'transports reject the likely misspelling %s',
+  'HTTP and WebSocket transports reject the option %s as a likely misspelling of a security option',
   (name) => {
     for (const Transport of [HttpTransport, WebSocketTransport])
       expect(() => new Transport({ [name]: SECRET })).toThrow(
@@ -67,7 +70,7 @@ test.each(['secrt', 'Secret', 'secrets', 'secert', 'TLS', 'tsl', 'mtls', 'remote
   },
 );
 
-test('unknown fields that only loosely resemble a safety option, such as secret or tls, are accepted', async () => {
+test('an unknown option whose name only loosely resembles `secret` or `tls` causes a warning, not an error', async () => {
   const warnings = processWarnings();
   new HttpTransport({ ttl: 1, tld: 1, ts: 1, urls: 1, socket: 1, jwtSecret: 1 } as object);
   new HttpTransport({ secret: SECRET, secrets: {} } as object);
@@ -87,7 +90,7 @@ test.each(Object.entries({ RaftNode, RaftHost }))(
   },
 );
 
-test('a string passed for a numeric option is quoted in the error', () => {
+test('when an option wrongly receives a string, the error message shows the string in quotes', () => {
   expect(() => new HttpTransport({ authWindowMs: '5' as never })).toThrow('got "5"');
   const members = [{ ip: 'a', observer: 'true' as never }];
   expect(() => new RaftNode({ ip: 'a', members })).toThrow('got "true"');

@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 
 const OUT_OF_DATE: ErrorReply = { code: 'OUT_OF_DATE', message: 'over', term: 1 };
 
-describe('a reply', () => {
+describe("a peer's reply", () => {
   test('that arrives after the deadline does not renew the lease', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
@@ -42,7 +42,7 @@ describe('a reply', () => {
     expect(cluster.leaders).toEqual([leader.ip]);
   });
 
-  test('is attributed to the peer that the request was sent to, regardless of the id in the reply', async () => {
+  test('is attributed to the peer that was asked, even if the reply claims a different node id', async () => {
     const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
     // Every peer claims the same id, so counting by claimed id would not reach a quorum.
     cluster.network.treat((_from, to) => ({
@@ -92,7 +92,7 @@ describe('a reply', () => {
     }
   });
 
-  test('that is malformed is ignored, including its term', async () => {
+  test('is ignored if it is malformed, even if it carries a higher term', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const beats = (alter: (reply: PeerSnapshot) => unknown): Treatment => ({
@@ -123,7 +123,7 @@ describe('a reply', () => {
 });
 
 describe('an inbound request', () => {
-  test('has no further effect if the network duplicates it', async () => {
+  test('takes effect only once if the network duplicates it', async () => {
     const cluster = new NodeCluster();
     cluster.network.treat(() => ({ does: 'carry', times: 3 }));
     const { leader } = await cluster.elect();
@@ -136,7 +136,7 @@ describe('an inbound request', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('changes nothing if it was delayed until after a failover', async () => {
+  test('from the old leader changes nothing if it arrives after a failover', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [vote] = cluster.sent(leader.ip, 'vote');

@@ -40,7 +40,7 @@ describe('Watchers.remove()', () => {
   ];
 
   test.each(same)(
-    'unsubscribes a listener that was added for %j when called with the pattern %j',
+    'unsubscribes a listener for the pattern %j when given the equal pattern %j',
     (pattern, given) => {
       const { listeners, calls, listener } = setUp();
       listeners.add(pattern, listener);
@@ -51,7 +51,7 @@ describe('Watchers.remove()', () => {
   );
 
   test.each(others)(
-    'keeps a listener that was added for %j when called with the pattern %j',
+    'keeps a listener for the pattern %j when given the different pattern %j',
     (pattern, given) => {
       const { listeners, calls, listener } = setUp();
       listeners.add(pattern, listener);
@@ -78,7 +78,7 @@ describe('Watchers.remove()', () => {
     expect(calls).toEqual(['a']);
   });
 
-  test('takes effect between two changes of one commit', () => {
+  test('stops notifications immediately, even between two changes in the same commit', () => {
     const { listeners, calls } = setUp();
     const once = (_: unknown, key: string): void => {
       calls.push(key);
@@ -91,7 +91,7 @@ describe('Watchers.remove()', () => {
 });
 
 describe('Watchers.attach()', () => {
-  test('reports only what has changed since the node last stopped', () => {
+  test('notifies listeners only of the keys that changed since the node last stopped', () => {
     const { listeners, calls, listener } = setUp();
     listeners.add({ prefix: '' }, listener);
     listeners.attach(committed([put('a'), put('b'), put('c')]));
@@ -100,7 +100,7 @@ describe('Watchers.attach()', () => {
     expect(calls.toSorted()).toEqual(['b', 'c gone', 'd']);
   });
 
-  test('reports nothing if the node has no registry', () => {
+  test('notifies no listener if the node has no registry', () => {
     const { listeners, calls, listener } = setUp();
     listeners.add({ prefix: '' }, listener);
     listeners.attach(null);
@@ -108,7 +108,7 @@ describe('Watchers.attach()', () => {
   });
 });
 
-describe('the key pattern', () => {
+describe("a registry listener's key pattern", () => {
   test.each<[KeyPattern, readonly string[]]>([
     ['a', ['a']],
     [{ prefix: 'a' }, ['a', 'ab']],
@@ -117,25 +117,25 @@ describe('the key pattern', () => {
     [{ prefix: 'raftbeat:' }, ['raftbeat:members']],
     [{ prefix: 'raftbeat:m' }, ['raftbeat:members']],
     ['raftbeat:members', ['raftbeat:members']],
-  ])(
-    '%j matches exactly the keys %j (a reserved key matches only if the pattern includes the reserved prefix)',
-    (pattern, keys) => {
-      const { listeners, calls, listener } = setUp();
-      listeners.attach(committed(['a', 'ab', 'b', 'raftbeat:members'].map((key) => put(key))));
-      listeners.add(pattern, listener);
-      expect(calls).toEqual(keys);
-    },
-  );
+  ])('%j matches exactly the keys %j', (pattern, keys) => {
+    const { listeners, calls, listener } = setUp();
+    listeners.attach(committed(['a', 'ab', 'b', 'raftbeat:members'].map((key) => put(key))));
+    listeners.add(pattern, listener);
+    expect(calls).toEqual(keys);
+  });
 });
 
-test.each(['throws', 'rejects'])('a listener that %s is reported, with the cause', async (how) => {
-  const { listeners, errors } = setUp();
-  const cause = new Error('broken');
-  listeners.add('a', () => {
-    if (how === 'throws') throw cause;
-    return Promise.reject(cause) as never;
-  });
-  listeners.attach(committed([put('a')]));
-  await settle();
-  expect(errors).toMatchObject([{ code: 'LISTENER_FAILED', cause }]);
-});
+test.each(['throws', 'rejects'])(
+  'when a registry listener %s, a LISTENER_FAILED error reports the cause',
+  async (how) => {
+    const { listeners, errors } = setUp();
+    const cause = new Error('broken');
+    listeners.add('a', () => {
+      if (how === 'throws') throw cause;
+      return Promise.reject(cause) as never;
+    });
+    listeners.attach(committed([put('a')]));
+    await settle();
+    expect(errors).toMatchObject([{ code: 'LISTENER_FAILED', cause }]);
+  },
+);
