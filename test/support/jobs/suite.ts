@@ -269,7 +269,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     });
 
     test.each([1, 3])(
-      'still lets a second, healthy job run 90%% of the time (cluster size: %i)',
+      'still lets a second, healthy job run 90 percent of the time (cluster size: %i)',
       async (size) => {
         const { world, members } = await startCluster(create(size));
         let signal = AbortSignal.abort();
