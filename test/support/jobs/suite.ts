@@ -161,7 +161,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a leader`, () => {
-    test('restarts a job that hangs from an earlier term only after the hung run ends', async () => {
+    test('does not run a job again until its hung run from an earlier term has ended', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const hang = gate();
       let runs = 0;
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('reports a bound method as a failed job until the same method is registered again', async () => {
+    test('reports a failed job that was created with bind() until the same method is registered again', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -318,7 +318,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     }
 
     test.each([0, 25])(
-      'stops causing failovers once every node has tried (run time: %i election timeouts)',
+      'stops causing failovers once it has failed on every node (run time: %i election timeouts)',
       async (timeouts) => {
         const { world, leader, seen } = await failEverywhere(timeouts * L);
         await world.advance(220 * L);

@@ -16,7 +16,7 @@ export type Treatment =
   | { readonly does: 'lose' }
   /** Delivers the request and drops the reply. */
   | { readonly does: 'loseReply' }
-  /** Holds the request until the test calls `Network.release`. */
+  /** Delays the request until the test calls `Network.release`. */
   | { readonly does: 'hold' }
   /** Returns `reply` without delivering the request. */
   | { readonly does: 'answer'; readonly reply: unknown; readonly replyMs?: number }
@@ -82,7 +82,7 @@ export class Network {
     return this.treat((from, to) => (from === ip || to === ip ? LOSE : null));
   }
 
-  /** Delivers all requests that were held. */
+  /** Delivers all requests that a `hold` rule has delayed. */
   release(): void {
     for (const go of this.#held.splice(0)) go();
   }

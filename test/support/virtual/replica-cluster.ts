@@ -10,8 +10,8 @@ export const TIMEOUT = 1_000;
 const EPOCH = Date.UTC(2030, 0);
 
 /**
- * What happens to one call from a replica to the shared record. An infinite delay loses the request or the
- * reply.
+ * The simulated delays and failure of one call from a replica to the storage backend. An infinite delay loses
+ * the request or the reply.
  */
 export interface Fate {
   readonly requestMs?: number;
@@ -25,7 +25,7 @@ export interface ProcessOptions extends Partial<ReplicaOptions> {
   readonly wallOffsetMs?: number;
 }
 
-/** A replica with its own clock and its own link to the record. */
+/** A replica with its own clock and its own simulated connection to the storage backend. */
 export class SimProcess {
   readonly replica: Replica;
   readonly warnings: RaftWarning[] = [];
@@ -54,7 +54,7 @@ export class SimProcess {
     this.replica.on('warning', (warning) => this.warnings.push(warning));
   }
 
-  /** Applies `fate` to the next call only. */
+  /** Delays or fails only the next call to the storage backend, as `fate` specifies. */
   once(fate: Fate): void {
     const { link } = this;
     this.link = () => {

@@ -14,8 +14,8 @@ interface Mail {
 }
 
 /**
- * A virtual process with its own clocks and event loop. As in Node.js, each turn runs due timers, then I/O
- * ("mail"), then `afterMail` callbacks.
+ * A virtual process with its own clocks and event loop. As in Node.js, each iteration of the loop runs due
+ * timers, then I/O ("mail"), then `afterMail` callbacks.
  */
 export class VirtualProcess implements Clock {
   readonly #time: () => number;
@@ -61,7 +61,9 @@ export class VirtualProcess implements Clock {
     this.#isStalled = true;
   }
 
-  /** Ends a stall or suspend. Pending work runs the next time the clock advances. */
+  /**
+   * Resumes the process after `stall()` or `suspend()`. Pending work runs the next time the clock advances.
+   */
   resume(): void {
     this.#isStalled = false;
     if (this.#suspendedAt !== null) this.#lostMs += this.#time() - this.#suspendedAt;
@@ -92,7 +94,7 @@ export class VirtualProcess implements Clock {
     return Math.min(Number.POSITIVE_INFINITY, ...timers, ...this.#mail.map((mail) => mail.at));
   }
 
-  /** Runs one turn of the event loop. */
+  /** Runs one iteration of the event loop. */
   async turn(): Promise<void> {
     if (this.#isStalled) return;
     const due = [...this.#timers].filter((timer) => timer.due <= this.now());

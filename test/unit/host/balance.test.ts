@@ -78,7 +78,7 @@ describe('the leadership balancer', () => {
     );
   });
 
-  test('transfers at most 100 groups per round', () => {
+  test('transfers at most 100 groups at a time', () => {
     let hosts = leading(900, 0, 0);
     expect(transfersOf(hosts, 0).length).toBe(100);
     for (let round = 0; round < 6; round++) hosts = afterTransfers(hosts);

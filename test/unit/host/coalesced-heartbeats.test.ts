@@ -28,7 +28,7 @@ describe('when one heartbeat covers many groups', () => {
     expect(gap).toMatchObject({ version: 7, refused: [] });
   });
 
-  describe('and takes several event loop turns', () => {
+  describe('and takes several event loop iterations', () => {
     const led = [
       ...namesOf(2_100).map((name) => ({ group: `x-${name}`, term: 1 })),
       { group: 'g0', term: 1 },

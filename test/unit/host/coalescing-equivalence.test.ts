@@ -153,7 +153,7 @@ class Pair {
     const term = this.#term;
     const sentAt = now + this.#aheadMs - agoMs;
     const acknowledgedAt = this.#lastAcknowledged.get(`${from} ${term}`);
-    // Deliver an out-of-order reply to neither core, as RemoteFollower.onReply does.
+    // Drop an out-of-order reply, as RemoteFollower.onReply does, so that neither core receives it.
     if (acknowledgedAt !== undefined && sentAt < acknowledgedAt) return;
     this.#lastAcknowledged.set(`${from} ${term}`, sentAt);
     const reply = { ...peer(from, { term }), requestTerm: term, sentAt };
@@ -221,7 +221,7 @@ class Pair {
     this.#deferred.clear();
   }
 
-  /** Applies `input`, and returns the core's observable state. */
+  /** Passes `input` to a core, and returns the core's observable state. */
   #observe(host: CoreNode, input: Input): unknown {
     const { core, events, errors } = host;
     const reply = attempt(() => input(host));

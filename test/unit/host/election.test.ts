@@ -46,7 +46,7 @@ test('a host sends one heartbeat per peer per interval, regardless of the number
   }
 });
 
-test('a host batches the saves of one event loop turn into a single write', async () => {
+test('a host batches the saves of one event loop iteration into a single write', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 100 });
   await hosts.elect();
   for (const { store } of hosts.sites) {

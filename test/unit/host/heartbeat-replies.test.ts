@@ -22,7 +22,7 @@ describe('when a follower host replies to a heartbeat', () => {
     return host;
   }
 
-  test('the leader needs an in-order reply with the expected group list version as acknowledgement', () => {
+  test('the reply counts as an acknowledgement only if it is in order and has the expected group list version', () => {
     expect(acknowledged().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
@@ -55,7 +55,7 @@ describe('when a follower host replies to a heartbeat', () => {
     expect(host.upSince).toBe(41);
   });
 
-  test('the follower counts as stable after two election timeouts of uninterrupted replies', () => {
+  test('isStable() returns true after two election timeouts of uninterrupted replies', () => {
     const host = acknowledged();
     expect(host.isStable(20 + 2 * L, L)).toBe(false);
     host.record(30, 21 + L, 2);

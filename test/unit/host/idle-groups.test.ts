@@ -7,7 +7,10 @@ import { LOSE } from '../../support/virtual/network.js';
 
 checkHosts();
 
-/** Returns hosts whose groups have been idle for ten election timeouts, and the groups that host A leads. */
+/**
+ * Returns hosts that have exchanged only heartbeats for ten election timeouts, and the groups that host A
+ * leads.
+ */
 async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] = [A, B, C]) {
   const hosts = new HostCluster(members, { groups: 30, balance: false });
   await hosts.elect();
@@ -17,7 +20,8 @@ async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] =
   for (const { events } of hosts.sites) events.length = 0;
   /**
    * Returns the groups for which the host `ip` has reported, through `leaderLost`, that host A is no longer
-   * the leader. Only events are read, because a query would wake an idle group.
+   * the leader. It reads only past events, because calling a method of a group would make the host update
+   * that group.
    */
   const lostAt = (ip: string) =>
     led.filter((name) => hosts.site(ip).events.some((event) => event.startsWith(`${name} leaderLost ${A}`)));
@@ -35,7 +39,7 @@ test('as long as all hosts respond, idle groups keep their leases without any pe
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
-test('when the leader of idle groups is partitioned, both sides emit `leaderLost` within one election timeout', async () => {
+test('when a host that leads idle groups is partitioned, both that host and its followers emit `leaderLost` within one election timeout', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);

@@ -67,8 +67,8 @@ describe('when heartbeats list the groups that a host leads', () => {
 
 describe('when a follower tracks which groups a host leads', () => {
   /**
-   * Returns a follower's copy of the leader's group list. The copy is at version 3, and the groups `a` and
-   * `b` are confirmed.
+   * Returns a follower's copy of the leader's group list. The copy is at version 3, and the follower has
+   * already accepted that host as the leader of the groups `a` and `b`.
    */
   function confirmedCopy(): RemoteLeader {
     const host = new RemoteLeader(A);
@@ -78,8 +78,8 @@ describe('when a follower tracks which groups a host leads', () => {
   }
 
   /**
-   * Applies a heartbeat. Returns the resulting list, the groups that were passed to the `detach` callback,
-   * and the groups that are still unconfirmed.
+   * Passes a heartbeat to `host`. Returns the term of each group, the groups that were passed to the `detach`
+   * callback, and the groups in which the follower has not yet accepted the sender as the leader.
    */
   function apply(host: RemoteLeader, fields: Partial<Beats>) {
     const left: string[] = [];
@@ -91,7 +91,7 @@ describe('when a follower tracks which groups a host leads', () => {
     return { counts, left, terms, unconfirmed: [...host.unconfirmed], version: host.version };
   }
 
-  test('newly listed groups start out as unconfirmed', () => {
+  test('the follower does not immediately accept the host as the leader of newly announced groups', () => {
     const host = new RemoteLeader(A);
     expect(apply(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
@@ -160,7 +160,7 @@ describe('when a follower tracks which groups a host leads', () => {
       });
   });
 
-  test('a newer full list affects only the groups that changed', () => {
+  test('a newer heartbeat that lists all groups affects only the groups that changed', () => {
     expect(apply(confirmedCopy(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
       counts: true,
       left: ['a', 'c'],

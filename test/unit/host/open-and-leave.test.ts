@@ -51,7 +51,7 @@ describe('when a host leaves a group', () => {
     expect(await granted).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('reopening the group does not allow voting before recovery from an empty store', async () => {
+  test('and reopens it, a host that started with an empty store still may not vote', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1, empty: true });
     await hosts.site(A).raft.start();
     await hosts.advance(H);
@@ -85,7 +85,7 @@ describe('when a host leaves a group', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('a pending start() activates the group only if the group was reopened', async () => {
+  test('during start(), the group starts only if it has been reopened', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
     const { shut, open } = gate();

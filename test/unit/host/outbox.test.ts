@@ -142,7 +142,7 @@ test('a host sends no per-group requests, such as vote requests, to a peer that 
   expect(hosts.sent(A, 'groups').filter(({ to, at }) => to === C && at > since)).toEqual([]);
 });
 
-test('a host that has missed two heartbeats still gets vote requests', async () => {
+test('a host still sends vote requests to a peer after two heartbeats to that peer have failed', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 6, balance: false });
   await hosts.elect();
   const [name = ''] = leads(hosts.site(B).raft);
@@ -161,7 +161,7 @@ test('a host that has missed two heartbeats still gets vote requests', async () 
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
 
-test('while a large heartbeat is unanswered, a host collects newly won groups and then announces them together', async () => {
+test('while a large heartbeat is unanswered, a host postpones announcing the groups that it wins, and then announces them together', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);
@@ -213,7 +213,7 @@ function stubRpcClient() {
 describe('requests queued for the same host', () => {
   const stubGroup = () => ({ name: 'g', isRunning: true, pendingRequests: 0 }) as unknown as GroupDriver;
 
-  test('are sent together at the end of the event loop turn, unless the host has stopped', async () => {
+  test('are sent together at the end of the event loop iteration, unless the host has stopped', async () => {
     const { sent, requests } = stubRpcClient();
     const driver = {
       options: { timing: resolveTiming() },

@@ -24,7 +24,7 @@ async function writing() {
 }
 
 describe('SaveBatcher', () => {
-  test('combines the saves of one event loop turn into one write', async () => {
+  test('combines the saves of one event loop iteration into one write', async () => {
     const store = new TestGroupStore();
     const saveBatcher = new SaveBatcher(store);
     await Promise.all([

@@ -24,13 +24,18 @@ test.each([
   },
 );
 
-describe('when nodes take turns trying a failing job', () => {
+describe('when a failing job is tried on one node after another', () => {
   const takenIn = (turns: Turns) => [A, B, C].filter((ip) => turns.has(ip));
 
   test.each([
-    ['a peer that leads only briefly does not reset the rotation', B, 20 * L, [A, B, C]],
-    ['a peer that leads for a long time resets the rotation', B, 21 * L, [C]],
-    ['the local node does not reset the rotation merely by leading for a long time', A, 21 * L, [A, C]],
+    ['the list of nodes that have tried is kept after a peer has led only briefly', B, 20 * L, [A, B, C]],
+    ['the list of nodes that have tried is cleared after a peer has led for a long time', B, 21 * L, [C]],
+    [
+      'the list of nodes that have tried is kept even after the local node has led for a long time',
+      A,
+      21 * L,
+      [A, C],
+    ],
   ])('%s', (_, previous, ledMs, taken) => {
     const turns = new Turns(A, timing);
     turns.onFailure(0, true);
@@ -40,8 +45,8 @@ describe('when nodes take turns trying a failing job', () => {
   });
 
   test.each([
-    ['the first failure after a success resets the rotation', true, [A]],
-    ['a repeated failure does not reset the rotation', false, [A, B]],
+    ['the first failure after a success clears the list of nodes that have tried', true, [A]],
+    ['a repeated failure does not clear the list of nodes that have tried', false, [A, B]],
   ])('%s', (_, isFirst, taken) => {
     const turns = new Turns(A, timing);
     turns.onLeader(B, 0);

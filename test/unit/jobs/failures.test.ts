@@ -275,7 +275,7 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
     ['is late', L / 2],
     ['times out', 2 * L],
   ])(
-    'stays the leader after resigning and being re-elected, even if the old transfer reply %s',
+    'stays the leader after resigning and being re-elected, even if the reply to its earlier leadership transfer %s',
     async (_, delayMs) => {
       const cluster = create(2);
       const { world, leader, others } = await startCluster(cluster);

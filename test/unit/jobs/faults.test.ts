@@ -159,7 +159,7 @@ describe('a background task, such as a schedule', () => {
     return { hooks, end: () => Promise.all([done.open(), ended]) };
   }
 
-  test('can report a late run without making the node avoid leadership', async () => {
+  test('can report that it ran late without making the node avoid leadership', async () => {
     const owner = loneLeader();
     const task = addTask(owner, { runFault: () => LATE });
     expect([owner.runner.faults(), owner.runner.shouldAvoidLeadership]).toEqual([[LATE], false]);

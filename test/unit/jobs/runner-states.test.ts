@@ -130,14 +130,14 @@ describe('when a node stops', () => {
     expect(runner.drainsOnStop).toBe(true);
   });
 
-  test('jobs stay blocked even if an earlier start() completes afterwards', async () => {
+  test('no job may start, even if an earlier start() completes afterwards', async () => {
     const { runner } = await leaderWithJob();
     void runner.beginStop();
     runner.onStarted();
     expect(runner.isHandingOver).toBe(true);
   });
 
-  test('the job runner gets a new `generation` value, as it does when a group is left', () => {
+  test('or a host leaves a group, the `generation` counter of the job runner changes', () => {
     const { runner } = new FakeOwner();
     const generations = [runner.generation];
     for (const end of [() => runner.cancelPending(), () => runner.beginStop()]) {

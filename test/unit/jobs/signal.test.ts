@@ -36,11 +36,11 @@ describe("a leader's abort signal", () => {
     elect: (node: RaftNode) => node.elect(),
   };
 
-  // The first read through any accessor ends a leadership whose lease has expired. Each accessor is therefore
-  // tested on a new cluster.
+  // Each accessor in `READS` checks the lease, and aborts the signal if the lease has expired. Each is
+  // therefore tested on a new cluster, so that an earlier read cannot affect the result.
   describe.each(Object.entries(SOURCES))('provided by %s', (_, contextOf) => {
     test.each(Object.entries(READS))(
-      'shows the abort in `%s` as soon as a process pause has outlasted the lease',
+      'reports through `%s` that it is aborted, immediately after a process pause longer than the lease',
       async (_, read) => {
         const cluster = new NodeCluster();
         const { leader } = await cluster.elect();

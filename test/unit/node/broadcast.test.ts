@@ -67,7 +67,7 @@ describe('with a transport that supports broadcast,', () => {
     expect(new Set(types)).toEqual(new Set(['beat']));
   });
 
-  test('the leader sends heartbeats with data to each peer individually, and then resumes broadcasting', async () => {
+  test('the leader contacts each peer individually while heartbeats carry data, and then resumes broadcasting', async () => {
     const { cluster, sent } = broadcastCluster({ registry: true });
     const { leader } = await cluster.elect();
     await cluster.advance(3 * H);

@@ -30,8 +30,8 @@ describe('a node with an empty store', () => {
       type === 'peer' ? { does: 'carry', replyMs: 3.9 * L } : null,
     );
     await cluster.start();
-    // The time limit covers the startup wait and two slow round trips. The first round trip founds the
-    // cluster, and the second confirms that the peers have founded it too.
+    // The time limit covers the startup wait and two slow round trips. In the first round trip, a node
+    // decides to start a new cluster. In the second, it learns that its peers have decided the same.
     await cluster.until(() => cluster.leaders.length === 1, 9.5 * L);
     expect(cluster.leaders).toHaveLength(1);
   });

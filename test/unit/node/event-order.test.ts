@@ -49,7 +49,7 @@ describe('event order:', () => {
     ]);
   });
 
-  test('each stateChange starts from the state in which the previous one ended', async () => {
+  test('the old state in each stateChange event is the new state of the previous event', async () => {
     const cluster = new NodeCluster();
     await cluster.elect();
     for (let round = 0; round < 5; round++) {

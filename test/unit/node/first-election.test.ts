@@ -163,7 +163,7 @@ describe.each([
     });
 
     test.each([0.5, 1.2, 4])(
-      'on only one node survives losing the first leader (the last node starts %f election timeouts late)',
+      'on only one node, survives losing the first leader (the last node starts %f election timeouts late)',
       async (delay) => {
         for (const first of THREE) {
           const cluster = deployment();
@@ -178,7 +178,7 @@ describe.each([
       },
     );
 
-    test('on only one node reports which member is missing, and does not suggest recovery', async () => {
+    test('on only one node, reports which member is missing, and does not suggest recovery', async () => {
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
@@ -200,7 +200,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test('on at most two of five nodes survives losing the first leader and one follower', async () => {
+    test('on at most two of five nodes, survives losing the first leader and one follower', async () => {
       for (let seed = 1; seed <= 40; seed++) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);
@@ -270,7 +270,7 @@ describe('in a cluster with a registry, before the first election,', () => {
     expect(await cluster.store(B).open()).toEqual(state);
   });
 
-  test('nodes with empty stores may vote if the remaining node has stored a term but no data', async () => {
+  test('two nodes with empty stores may vote if the third node has stored a term but no data', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 9, voteFor: A, promisedMs: L });
     await cluster.start(THREE);

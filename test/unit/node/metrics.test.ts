@@ -64,7 +64,7 @@ describe('metrics()', () => {
     } satisfies RaftMetrics);
   });
 
-  test('returns a JSON-serializable snapshot', async () => {
+  test('returns a JSON-serializable object', async () => {
     const { cluster, leader } = await electedCluster({ registry: true });
     const metrics = leader.node.metrics();
     const copy = JSON.parse(JSON.stringify(metrics));

@@ -114,7 +114,7 @@ describe('while a node waits for its store to finish a save,', () => {
     expect(order).toEqual(['vote', 'peer', 'state', 'beat']);
   });
 
-  test('no message reveals unsaved state, even under faults', async () => {
+  test('no message reveals unsaved state, even during network partitions', async () => {
     const cluster = new NodeCluster();
     await cluster.elect();
     for (let round = 0; round < 6; round++) {

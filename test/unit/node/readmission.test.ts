@@ -10,7 +10,7 @@ forbidUnhandledRejections();
 const [D, E] = ['d:1', 'e:1'];
 const FIRST = { ip: A, priority: 9 };
 
-/** Starts a cluster that holds data and is led by node A. */
+/** Starts a cluster that has registry data and is led by node A. */
 async function running(options: Partial<RaftNodeOptions> = {}): Promise<Deployment> {
   const { members = [FIRST, B, { ip: C, priority: 3 }] } = options;
   const cluster = new Deployment({ registry: true, members, ...options });

@@ -31,7 +31,7 @@ function statusOf(cluster: NodeCluster, promise: Promise<unknown>): Promise<stri
 const ipsOf = (cluster: NodeCluster, ip: string): readonly string[] =>
   cluster.node(ip).peers.map((known) => known.ip);
 
-/** Returns the entry for `d:1` in the latest member list that the leader has sent. */
+/** Returns the member `d:1` from the latest member list that the leader has sent. */
 function listed(cluster: NodeCluster, leader: string): unknown {
   const ops = cluster
     .sent(leader, 'beat')
@@ -54,7 +54,7 @@ describe('addPeer()', () => {
     },
   );
 
-  test("records the new node's priority and learner id in the member list", async () => {
+  test("records the new node's priority and store id in the member list", async () => {
     for (const [view, learner] of [
       [{ learner: 5, rejoinId: 6 }, 5],
       [{ rejoinId: 6 }, 6],

@@ -348,7 +348,7 @@ describe('with a registry,', () => {
 });
 
 describe('sendBeatOnly', () => {
-  test('keeps data out of idle heartbeats, but still allows reads and writes', async () => {
+  test('omits registry data from heartbeats while nothing is written, but still allows reads and writes', async () => {
     const { cluster, leader, followers } = await registryCluster({ sendBeatOnly: true });
     await cluster.advance(L);
     expect(await cluster.resultOf(followers[0].node.readDatum('k'))).toBeNull();

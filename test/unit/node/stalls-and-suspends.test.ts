@@ -83,7 +83,7 @@ describe('a leader whose event loop was blocked', () => {
     expect(answers).not.toContain(true);
   });
 
-  test('aborts its jobs in the first event loop turn after its lease has expired', async () => {
+  test('aborts its jobs in the first event loop iteration after its lease has expired', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;
@@ -241,7 +241,7 @@ describe('a leader whose machine was suspended', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('loses its lease after several short suspends that add up to more than the lease duration', async () => {
+  test('loses its lease after several short sleeps that add up to more than the lease duration', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.isolate(leader.ip);

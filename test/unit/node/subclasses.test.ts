@@ -20,8 +20,8 @@ test.each([
       hasFailedJob: 'never',
     });
     cleanups.push(() => world.settle(raft.stop(), 10_000));
-    // A replica waits one election timeout, 5 s by default, before it claims leadership in a newly created
-    // record.
+    // A replica waits one election timeout, 5 s by default, before it claims leadership in a storage backend
+    // that was empty.
     await world.settle(raft.elect(), 10_000);
     void schedule(raft, { name: 'report', cron: '0 3 * * *', record: new MemoryRecord() }, () => {});
     expect(raft.metrics().schedules).toMatchObject([{ name: 'report' }]);

@@ -108,7 +108,7 @@ test.each(TIMEOUTS)(
       .slice(before)
       .map(({ signal }) => signal);
     expect(signals.map(({ aborted }) => aborted)).toEqual(Array(6).fill(false));
-    // The two requests of each heartbeat round share one timer.
+    // Each heartbeat goes to two followers, and the two requests share one timer.
     expect(leader.host.timers).toBe(timers + 3);
     await cluster.advance(L);
     expect(signals.map(({ reason }) => reason?.code)).toEqual(Array(6).fill('TIMEOUT'));

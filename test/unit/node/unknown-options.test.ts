@@ -79,7 +79,7 @@ test('an unknown option whose name only loosely resembles `secret` or `tls` caus
 });
 
 test.each(Object.entries({ RaftNode, RaftHost }))(
-  'a %s warns about unknown fields in an entry of the `members` option',
+  'a %s warns about unknown fields in an element of the `members` array',
   async (_, Subject) => {
     const logger = { info() {}, warn: vi.fn(), error() {} };
     await using subject = new Subject({ ip: 'a', members: [{ ip: 'a', priorty: 0 } as never], logger });

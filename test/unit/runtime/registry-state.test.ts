@@ -17,7 +17,7 @@ function baseAt(seq: number): Base {
   return { revision: { term: 1, seq }, stampFloor: 0, datums: new Map() };
 }
 
-/** Returns a state with the batches 1 to 4, of which 1 and 2 are committed. */
+/** Returns registry data with four batches of writes, of which the first two are committed. */
 function filled(): RegistryState {
   const data = new RegistryState().change({ append: [1, 2, 3, 4].map(batch) });
   data.fold(2);

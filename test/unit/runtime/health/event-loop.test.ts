@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { resolveTiming } from '../../../../src/core/timing.js';
 import { EventLoopMonitor } from '../../../../src/runtime/health/event-loop.js';
 
-/** Returns a monitor on a fake event loop, in which the test sets the duration of each turn. */
+/** Returns a monitor on a fake event loop, in which the test sets the duration of each iteration. */
 function setUp(leaderTimeoutMs: number) {
   let now = 0;
   let timer: { due: number; run: () => void } | null = null;
