@@ -3,8 +3,8 @@ import { type Kind, META, MixedCluster } from './cluster.js';
 import { Publishers } from './publishers.js';
 
 /**
- * Each publish adds 100 to the term. An election adds only 1, and a Nacos peer can miss that increment while
- * it is down.
+ * Each publish adds 100 to the term. The test tolerates a smaller difference between the nodes' terms,
+ * because a Nacos peer that is down can miss an election, which adds only 1.
  */
 const TERM_STEP = 100;
 

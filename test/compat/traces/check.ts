@@ -50,7 +50,7 @@ export function check(scenarios: readonly Scenario[], model: Model = expect): Re
   return report;
 }
 
-/** Replays the next recorded step in `world`. */
+/** Replays one recorded step, starting from the Nacos state in `world`. */
 export function checkStep(world: World, step: Step, model: Model = expect): Verdict {
   const recorded = recordedOutcome(step);
   const ours = attempt(() => replay(world, step));
@@ -82,7 +82,8 @@ function judge(
   }
   const saves = ours.saved.length > 0;
   if (looksSame(ours, recorded)) return { kind: 'identical', saves };
-  // A deviation rule explains a step if turning that rule off changes the outcome that the model expects.
+  // A deviation from Nacos is considered to explain a step if turning that deviation off changes the outcome
+  // that the model predicts.
   const by = [...used].filter((rule) => {
     const other = lacking(rule);
     return typeof other === 'string' || !looksSame(outcome, other.outcome);
@@ -92,7 +93,7 @@ function judge(
 
 const NO_RULES: ReadonlySet<Rule> = new Set();
 
-/** Returns the model's expectation with every rule enabled except `rule`. */
+/** Returns the outcome that the Nacos model predicts with every deviation enabled except `rule`. */
 function without(rule: Rule, world: World, step: Step, model: Model): Expectation | string {
   const others = new Set([...ALL_RULES].filter((other) => other !== rule));
   return attempt(() => model(structuredClone(world), step, others));

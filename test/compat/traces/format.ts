@@ -3,7 +3,8 @@ import { gunzipSync } from 'node:zlib';
 import type { DatumKey, NacosValue, PeerSnapshot } from 'raftbeat';
 
 /**
- * The recorded fields of a peer. `ip` is omitted, because recordings use it as the key of the peer's entry.
+ * The recorded fields of a peer. `ip` is omitted, because recordings store the peers in a map that is keyed
+ * by `ip`.
  */
 export type PeerFields = Omit<PeerSnapshot, 'ip'>;
 
@@ -12,7 +13,7 @@ export type PeerFields = Omit<PeerSnapshot, 'ip'>;
  */
 export interface RecordedState {
   readonly leader: PeerSnapshot | null;
-  /** Whether `leader` and its entry in `peers` were the same Java object. */
+  /** Whether, in Nacos, `leader` was the same Java object as the leader's value in the `peers` map. */
   readonly leaderIsMapEntry?: boolean;
   readonly peers: Readonly<Record<string, PeerFields>>;
   readonly datums?: Readonly<Record<string, RecordedDatum>>;

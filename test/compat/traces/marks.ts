@@ -6,8 +6,8 @@ export interface Marked {
   readonly key: string;
   readonly timestamp: number;
   /**
-   * Recordings abbreviate each value to a mark: `I:<ips>` for an instance list, or `S:<token>` for a service.
-   * Null if there is no value.
+   * Recordings abbreviate each value to a short string: `I:<ips>` for an instance list, or `S:<token>` for a
+   * service. Null if there is no value.
    */
   readonly value: string | null;
 }
@@ -34,7 +34,7 @@ export function byKey<T extends { readonly key: string }>(datums: readonly T[]):
   return datums.toSorted((a, b) => (a.key < b.key ? -1 : a.key > b.key ? 1 : 0));
 }
 
-/** Normalizes a heartbeat's key entry for comparison. */
+/** Normalizes one of the key and timestamp pairs in a heartbeat, for comparison. */
 export const named = ({ key, timestamp }: { readonly key: string; readonly timestamp: number }) => ({
   key: briefKey(key),
   timestamp,

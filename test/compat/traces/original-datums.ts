@@ -29,7 +29,7 @@ export interface OriginalHost {
   send(to: string, what: Sent['what'], peer: PeerSnapshot | null, about: unknown): void;
 }
 
-/** A parsed entry of a fetch response. */
+/** One parsed datum from the response to a fetch request. */
 interface Fetched {
   readonly key?: string;
   readonly timestamp?: number;
@@ -70,7 +70,7 @@ export class OriginalDatums {
     }
   }
 
-  /** Returns the keys that this peer's heartbeat lists. */
+  /** Returns the datum keys and timestamps that this peer sends in its heartbeats. */
   beatKeys(): readonly DatumKey[] {
     if (this.#world.sendBeatOnly) return [];
     return byKey([...this.#world.datums].map(([key, { timestamp }]) => named({ key, timestamp })));
@@ -191,7 +191,7 @@ export class OriginalDatums {
     else if (hasLeader) throw new Thrown(ANY_TEXT);
   }
 
-  /** Adopts the leader's term. With deviation D4, the local term never decreases. */
+  /** Sets the local term to the leader's term. With deviation D4, the local term never decreases. */
   #takeTerm(local: WorldPeer, leader: WorldPeer, term: number): void {
     const isKept = term < local.term && this.#host.rule('D4');
     if (leader !== local || !isKept) leader.term = term;

@@ -52,8 +52,9 @@ export function expect(world: World, step: Step, rules: ReadonlySet<Rule>): Expe
 }
 
 /**
- * Models elections and heartbeats in Nacos 1.2.1 and 1.3.2, line by line. With no rules enabled it reproduces
- * every recorded step. Each rule switches on one of raftbeat's deliberate deviations, which `rules.ts` lists.
+ * Models elections and heartbeats in Nacos 1.2.1 and 1.3.2, line by line. Each of raftbeat's deliberate
+ * deviations from Nacos, which `rules.ts` lists, can be switched on separately. With all of them off, the
+ * model reproduces every recorded step.
  */
 class Original {
   readonly #world: World;
@@ -176,8 +177,8 @@ class Original {
   }
 
   /**
-   * Runs an input and then saves the term and vote (deviation D4). A candidate's own saved vote may complete
-   * the quorum (deviation D18).
+   * Calls `input`, and then saves the term and vote (deviation D4). A candidate's vote for itself counts once
+   * it is saved, and may complete the quorum (deviation D18).
    */
   #input<T>(input: () => T): T {
     try {
@@ -292,8 +293,8 @@ class Original {
   }
 
   /**
-   * Applies fetched datums. Nacos may update an outdated copy of the local peer; with deviation D14, the
-   * current object is updated.
+   * Stores the datums that were fetched from the leader. Nacos may update an outdated copy of the local peer;
+   * with deviation D14, the current object is updated.
    */
   #fetched(body: unknown, { remote, local }: BeatParties): void {
     const self = this.#self;
@@ -337,8 +338,8 @@ class Original {
   }
 
   /**
-   * Marks a peer as FOLLOWER after a request for its state has failed. Does nothing if the peer's entry has
-   * been updated since the request was sent (deviation D14).
+   * Marks a peer as FOLLOWER after a request for its state has failed. Does nothing if the local copy of that
+   * state has been updated since the request was sent (deviation D14).
    */
   #fetchFailed(pending: Pending): void {
     const { target } = pending;

@@ -16,7 +16,7 @@ export interface Sent {
   readonly what: What;
   /** The peer in the request: a candidate, a leader, or the source of a change. */
   readonly peer: PeerSnapshot | null;
-  /** The datum-related content of the request. */
+  /** The datums or datum keys that the request carries, if any. */
   readonly about: unknown;
 }
 
@@ -37,7 +37,7 @@ export interface Outcome {
   readonly stored: readonly string[];
   /** The calls to datum listeners, each in the form `CHANGE key` or `DELETE key`. */
   readonly notified: readonly string[];
-  /** The saved states in order, each in the form `term voteFor`. */
+  /** Every save of the term and vote, in order, each in the form `term voteFor`. */
   readonly saved: readonly string[];
   /**
    * How many recorded random numbers were not used. Negative if the step drew more numbers than were
@@ -94,7 +94,7 @@ export function eventText(type: string, ip: string, term: number): string {
   return `${type} ${ip} ${term}`;
 }
 
-/** Normalizes a save for comparison. */
+/** Formats a saved term and vote for comparison. */
 export function saveText({ term, voteFor }: { term: number; voteFor: string | null }): string {
   return `${term} ${voteFor}`;
 }
@@ -118,7 +118,7 @@ export function sorted(sent: readonly Sent[]): readonly Sent[] {
   return sent.toSorted((a, b) => (a.to < b.to ? -1 : a.to > b.to ? 1 : 0));
 }
 
-/** Sorts a heartbeat's deletions, which Nacos performs in hash order. */
+/** Sorts `texts` if the step handles a heartbeat, because Nacos then deletes datums in hash order. */
 export function inOrder(step: Step, texts: readonly string[]): readonly string[] {
   return step.op === 'receivedBeat' ? texts.toSorted() : texts;
 }

@@ -61,7 +61,7 @@ class Replay {
   readonly #draws: readonly number[];
   #drawn = 0;
   #random: () => number;
-  /** The random deadlines that Nacos chose for new remote members. */
+  /** The random election and heartbeat deadlines that Nacos chose for new remote members. */
   #othersDues: number[] = [];
   #ownDues: readonly number[] = [];
   #now = START_MS;
@@ -191,7 +191,10 @@ class Replay {
     this.#core.disconnected(this.#world.local, this.#now);
   }
 
-  /** Assigns the recorded random numbers to new peers: two deadlines each, in member order. */
+  /**
+   * Gives each new peer, in member order, two of the recorded random numbers: its election deadline and its
+   * heartbeat deadline.
+   */
   #assignDraws(): void {
     const step = this.#step;
     const draws = [...(step.initDraws ?? [])];

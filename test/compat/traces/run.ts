@@ -4,7 +4,7 @@ import { check, type Report } from './check.js';
 import { readScenarios } from './format.js';
 import { RULES, type Rule } from './rules.js';
 
-/** How many unexplained steps are shown. */
+/** How many of the steps with an undocumented difference from Nacos are printed. */
 const SHOWN = 10;
 
 /** The subset of the recordings that is checked into the repository. */

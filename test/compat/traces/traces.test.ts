@@ -168,13 +168,13 @@ function withLocal({ after }: Step, fields: object): Step['after'] {
   return { ...after, peers: { ...after.peers, [local]: { ...after.peers[local], ...fields } as never } };
 }
 
-/** Returns a model of Nacos in which `rule` is turned off. */
+/** Returns a model of Nacos in which the deviation `rule` is turned off. */
 function lacking(rule: Rule): Model {
   return (world, step, rules) =>
     expectation(world, step, new Set([...rules].filter((other) => other !== rule)));
 }
 
-/** Returns a model of Nacos that expects an extra event wherever `rule` applies. */
+/** Returns a model of Nacos that expects an extra event in every step that the deviation `rule` affects. */
 function altered(rule: Rule): Model {
   return (world, step, rules) => {
     const expected = expectation(world, step, rules);

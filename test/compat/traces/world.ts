@@ -46,7 +46,7 @@ export interface World {
   readonly pending: Map<number, Pending>;
 }
 
-/** Returns the world before the first step. */
+/** Returns the state of the Nacos peer before the scenario's first step. */
 export function firstWorld(scenario: Scenario): World {
   const { local, standalone, version, initialTerm, sendBeatOnly } = scenario;
   return {

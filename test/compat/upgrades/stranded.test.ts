@@ -72,9 +72,9 @@ async function removeDuringReadmission(cluster: VirtualCluster): Promise<Strande
 }
 
 /**
- * Strands a cluster by stopping and wiping its first leader. The network drops all heartbeats to the nodes in
- * `unreached`. This is necessary with a registry: one heartbeat would let the last node finish joining, and
- * the cluster would not be stranded.
+ * Leaves a cluster permanently without a leader, by stopping and wiping its first leader. The network drops
+ * all heartbeats to the nodes in `unreached`. This is necessary with a registry: one heartbeat would let the
+ * last node finish joining, and the cluster could then elect a new leader.
  */
 async function firstLeaderStopsEarly(
   cluster: VirtualCluster,
@@ -101,7 +101,10 @@ async function firstLeaderStopsEarly(
   return { lists: THREE, registry, written, lost: leader.ip };
 }
 
-/** Strands a cluster, checks that the old release does not recover by itself, and stops every node. */
+/**
+ * Calls `how` to leave a cluster without a leader, checks that the old release does not recover by itself,
+ * and stops every node.
+ */
 async function strand(how: (cluster: VirtualCluster) => Promise<Stranded>) {
   const cluster = await VirtualCluster.create();
   const stranded = await how(cluster);
@@ -141,7 +144,8 @@ async function addAll(cluster: VirtualCluster, leader: RaftNode, ips: readonly s
 async function advisedNode(cluster: VirtualCluster): Promise<string> {
   const named = () => [...new Set([...cluster.health.matchAll(ADVICE)].map(([, ip = '']) => ip))];
   await cluster.until('the advice to recover', () => named().length > 0);
-  // The other nodes may still be in their startup wait.
+  // Give the other nodes time to advise too, because they may still be in the waiting period that follows a
+  // start.
   await cluster.advance(2 * L);
   expect(named(), cluster.health).toEqual([expect.toBeOneOf([...cluster.nodes.keys()])]);
   const [ip] = named();

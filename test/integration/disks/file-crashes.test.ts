@@ -64,7 +64,9 @@ function snapshotAt(seq: number): Base {
   return { revision: datum.revision, stampFloor: seq, datums: new Map([['k0', datum]]) };
 }
 
-/** Applies the whole log, so that comparisons do not depend on compaction progress. */
+/**
+ * Merges the whole log into the snapshot's data, so that comparisons do not depend on compaction progress.
+ */
 function pointOf(read: Stored | null): Point {
   if (read === null) return { state: null, data: '' };
   const { term, voteFor, promisedMs } = read;
@@ -119,7 +121,10 @@ class Recorder {
   }
 }
 
-/** Records every kind of save, before, during and after compactions. `more` pads the values. */
+/**
+ * Makes every kind of save before, during and after compactions, and records the disk operations. `more` pads
+ * the values.
+ */
 async function record(more = ''): Promise<Recorder> {
   const recorder = new Recorder();
   const { store } = recorder;
@@ -172,7 +177,7 @@ async function withStore<T>(
 
 /**
  * Checks the contents read after a crash. The election state must match either the last acknowledged save or
- * a save in progress. The same holds for the registry data. The data must not be newer than the election
+ * a save in progress. The same is true of the registry data. The data must not be newer than the election
  * state.
  */
 function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, what: string): void {
@@ -195,7 +200,7 @@ function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, wh
 }
 
 describe('FileStore with registry data, after a crash', () => {
-  it('holds either the old or the new contents, wherever the crash interrupted a save', async () => {
+  it('contains either the old or the new data, wherever the crash interrupted a save', async () => {
     const recorder = await record();
     let count = 0;
     for (const [image, noted, what] of crashes(recorder.steps)) {

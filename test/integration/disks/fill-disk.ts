@@ -10,7 +10,7 @@ import { LmdbStore } from '../../../src/stores/lmdb.js';
 import { NacosDatumFiles } from '../../../src/stores/nacos-files.js';
 
 interface Subject {
-  /** Resolves with the number of stored entries. */
+  /** Opens the store, and resolves with the number of test writes that it contains. */
   open(): Promise<number>;
   write(key: string): Promise<unknown>;
   close(): Promise<void>;

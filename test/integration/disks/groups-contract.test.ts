@@ -49,7 +49,7 @@ const HUNDRED = 'keeps the last of 100 sequential saves';
 const MANY = 'stores 10,000 groups';
 const OVERLAP = 'applies concurrent saves in call order';
 
-/** Injected store faults, and the contract cases that must detect them. */
+/** Deliberate store bugs, each with the contract test cases that must detect it. */
 const faults = {
   'forgets voteFor': [EACH, LAST, 'preserves special characters in a vote'],
   'forgets learner': [EACH],
@@ -107,7 +107,7 @@ function emptyDisk(): Disk {
   return { states: new Map(), saves: 0, isDamaged: false, ip: null, holder: null };
 }
 
-/** A store that is correct except for its fault. */
+/** A store that is correct except for one deliberate bug. */
 class FaultyStore implements GroupStore {
   readonly durable: boolean = true;
   readonly #disk: Disk;

@@ -85,7 +85,7 @@ class Recorder {
   }
 }
 
-/** Records sequential and concurrent saves during repeated compactions. */
+/** Makes sequential and concurrent saves during repeated compactions, and records the disk operations. */
 async function record(more = ''): Promise<Recorder> {
   const recorder = new Recorder(join(directory, 'recorded'), more);
   await recorder.store.open(IP);
@@ -254,7 +254,10 @@ describe("FileGroupStore's log", () => {
   });
 });
 
-/** Saves until the injected failure, then checks that every acknowledged save survives a reopen. */
+/**
+ * Saves repeatedly until disk operation number `failing` is made to fail, then checks that every acknowledged
+ * save survives a reopen.
+ */
 async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
   const recorder = new Recorder(join(directory, `failing-${failing}`));
   let failed: DiskStep['type'] | null = null;

@@ -71,7 +71,7 @@ export class DiskModel {
 
   /**
    * Returns the possible images after a process kill or power failure. Unsynced directory entries either all
-   * survive or are all lost. The same holds for unsynced file contents.
+   * survive or are all lost. The same is true of unsynced file contents.
    */
   images(): readonly Image[] {
     return [this.#names, this.#durableNames].flatMap((names) => [

@@ -49,7 +49,10 @@ async function open(
   return { page, errors };
 }
 
-/** Waits until playback is paused at the time in the URL, then returns the run hash. */
+/**
+ * Waits until playback is paused at the time in the URL, then returns the hash that the page shows to
+ * identify the run.
+ */
 async function fingerprint(page: Page): Promise<string> {
   const shown = async (): Promise<string> =>
     `${await page.locator('#play-text').innerText()} at ${await page.locator('#now').innerText()}`;
@@ -61,7 +64,7 @@ async function fingerprint(page: Page): Promise<string> {
   return /[0-9a-f]{8}$/.exec(text)?.[0] ?? text;
 }
 
-/** Replays the page's URL in Node and returns the run hash. */
+/** Replays the simulation from the page's URL in Node, and returns the hash that identifies the run. */
 async function playedHere(page: Page): Promise<string> {
   const run = fromHash(new URL(page.url()).hash) ?? NEW_RUN;
   const live = new Live(run);

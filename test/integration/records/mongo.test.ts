@@ -16,7 +16,7 @@ import { connected, newReplica, recordSuite } from './suite.js';
 const bin = await findMongo();
 const call = (timeoutMs = 60_000) => ({ signal: AbortSignal.timeout(timeoutMs), timeoutMs });
 
-describe.skipIf(bin === null)('with a record in a MongoDB replica set,', () => {
+describe.skipIf(bin === null)('with the lease stored in a MongoDB replica set,', () => {
   let set: ReplicaSet;
   let client: MongoClient;
   beforeAll(async () => {
@@ -40,7 +40,7 @@ describe.skipIf(bin === null)('with a record in a MongoDB replica set,', () => {
     expect(run.stderr).toBe('');
   });
 
-  test('the record contract tests pass in a collection whose collation ignores case and spaces', async () => {
+  test('the `SharedRecord` contract tests pass in a collection whose collation ignores case and spaces', async () => {
     const collation = { locale: 'en', strength: 1, alternate: 'shifted' };
     const collection = await client.db().createCollection('collated', { collation });
     await inMongo(collection, 'billing').swap(null, 'a', call());
@@ -62,7 +62,7 @@ describe.skipIf(bin === null)('with a record in a MongoDB replica set,', () => {
   });
 
   test.each([{ raw: true }, { promoteValues: false }])(
-    'the record contract tests pass with the client options %j',
+    'the `SharedRecord` contract tests pass with the client options %j',
     async (options) => {
       const own = new MongoClient(set.url, options);
       cleanups.push(() => own.close());

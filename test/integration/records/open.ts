@@ -3,15 +3,15 @@ import pg from 'pg';
 import { inKubernetes, inMongo, inPostgres, type SharedRecord } from 'raftbeat/replicas';
 import { MysqlRecord } from '../../../examples/mysql-record.js';
 
-/** A client of a server that holds records. */
+/** A client of the database or Kubernetes API server that stores the replicas' lease. */
 export interface Records {
   open(name: string): SharedRecord;
   close(): Promise<unknown>;
 }
 
 /**
- * Connects to a record server of any supported kind. A `kubernetes:` URL has the service account's directory
- * as its path.
+ * Connects to any supported database, or to a Kubernetes API server. A `kubernetes:` URL has the service
+ * account's directory as its path.
  */
 export function connect(url: string): Records {
   if (url.startsWith('kubernetes:')) {

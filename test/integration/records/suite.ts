@@ -14,16 +14,19 @@ import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
 import { checkUnderFaults } from '../schedules/faults.js';
 import { connect, type Records } from './open.js';
 
-/** A server that holds records. It need not be running until the tests start. */
+/**
+ * A database or Kubernetes API server that stores the replicas' lease. It need not be running until the tests
+ * start.
+ */
 export interface RecordServer {
   url(): string;
-  /** Deletes a record as an operator would. */
+  /** Deletes the named row, document or Kubernetes Lease, as an operator would. */
   remove(name: string): Promise<unknown>;
-  /** Converts any string to a record name that this server accepts. */
+  /** Converts any string to a name that this server accepts for a row, document or Kubernetes Lease. */
   toName?(name: string): string;
 }
 
-/** Connects to the record server at `url` for the duration of the test. */
+/** Connects to the database or Kubernetes API server at `url` for the duration of the test. */
 export function connected(url: string): Records {
   const records = connect(url);
   cleanups.push(() => records.close());
@@ -39,7 +42,10 @@ export function newReplica(record: SharedRecord, leaderTimeoutMs = TIMEOUT) {
   return Object.assign(replica, { warnings });
 }
 
-/** Opens a new record. Virtual time stands still while a call to the record is in progress. */
+/**
+ * Opens a `SharedRecord` with a new name. Virtual time stands still while a `read()` or `swap()` is in
+ * progress.
+ */
 function onVirtualTime(records: Records): SharedRecord {
   const record = records.open(crypto.randomUUID());
   return {
@@ -48,14 +54,14 @@ function onVirtualTime(records: Records): SharedRecord {
   };
 }
 
-/** Defines the tests that every kind of record must pass. */
+/** Defines the tests that every `SharedRecord` adapter must pass. */
 export function recordSuite(
   { url, remove, toName = (name) => name }: RecordServer,
   runs = { onVirtualTime: true },
 ): void {
   const open = (name: string) => connected(url()).open(toName(name));
   const cases = recordContract({ open, openSeparately: open, remove: (name) => remove(toName(name)) });
-  test.each(cases)('record contract: $name', ({ run }) => expectToPass(run));
+  test.each(cases)('the adapter meets the `SharedRecord` contract: $name', ({ run }) => expectToPass(run));
 
   describe('with real processes', () => {
     test('exactly one new leader is elected after each kill -9, pause, SIGTERM or deletion of the lease record', async () => {
@@ -86,7 +92,7 @@ export function recordSuite(
     test('a schedule misses no run despite restarts, kill -9 and a pause', () => checkUnderFaults(url()));
   });
 
-  describe.runIf(runs.onVirtualTime)('on virtual time', () => {
+  describe.runIf(runs.onVirtualTime)('with a virtual clock', () => {
     jobSuite('Replica', (size) => {
       const world = new World();
       const options = {

@@ -17,8 +17,8 @@ export const TIMEOUT = 2_500;
 export const PROGRAM = await compiled(new URL('program.ts', import.meta.url));
 
 /**
- * Replica processes that share one record. Disposing of the fleet kills them, and asserts that leaderships
- * never overlapped and tokens only increased.
+ * Replica processes that compete for one lease. Disposing of the fleet kills them, and asserts that
+ * leaderships never overlapped and tokens only increased.
  */
 export class Fleet implements AsyncDisposable {
   readonly directory = mkdtempSync(join(tmpdir(), 'raftbeat-replicas-'));
@@ -41,7 +41,10 @@ export class Fleet implements AsyncDisposable {
     return this.#entries.filter(({ type }) => types.includes(type));
   }
 
-  /** Waits for the first log entry of this type that satisfies `matches`. */
+  /**
+   * Waits until a process has logged an event of this `type` that satisfies `matches`, and returns the first
+   * such event.
+   */
   find(type: Entry['type'], matches: (entry: Entry) => boolean = () => true): Promise<Entry> {
     return until(
       () => this.entries(type).find(matches) ?? null,
@@ -49,7 +52,7 @@ export class Fleet implements AsyncDisposable {
     );
   }
 
-  /** Waits for the first leadership that begins after `time`. */
+  /** Waits until a leader starts its job after `time`. */
   nextLeader(time = 0): Promise<Entry> {
     return this.find('jobStart', ({ at }) => at > time);
   }

@@ -24,7 +24,7 @@ export interface Entry {
   readonly type: 'started' | 'leading' | 'makeLeader' | 'jobStart' | 'jobEnd' | 'warning' | 'error';
   readonly pid: number;
   /**
-   * When the entry was logged, on the machine's monotonic clock. In an entry of type `leading`, `isLeader()`
+   * When the event was logged, on the machine's monotonic clock. For an event of type `leading`, `isLeader()`
    * was true at some point between `since` and `at`.
    */
   readonly at: number;

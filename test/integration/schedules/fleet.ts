@@ -49,7 +49,10 @@ export class Fleet {
   }
 }
 
-/** Returns every second that is missing from `ticks`, between its first and last element. */
+/**
+ * Finds the gaps in a schedule that runs every second. Returns the scheduled times that are missing from
+ * `ticks`, between its earliest and its latest time.
+ */
 export function gapsIn(ticks: readonly number[]): number[] {
   const gaps: number[] = [];
   for (let tick = Math.min(...ticks); tick < Math.max(...ticks); tick += 1_000)

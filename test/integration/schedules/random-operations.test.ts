@@ -8,11 +8,11 @@ forbidUnhandledRejections();
 const SEEDS = Array.from({ length: Number(process.env['SCHEDULE_SEEDS'] ?? 30) }, (_, at) => 1 + at);
 
 test.each([371, 389, 742])(
-  'when deleting the schedule state loses a run, the loss is reported even if an older attempt finishes later (seed %d)',
+  'a run that is lost because the schedule state was deleted is reported, even if an older attempt finishes after the deletion (seed %d)',
   (seed) => new Operations('nodes', seed).check(),
 );
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
   test.each(SEEDS)(
     'during random deploys and faults, no scheduled run is dropped without a report (seed %d)',
     (seed) => new Operations(kind, seed).check(),

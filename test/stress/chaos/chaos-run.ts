@@ -16,7 +16,7 @@ import { type ForgerSettings, LEADER_TIMEOUT_MS, type TransportName } from './se
 
 const SIZE = 5;
 const SECRET = 'the secret of all members';
-/** Each fault starts at a random time within this many ms of the start of its round. */
+/** The longest random delay before a fault starts, in ms. It staggers faults that are injected together. */
 const MAX_START_DELAY_MS = 1_500;
 /** The shortest and the longest duration of a fault, in ms. */
 const [MIN_FAULT_MS, MAX_FAULT_MS] = [200, 3_500];
@@ -27,7 +27,7 @@ const [MIN_FAULT_MS, MAX_FAULT_MS] = [200, 3_500];
  */
 const MAX_LINK_DELAY_MS = LEADER_TIMEOUT_MS / 40;
 
-/** The driver's settings, which are passed as JSON in its first argument. */
+/** The settings of this program, which are passed as JSON in its first argument. */
 export interface DriverSettings {
   readonly seed: number;
   readonly ms: number;
@@ -42,14 +42,14 @@ export interface DriverSettings {
   readonly fakeClock: string;
 }
 
-/** One round: its faults, and how long it took to recover from them. */
+/** One to three faults that were injected together, and how long the cluster took to recover from them. */
 export interface Round {
   readonly faults: readonly string[];
   /** The time to agree on a leader once all faults have ended and all processes are running. */
   readonly recoveryMs: number;
 }
 
-/** The driver's records, which complement the nodes' journals. */
+/** What the process that injects the faults observed. The nodes log their own events in separate journals. */
 export interface ChaosReport {
   readonly rounds: readonly Round[];
   readonly accepted: readonly LedgerWrite[];

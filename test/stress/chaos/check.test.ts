@@ -41,7 +41,7 @@ describe('the chaos checker', () => {
     expect(violationsIn([['a', { is: 'beats', term: 1 }], leads('b', 1, 90)])).toHaveLength(1);
   });
 
-  test("detects split brain, even when one leader's time in office lies entirely within another's", () => {
+  test("detects split brain, even when one node's leadership starts and ends during another node's leadership", () => {
     expect(
       violationsIn([leads('a', 1, 0), leads('a', 1, 50), leads('b', 2, 20), leads('b', 2, 40)]),
     ).toHaveLength(1);

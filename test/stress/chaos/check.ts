@@ -20,7 +20,7 @@ export interface Findings {
 }
 
 /**
- * Checks the records of a chaos run against the guarantees.
+ * Checks a chaos run's report and journals for violations of raftbeat's guarantees.
  *
  * @param recoveryBoundMs The time limit for agreeing on a leader after the faults end.
  */
@@ -161,7 +161,8 @@ function checkErrorCodes(journals: Journals): string[] {
 }
 
 /**
- * Checks that no node adopted the term of a forged message. The linearizability check detects forged writes.
+ * Checks that no node raised its term to the term of a forged message. The linearizability check detects
+ * forged writes.
  */
 function checkNoForgedTerm(journals: Journals): string[] {
   return [...journals].flatMap(([ip, lines]) =>

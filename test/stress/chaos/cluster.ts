@@ -2,7 +2,7 @@ import type { Host } from './host.js';
 import { LEADER_TIMEOUT_MS } from './settings.js';
 import { until } from './until.js';
 
-/** Gives the chaos driver a view of the whole cluster, by querying each host's process. */
+/** Observes the whole cluster of a chaos test by querying each host's process. */
 export class ChaosCluster {
   readonly hosts: readonly Host[];
 
@@ -28,7 +28,10 @@ export class ChaosCluster {
     await until('all processes are running', async () => this.hosts.every((host) => host.isReady));
   }
 
-  /** Waits until all hosts, except those being replaced, agree on an active leader. */
+  /**
+   * Waits until the hosts agree on an active leader. Ignores any host that was wiped or removed and is not
+   * yet a voter again.
+   */
   async waitForAgreement(): Promise<void> {
     await until('all nodes agree on a leader', async () => {
       const members = this.hosts.filter((host) => !host.isReplaced);
@@ -39,8 +42,8 @@ export class ChaosCluster {
   }
 
   /**
-   * Waits until a wiped or removed host is a voter again. If the host has an operator, follows the runbook to
-   * restore the host.
+   * Waits until a wiped or removed host is a voter again. If `host.hasOperator` is set, restores the host by
+   * following the runbook, as an operator would.
    */
   async restore(host: Host): Promise<void> {
     if (host.hasOperator) await this.#followRunbook(host);

@@ -5,7 +5,7 @@ import type { Host } from './host.js';
 import type { Network } from './network.js';
 import { LEADER_TIMEOUT_MS } from './settings.js';
 
-/** The cluster, network and random number generator that faults use. */
+/** The cluster, network and random number generator that are used to inject faults. */
 export interface FaultContext {
   readonly cluster: ChaosCluster;
   readonly network: Network;
@@ -149,8 +149,8 @@ async function pickHosts({ cluster, random }: FaultContext, count: number): Prom
 }
 
 /**
- * Picks a host that can stop being a voter without endangering the quorum. Returns null while another host is
- * still being replaced.
+ * Picks a host that can stop being a voter without endangering the quorum. Returns null if a host that was
+ * wiped or removed earlier is not yet a voter again.
  */
 async function pickReplaceable(context: FaultContext): Promise<Host | null> {
   const [host = null] = await pickHosts(context, 1);

@@ -46,7 +46,7 @@ export interface ChaosOptions {
   readonly recoveryBoundMs?: number;
 }
 
-/** The records and findings of a chaos run. */
+/** The result of a chaos run: its report, the nodes' journals, and what the checker found in them. */
 export interface ChaosResult extends Findings {
   readonly report: ChaosReport;
   readonly journals: Journals;
@@ -64,7 +64,7 @@ export async function canRunChaos(): Promise<boolean> {
   return false;
 }
 
-/** Runs a chaos test and checks its records. */
+/** Runs a chaos test, and checks its report and the nodes' journals for violations. */
 export async function runChaos({
   seed,
   ms,

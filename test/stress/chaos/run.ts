@@ -23,7 +23,8 @@ const { values } = parseArgs({
 if (!(await canRunChaos())) process.exit(2);
 const hasPassed = await main();
 process.exitCode = hasPassed ? 0 : 1;
-// Print the hints only after a pass, so that the output of a failed run ends with its violations.
+// Suggest further commands only if the run passed, so that the output of a failed run ends with its
+// violations.
 if (hasPassed && process.argv.length === 2)
   console.log(
     `\nLonger runs:  npm run chaos -- --minutes 10 --seed 2 [--transport websocket]\nSeeded bugs:  npm run chaos -- --defects`,

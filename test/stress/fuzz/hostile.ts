@@ -97,7 +97,9 @@ export const anyJson: fc.Arbitrary<unknown> = fc.oneof(
   { weight: 5, arbitrary: mutated },
 );
 
-/** Snapshots the built-in prototypes, to detect pollution. */
+/**
+ * Describes the current contents of the built-in prototypes, so that tests can detect prototype pollution.
+ */
 export function prototypes(): string {
   const all = [Object.prototype, Array.prototype, Function.prototype, String.prototype];
   return JSON.stringify(all.map((prototype) => Reflect.ownKeys(prototype).map(String)));

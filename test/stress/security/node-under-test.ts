@@ -5,8 +5,8 @@ import { cleanups } from '../../support/transports/http.js';
 export const OTHERS = ['m:1', 'n:1'] as const;
 
 /**
- * Starts a node for one test. The node's startup wait lasts longer than the test, so only requests can change
- * its state.
+ * Starts a node for one test. The node's wait before its first election lasts longer than the test, so only
+ * requests can change the node's state.
  *
  * @returns the node, and `captureState`, which returns a copy of its observable state
  */

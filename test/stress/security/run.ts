@@ -22,8 +22,8 @@ for (const over of ['http', 'host', 'websocket', 'nacos'] as const) {
 console.table(rows);
 
 /**
- * Sends an input repeatedly and returns its row of the results table. The first round is a warm-up, so its
- * time is discarded.
+ * Sends an input repeatedly and returns its row of the results table. The first repetition is a warm-up, so
+ * its time is discarded.
  */
 async function measure({ name, over, send }: CostlyInput, target: ChildProcess, ip: string): Promise<object> {
   const costs: Cost[] = [];

@@ -33,7 +33,10 @@ export interface Sample {
   readonly sizes: readonly Size[];
 }
 
-/** Runs three processes under load and leader changes, and samples their resource usage after each round. */
+/**
+ * Runs three processes under load, repeatedly forces a leader change, and samples their resource usage after
+ * each change.
+ */
 export async function soak({ ms, transport }: SoakOptions): Promise<SoakResult> {
   mkdirSync(CACHE_DIR, { recursive: true });
   const directory = mkdtempSync(join(CACHE_DIR, 'soak-'));
@@ -52,8 +55,8 @@ export async function soak({ ms, transport }: SoakOptions): Promise<SoakResult> 
 }
 
 /**
- * The minimum number of rounds. It is enough to apply each kind of disturbance and to fit a line to the
- * samples.
+ * The minimum number of resource usage samples. One is taken after each disturbance, such as a restart. This
+ * many are enough to cover every kind of disturbance and to fit a line.
  */
 const MIN_SAMPLES = 5;
 
