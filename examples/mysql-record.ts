@@ -4,7 +4,7 @@
  *
  *     const raft = new Replica({ record: new MysqlRecord(process.env.DATABASE_URL, 'billing') });
  *
- * A failover to an asynchronous replica can undo a swap, which can cause split brain for the duration of one
+ * A failover to an asynchronous replica can undo a write, which can cause split brain for the duration of one
  * lease.
  */
 import { connect, type Socket } from 'node:net';
@@ -27,8 +27,8 @@ export class MysqlRecord implements SharedRecord {
   #connection: Promise<Connection> | null = null;
 
   /**
-   * The record opens its own connection. A connection from the application's pool could be inside a
-   * transaction that later undoes a swap.
+   * Each `MysqlRecord` opens its own connection. A connection from the application's pool could be inside a
+   * transaction whose rollback would undo a write.
    */
   constructor(url: string, name: string) {
     if (Buffer.byteLength(name) > 255) throw new RangeError('the name must be at most 255 bytes long');
@@ -42,7 +42,7 @@ export class MysqlRecord implements SharedRecord {
     return row === undefined ? null : row['value'].toString();
   }
 
-  /** Each swap is one statement, so a process that pauses holds no lock. */
+  /** The compare-and-swap is a single statement, so a process that pauses holds no lock. */
   async swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean> {
     if (expected === null) return this.#insert(next, options);
     const sql = 'UPDATE raftbeat_records SET value = ? WHERE name = ? AND value = ?';
@@ -51,16 +51,16 @@ export class MysqlRecord implements SharedRecord {
   }
 
   /**
-   * Returns a copy of this record with its own connection, so that other users of the record cannot delay a
-   * lease renewal. A `Replica` calls this method at each start, and closes the copy when it stops.
+   * Returns a new `MysqlRecord` for the same row, with its own connection, so that other queries cannot delay
+   * a lease renewal. A `Replica` calls this method at each start, and closes the copy when it stops.
    */
   dedicated(): MysqlRecord {
     return new MysqlRecord(this.#url, this.#name);
   }
 
   /**
-   * Drops the connection without waiting for the server; a later call opens another. If you use a record for
-   * schedules, you must close the record yourself.
+   * Drops the connection without waiting for the server; a later call opens another. If you use a
+   * `MysqlRecord` for schedules, you must call this method yourself.
    */
   close(): void {
     this.#socket?.destroy();
@@ -126,7 +126,7 @@ export class MysqlRecord implements SharedRecord {
     const connection = await createConnection({ uri: this.#url, stream: this.#socket });
     // Without a listener, a lost connection would crash the process. The next call reports the loss instead.
     connection.on('error', () => {});
-    // Autocommit may be off by default, and a swap would then be undone when the connection closes.
+    // Autocommit may be off by default, and a write would then be rolled back when the connection closes.
     await connection.query('SET autocommit = 1');
     // Limit lock waits. The server keeps waiting for a lock after the client disconnects, so aborted calls
     // could exhaust its connections.

@@ -7,7 +7,7 @@ import type { Verb } from './run.js';
  */
 export type Selection = { readonly type: 'peer' | 'link' | 'message'; readonly id: string } | null;
 
-/** An action available for the selection. */
+/** An action that the user can perform on the selected node, link or message. */
 export interface Choice {
   /** The keyboard shortcut, or an empty string. */
   readonly key: string;

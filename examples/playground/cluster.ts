@@ -29,7 +29,10 @@ export class Cluster {
   readonly #messages = new Messages();
   readonly #faults: LinkFaults;
   #views: readonly PeerView[] = [];
-  /** The term and expiry of each node's latest promise not to elect another leader. */
+  /**
+   * For each node, the end of the latest period in which it withholds votes, and its term when that period
+   * began.
+   */
   readonly #promises = new Map<string, { readonly until: number; readonly term: number }>();
 
   constructor({ seed, peers }: Run) {
@@ -133,8 +136,8 @@ export class Cluster {
   }
 
   /**
-   * Returns the node's current promise not to elect another leader, or null. A newer term cancels the
-   * promise: if the term rises before the promise expires, the leader must have transferred its leadership.
+   * Returns which leader the node supports by withholding votes from others, and for how long, or null. A
+   * newer term ends that period early, because the leader must then have transferred its leadership.
    */
   #promiseOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
     const promise = this.sim.checker.groupCheckers[0]?.promises.promiseOf(ip) ?? null;

@@ -45,7 +45,8 @@ export class LinkFaults {
   #begin(fault: LinkFault, target: string): boolean {
     const key = `${fault}:${target}`;
     if (this.#active.has(key)) return false;
-    // Faults are removed by identity, so overlapping faults need separate objects.
+    // Copy the settings, because the simulator removes a network fault by object identity, and faults can
+    // overlap.
     const weather = { ...WEATHERS[fault] };
     this.#active.set(key, weather);
     for (const [from, to] of this.#directions(target)) this.#network.addWeather(from, to, weather);

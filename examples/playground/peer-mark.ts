@@ -14,8 +14,8 @@ const ARC_R = 40;
 const HIT_R = 48;
 
 /**
- * Draws a node, with an arc that shows the time left on its lease, or on its promise not to elect another
- * leader.
+ * Draws a node, with an arc that shows how much longer its lease lasts, or how much longer it withholds
+ * votes.
  */
 export class PeerMark {
   readonly element: SVGGElement;

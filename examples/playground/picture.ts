@@ -18,7 +18,7 @@ export interface PeerView {
   /** The result of the node's `isLeader()`. */
   readonly isLeader: boolean;
   readonly leaseLeftMs: number;
-  /** The leader that this node has promised not to replace. The promise expires in `boundMs`. */
+  /** The leader that this node supports by refusing to vote for anyone else, for the next `boundMs`. */
   readonly boundTo: string | null;
   readonly boundMs: number;
 }
@@ -40,7 +40,7 @@ export interface MessageView {
 
 export type LinkFault = 'cut' | 'slow' | 'lossy';
 
-/** A snapshot of everything needed to draw the cluster. */
+/** Everything that is needed to draw the cluster at one moment. */
 export interface Picture {
   readonly now: number;
   readonly leaderTimeoutMs: number;

@@ -73,7 +73,7 @@ describe('RaftCore', () => {
     expect(startNode().core.getPeer(1, 7)).toMatchObject({ id: 7, empty: false });
   });
 
-  test('does not queue a pending save again on a tick or an incoming reply', () => {
+  test('does not queue a pending save again when tick() is called or a reply arrives', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5), L);
     expect(node.core.takeOutputs()).toMatchObject([{ type: 'save' }]);

@@ -266,8 +266,8 @@ describe('leases', () => {
 
 describe('promisedForMs()', () => {
   /**
-   * Returns how much longer, at time `now`, a node must withhold its vote from `ip`. The node's promise to
-   * leader B lasts until time 10.
+   * Returns how much longer, at time `now`, a node must withhold its vote from `ip`. The node follows leader
+   * B, and withholds votes from other candidates until time 10.
    */
   function refusedFor(ip: string, now: number, transfer = false): number {
     const { core } = startNode();
@@ -276,7 +276,7 @@ describe('promisedForMs()', () => {
     return promisedForMs(core, ip, transfer);
   }
 
-  test("returns 0 from the exact moment a follower's promise to withhold votes expires", () => {
+  test("returns 0 as soon as a follower's period of withholding votes ends", () => {
     expect(refusedFor(C, 9)).toBe(1);
     expect(refusedFor(C, 10)).toBe(0);
     expect(refusedFor(C, 11)).toBe(0);

@@ -22,8 +22,8 @@ import {
   winner,
 } from '../../support/core/helpers.js';
 
-describe("a node's promise to its leader to withhold votes", () => {
-  test('blocks votes for other candidates for one election timeout after a heartbeat', () => {
+describe('the period in which a node withholds votes', () => {
+  test('lasts one election timeout after a heartbeat, and does not block votes for the leader', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L - 1)).toMatchObject({
@@ -53,19 +53,19 @@ describe("a node's promise to its leader to withhold votes", () => {
     }
   });
 
-  test('is not created by granting a vote', () => {
+  test('does not start when the node grants a vote', () => {
     const { core } = startNode();
     expect(core.receivedVote({ peer: candidate(B, 6) }, L).granted).toBe(true);
     expect(core.receivedVote({ peer: candidate(C, 7) }, L).granted).toBe(true);
   });
 
-  test('is not created by a rejected heartbeat', () => {
+  test('does not start when the node rejects a heartbeat', () => {
     const { core } = startNode();
     thrownBy(() => core.receivedBeat(beat(B, 4), L));
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('moves to the new leader after a leader change', () => {
+  test('protects the new leader instead of the old one after a leader change', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
@@ -90,7 +90,7 @@ describe("a node's promise to its leader to withhold votes", () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('stays in force when the node adopts a higher term or steps down', () => {
+  test('continues when the node moves to a higher term or steps down', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedPeer(C, peer(C, { term: 9 }), 2 * L + 1);
@@ -109,7 +109,7 @@ describe("a node's promise to its leader to withhold votes", () => {
     expect(leader.core.receivedVote({ peer: candidate(C, 10) }, 3 * L - 1).granted).toBe(false);
   });
 
-  test('stays in force when the node wins an election and then resigns', () => {
+  test('continues when the node wins an election and then resigns', () => {
     const { core, self } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L + 1);
@@ -121,7 +121,7 @@ describe("a node's promise to its leader to withhold votes", () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L).granted).toBe(true);
   });
 
-  test('also binds the leader, which denies all votes while it holds a lease', () => {
+  test('lasts until the lease expires if the node is the leader', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     for (const more of [{}, { transfer: true }, { preVote: true, round: 1 }]) {
@@ -131,20 +131,20 @@ describe("a node's promise to its leader to withhold votes", () => {
     expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
   });
 
-  test('does not bind a leader that has no lease yet', () => {
+  test('does not start on a new leader that has no lease yet', () => {
     const node = winner(2 * L);
     expect(node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1).granted).toBe(true);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
-  test('covers all candidates during the startup wait, even the previous leader', () => {
+  test('blocks votes for every candidate just after startup, even for the previous leader', () => {
     const { core } = startNode();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])
       expect(core.receivedVote({ peer: candidate(ip, 6), preVote: true, round: 1 }, L).granted).toBe(true);
   });
 
-  test('is assumed for one election timeout after the first tick', () => {
+  test('starts at the first call to tick(), and lasts one election timeout', () => {
     const node = new CoreNode(A, [A, B, C], IN_USE, {});
     expect(node.core.nextDeadline()).toBe(Number.NEGATIVE_INFINITY);
     node.core.tick(1e9);
@@ -152,7 +152,7 @@ describe("a node's promise to its leader to withhold votes", () => {
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
-  test('is saved to disk as `promisedMs` whenever a heartbeat asks for a longer duration', () => {
+  test('is saved to disk as `promisedMs` whenever a heartbeat asks for a longer period than the saved one', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([

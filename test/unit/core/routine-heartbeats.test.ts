@@ -19,7 +19,7 @@ test("a heartbeat from the current leader resets the follower's timers without c
   expect(core.takeOutputs()).toEqual([]);
 });
 
-test("a follower's next deadline is one election timeout after a heartbeat, even if it will campaign later", () => {
+test("a follower's next deadline is one election timeout after a heartbeat, even if its campaign is due after that deadline", () => {
   const dues = [5, 6, 7, 8].map((term) => {
     const { core } = startNode();
     const { leaderDueMs } = core.receivedBeat(beat(B, term), 2 * L);
@@ -36,7 +36,7 @@ test("a heartbeat does not extend the follower's deadlines if the clock went bac
   expect(() => core.receivedBeat(beat(B, 5), Number.NaN)).toThrow(/^now must be .*NaN/);
 });
 
-test("a follower updates its record of the leader's state on every heartbeat", () => {
+test("a follower updates its copy of the leader's state on every heartbeat", () => {
   const { core } = following();
   core.receivedBeat({ ...beat(B, 5), peer: { ...leaderOf(B, 5), leaderDueMs: 321 } }, 2.5 * L);
   expect(core.peers.get(B)?.leaderDueMs).toBe(321);

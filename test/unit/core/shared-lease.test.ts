@@ -9,8 +9,8 @@ const ELECTED = 2 * L;
 const OBSERVER = 'o:1';
 
 /**
- * Returns the winner of an election among four voters and an observer, together with the shared lease of its
- * host.
+ * Returns the winner of an election among four voters and an observer, together with the lease that all Raft
+ * groups on its host share.
  */
 function elected(acknowledgedBy: readonly string[] = [B, C]) {
   const { core } = winner(ELECTED, [A, B, C, D, { ip: OBSERVER, observer: true }], { group: 'g' });

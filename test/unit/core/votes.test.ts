@@ -45,7 +45,7 @@ describe('pre-vote', () => {
     expect(requests(node)).toEqual([expect.not.objectContaining({ transfer: true })]);
   });
 
-  test('denials, and grants from other rounds, do not count toward a quorum', () => {
+  test('a quorum counts neither denials nor grants that answer a different pre-vote request', () => {
     const { node, round, now } = asking();
     node.core.receivedVoteReply(B, { ...granted(B, round), granted: false }, now);
     node.core.receivedVoteReply(C, granted(C, round - 1), now);
@@ -53,7 +53,7 @@ describe('pre-vote', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 5 });
   });
 
-  test('the first round number is random', () => {
+  test('the number that matches replies to requests (`round`) starts at a random value', () => {
     expect(asking().round).not.toBe(asking({ random: () => 0.5 }).round);
   });
 
@@ -61,8 +61,8 @@ describe('pre-vote', () => {
     ['accepting a heartbeat', (node, now) => node.core.receivedBeat(beat(C, 5), now)],
     ['granting a vote', (node, now) => node.core.receivedVote({ peer: candidate(C, 5) }, now)],
     ['changing the term', (node, now) => node.core.receivedPeer(C, peer(C, { term: 6 }), now)],
-    ['starting a new round', (node, now) => node.core.tick(now + TIMING.requestTimeoutMs)],
-  ])('%s ends the round, so a late quorum of grants does not count', (_name, close) => {
+    ['starting a new pre-vote', (node, now) => node.core.tick(now + TIMING.requestTimeoutMs)],
+  ])('%s cancels the pending pre-vote, so grants that arrive later do not count', (_name, close) => {
     const { node, round, now } = asking();
     close(node, now);
     node.core.receivedVoteReply(B, granted(B, round), now);

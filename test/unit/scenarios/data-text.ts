@@ -12,7 +12,7 @@ function revisionText({ term, seq }: Revision): string {
   return `${term}/${seq}`;
 }
 
-/** Formats an op as `k=v@1`, `-k@1` or `members a b (c)`. Observers are in parentheses. */
+/** Formats a logged operation as `k=v@1`, `-k@1` or `members a b (c)`. Observers are in parentheses. */
 function opText({ key, value, timestamp }: Op): string {
   if (value === null) return `-${key}@${timestamp}`;
   return key === MEMBERS_KEY ? `members ${membersText(value)}` : `${key}=${JSON.parse(value)}@${timestamp}`;

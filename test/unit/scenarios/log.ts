@@ -28,12 +28,12 @@ export class Log {
     (this.#isOpen ? this.#group : this.#lines).push(line);
   }
 
-  /** Marks the current group of lines as heartbeat traffic. */
+  /** Marks the output lines of the current event as heartbeat traffic. */
   beat(from: string, text: string, part: Part, ips: readonly string[]): void {
     this.#beats.push({ from, text, part, ips });
   }
 
-  /** Prevents the current group of lines from being summarized. */
+  /** Keeps the output lines of the current event from being replaced by a heartbeat summary. */
   notable(): void {
     this.#isNotable = true;
   }

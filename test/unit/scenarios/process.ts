@@ -85,7 +85,10 @@ export class Process extends CoreWithDisk {
     return this.#cluster.now - this.lagMs;
   }
 
-  /** The next deadline in scenario time, or Infinity while blocked. */
+  /**
+   * The core's next deadline on the scenario's clock, or Infinity while the process is paused or blocked by a
+   * save.
+   */
   get due(): number {
     if (this.#isHeldUp) return Number.POSITIVE_INFINITY;
     return Math.max(this.#cluster.now, this.core.nextDeadline() + this.lagMs);

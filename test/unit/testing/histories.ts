@@ -74,7 +74,7 @@ class Registry {
     this.#random = random;
   }
 
-  /** Applies `op`, possibly with a random condition, and fills in its result. */
+  /** Executes `op`, possibly with a random `ifTimestamp` condition, and fills in its result. */
   does(op: RegistryOperation): RegistryOperation {
     const datum = this.#datums.get(op.key);
     const timestamp = datum?.timestamp ?? 0;

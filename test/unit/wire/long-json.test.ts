@@ -21,7 +21,7 @@ function read(text: string, partLength: number): readonly [value: unknown, parts
 
 /**
  * Returns the parsed value in serialized form, so that comparisons include the property order. For invalid
- * JSON, it returns a marker.
+ * JSON, it returns the `SyntaxError` class.
  */
 function outcome(parse: () => unknown): unknown {
   try {

@@ -33,7 +33,7 @@ describe('when a node starts with an empty store,', () => {
     expect(node.core.stored).toBeNull();
   });
 
-  /** Ends the node's startup wait, and returns the recovery id in its queries. */
+  /** Ends the node's startup wait, and returns the id that the node sends when it queries its peers. */
   function idOf(node: CoreNode): number {
     node.core.tick(L);
     const asked = node.core.takeOutputs().find((output) => output.type === 'fetchPeer');
@@ -126,7 +126,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('peers that report empty stores during the `bootstrap` grace period count as co-founders of the cluster', () => {
+  test('peers that report empty stores during the `bootstrap` grace period count as having formed the cluster together with this node', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
@@ -147,7 +147,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test("it keeps reporting an empty store to the cluster's co-founders until the first election", () => {
+  test('until the first election, it keeps reporting an empty store to the peers that it formed the cluster with', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);

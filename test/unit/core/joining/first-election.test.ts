@@ -16,7 +16,7 @@ function start(options: Partial<RaftCoreOptions>, members = [A, B, C]) {
   core.tick(0);
   const reply = (from: string, now: number, fields: Partial<PeerReply> = {}) =>
     core.receivedPeer(from, { ...peer(from), id: ID, empty: false, ...fields }, now);
-  /** Ticks at `now`, and returns the peers that the node queries. */
+  /** Fires the timers that are due at `now`, and returns the peers that the node queries. */
   const queries = (now: number) => {
     core.takeOutputs();
     core.tick(now);
@@ -27,7 +27,7 @@ function start(options: Partial<RaftCoreOptions>, members = [A, B, C]) {
 
 const EMPTY = { empty: true, rejoinId: 5 };
 
-describe('a node that is founding a new cluster', () => {
+describe('a node that is forming a new cluster', () => {
   test('keeps querying each voter until that voter has saved its initial state', () => {
     const { core, reply, queries } = start({ stored: FOUNDER });
     expect([queries(TRIP / 2 - 1), queries(TRIP / 2)]).toEqual([[], [B, C]]);
@@ -81,7 +81,7 @@ describe('a node that is founding a new cluster', () => {
     reply(C, 2 * L, EMPTY);
     expect(preVote(1, 2 * L)).toMatchObject({ granted: false, promiseMs: TRIP / 2 });
     expect(preVote(2, 2 * L).granted).toBe(true);
-    // Node C has now stopped responding, so the founding node no longer waits for C.
+    // Node C has now stopped responding, so node A no longer waits for C.
     expect(preVote(1, 2 * L + 2 * TRIP).granted).toBe(true);
   });
 
@@ -140,7 +140,7 @@ describe("when a node's store is empty,", () => {
     },
   );
 
-  test('the node joins once enough peers confirm that it co-founded the cluster', () => {
+  test('the node joins once enough peers report that they formed the cluster together with it', () => {
     const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
     for (const ip of [B, C, D]) reply(ip, L, { term: 1, founder: true });
     expect(joinPhase(core)).toBe('member');
@@ -154,7 +154,7 @@ test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
   ['a recovering node', { stored: null, registry }, {}],
   ['a founding member with the registry disabled', { stored: FOUNDER }, {}],
 ])(
-  'a node without data sends the right `blank` and `founder` flags to a recovering peer (the node is %s)',
+  'a node without data tells a recovering peer whether it never had data (`blank`) and whether they formed the cluster together (`founder`) (the node is %s)',
   (_name, options, expected) => {
     const { core } = start(options);
     const { blank, founder } = core.getPeer(0, 9, B);

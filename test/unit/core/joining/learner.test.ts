@@ -75,7 +75,7 @@ describe('when the registry is enabled, a node with an empty store', () => {
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
   });
 
-  test('does not become a learner if a peer confirms that the two founded the cluster together', () => {
+  test('does not become a learner if a peer reports that it formed the cluster together with this node', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: false, founder: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
@@ -115,7 +115,7 @@ describe('when the registry is enabled, a node with an empty store', () => {
     expect(saved(core)).toEqual([{ term: 0, voteFor: A, promisedMs: 0 }]);
   });
 
-  test("keeps reporting that store as empty to the cluster's co-founders until the first election", () => {
+  test('reports an empty store to the peers that it formed the cluster with, until the first election', () => {
     const core = start();
     for (const [ip, rejoinId] of [
       [B, 5],

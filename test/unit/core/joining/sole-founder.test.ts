@@ -84,7 +84,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
   },
 );
 
-test("while the founding node's removal is uncommitted, its heartbeats are not mistaken for those of another cluster", () => {
+test("heartbeats from the node that created the cluster are not attributed to another cluster while that node's removal is uncommitted", () => {
   const { datums, founder } = listing([voter(B, 7), voter(A), voter(C)]);
   datums.fold(datums.last.seq);
   datums.appendMembers([voter(A), voter(C)], 1);
@@ -93,7 +93,7 @@ test("while the founding node's removal is uncommitted, its heartbeats are not m
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test("when a cluster's founding node yields to another leader, only that node is marked `supersededBy` in the member list", () => {
+test("when the node that created a cluster steps down permanently for another cluster's leader, only that node is marked `supersededBy` in the member list", () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);
@@ -104,8 +104,8 @@ test('a learner keeps following the leader even if an old member list names the 
   const log = listing([voter(A, 7)]).datums.after(0, Infinity);
   const fixture = new RegistryFixture({ stored: { ...disk(1, log), learner: 5 } as ReturnType<typeof disk> });
   const data = { prev: rev('1/1'), batches: [], committed: rev('1/1'), membersRevision: rev('1/9') };
-  // The heartbeat carries the founder id 0 (unknown), because an older version lost the id in a membership
-  // change.
+  // The id of the node that created the cluster is 0 (unknown) in this heartbeat, because an older version
+  // lost the id in a membership change.
   const heartbeat = beat(B, 1, { data, founder: { ip: A, id: 0 } });
   expect(fixture.node.core.receivedBeat(heartbeat, fixture.cluster.now).data?.ok).toBe(true);
 });

@@ -55,7 +55,7 @@ test.each([
   expect(binding.onMembersChanged(undefined)).toBe(ORIGINAL_STORE);
 });
 
-test('a node stops reporting its store id when it is missing from the member list', () => {
+test('a node that is missing from the member list stops reporting its store id', () => {
   expect(bindingOfA().binding.identity(undefined)).toEqual({ store: ORIGINAL_STORE });
   expect(bindingOfA(voter(A, { learner: 7 })).binding.identity(undefined)).toEqual({ store: 7 });
   expect(bindingOfA(voter(B)).binding.identity(undefined)).toEqual({});

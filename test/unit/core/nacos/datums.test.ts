@@ -280,7 +280,7 @@ describe('under the Nacos rules, a follower', () => {
       return [node.self.term, node.core.peers.leader?.term];
     };
     expect(terms(104)).toEqual([104, 104]);
-    // Each commit raises the follower's term by 100. The follower updates its record of the leader's term
+    // Each commit raises the follower's term by 100. The follower updates its copy of the leader's term
     // only if adding 100 would make its own term exceed the term in the commit.
     expect(terms(204)).toEqual([204, 104]);
     expect(terms(999)).toEqual([304, 104]);
@@ -383,7 +383,7 @@ describe('under the Nacos rules, a follower', () => {
     expect([node.core.takeOutputs(), datumsOf(node).keys()]).toEqual([[], [KEY]]);
   });
 
-  test('keeps a key with invalid URL encoding, even if the leader no longer lists the key', () => {
+  test('keeps a key with invalid URL encoding, even if the key is no longer in the heartbeat', () => {
     const node = follower();
     for (const key of [`${KEY}%`, KEY]) datumsOf(node).receivedCommit(commit(5, key), 2);
     node.core.receivedBeat(beat(B, 5), 3);

@@ -115,7 +115,7 @@ describe('when a follower appends batches', () => {
     expect(thrownBy(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
-  test('a key removal that is truncated from the log no longer raises the timestamps of new keys', () => {
+  test('truncating a key removal from the log also undoes its effect on the timestamps of new keys', () => {
     const fixture = new RegistryFixture({
       stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
     });

@@ -536,7 +536,7 @@ describe('installing a downloaded snapshot', () => {
     { history: 'reaches', maxHistorySize: LIMITS.maxHistorySize },
     { history: 'no longer reaches', maxHistorySize: 1 },
   ])(
-    'is skipped if the follower has meanwhile committed a later revision (retained log $history the snapshot)',
+    'is skipped if the follower has meanwhile committed a later revision (the log $history back to the snapshot)',
     ({ maxHistorySize }) => {
       const fixture = follower({ ...LIMITS, maxHistorySize });
       behind(fixture);

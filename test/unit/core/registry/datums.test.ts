@@ -51,7 +51,7 @@ describe('takeChanges()', () => {
 });
 
 describe('batches in the log', () => {
-  test('are never overwritten by a message that claims to start after them', () => {
+  test('are never overwritten if they are at or before the revision that a message names as `prev`', () => {
     const datums = holding('1/1 1/2 1/3');
     expect(accept(datums, { prev: rev('1/2'), batches: empties('2/2') })).toEqual(rev('1/2'));
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');
@@ -192,8 +192,8 @@ describe('the history of committed batches', () => {
   const TEN = '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9 1/10';
 
   /**
-   * Returns a log of ten batches, applied up to the sequence number `folded`. The limit on retained committed
-   * batches is four.
+   * Returns a log of ten batches, applied up to the sequence number `folded`. The log's size limit allows
+   * four committed batches.
    */
   function history(folded: number): Datums {
     const datums = holding(TEN, 4 * SIZE);

@@ -2,7 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { validateWrite } from '../../../../src/core/registry/limits.js';
 import { batch, drop, holding, LIMITS, put, rev } from '../../../support/core/registry.js';
 
-/** Returns the size of an entry with a one-character key and a JSON value of `length` characters. */
+/**
+ * Returns the size that the registry counts for a one-character key with a JSON value of `length` characters.
+ */
 const sizeWith = (length: number): number => 64 + 1 + length;
 const text = (length: number): string => 'x'.repeat(length - 2);
 const json = (length: number): string => JSON.stringify(text(length));

@@ -83,7 +83,7 @@ describe('a forwarded membership change', () => {
     expect([forwarded(fixture, 2, { action: 'remove', ip: C }), fixture.tail]).toEqual(['BUSY', '']);
   });
 
-  test('gets OUTCOME_UNKNOWN unless it reaches the leader of the requested term', () => {
+  test('gets OUTCOME_UNKNOWN unless the receiver is the leader in the term that the request names', () => {
     const fixture = leader();
     expect(forwarded(fixture, 1, ADD_D, { process: 7, number: 1, term: 1 })).toBe('OUTCOME_UNKNOWN');
     expect(forwarded(fixture, 2, ADD_D)).toBe('open');
@@ -178,7 +178,7 @@ describe('a membership change', () => {
     expect(fixture.node.core.peers.ips).toEqual(ABC);
   });
 
-  test('is rejected with NOT_LEADER unless it reaches the leader of the requested term', () => {
+  test('is rejected with NOT_LEADER unless the node is the leader in the term that the caller names', () => {
     expect(thrownBy(() => change(new RegistryFixture(), ADD_D)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 1)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 3)).code).toBe('NOT_LEADER');
@@ -370,7 +370,10 @@ describe('a voter whose removal is uncommitted', () => {
 });
 
 describe('an observer', () => {
-  /** Returns a node that lists itself as an observer. Its promise to withhold votes has expired. */
+  /**
+   * Returns a node that is an observer in its own member list. Enough time has passed that it no longer
+   * withholds votes.
+   */
   function observing(): RegistryFixture {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([observer(A), voter(B), voter(C)])], { committed: '2/1' });
@@ -540,7 +543,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('that was the previous leader still has its reported state recorded after a leader change', () => {
+  test('can still report its state after a leader change if it was the previous leader', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Op } from '../../../../src/core/registry/datum.js';
 import { Datums } from '../../../../src/core/registry/datums.js';
 
-/** Applies each op in its own batch. */
+/** Appends each operation as a separate batch, and applies that batch to the key-value data. */
 function apply(datums: Datums, ...ops: readonly Op[]): void {
   for (const op of ops) {
     const seq = datums.last.seq + 1;
