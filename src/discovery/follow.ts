@@ -57,7 +57,8 @@ export async function follow(
 type Change = Pick<MembersRequest, 'action' | 'ip'>;
 
 /**
- * Returns the pending changes, most urgent first. A new leader starts every member's removal timer from zero.
+ * Returns the pending membership changes, most urgent first. A new leader counts `removeAfterMs` from zero
+ * again for every member.
  */
 function pendingChanges(
   { ip: self, members }: RaftNode,

@@ -21,7 +21,7 @@ const PM2_RELOAD_MS = 60_000;
  *
  * - `RAFTBEAT_MEMBERS`: every node's `host:port`. If it is unset, the node runs alone. With
  *   `NODE_ENV=production`, leaving it unset is an error.
- * - `RAFTBEAT_ADDRESS`: this node's entry in that list. By default it is found by host name, IP address and
+ * - `RAFTBEAT_ADDRESS`: this node's address in that list. By default it is found by host name, IP address and
  *   `NODE_APP_INSTANCE`.
  * - `RAFTBEAT_SECRET`, `RAFTBEAT_SECRET_FILE` or `RAFTBEAT_SECRETS` (a JSON array): required beyond loopback.
  * - `RAFTBEAT_DATA_DIR`: a directory that survives restarts. The default is `.raftbeat`.

@@ -25,8 +25,8 @@ export function readVariable(
   name: `RAFTBEAT_${(typeof NAMES)[number]}`,
 ): string | undefined {
   // Read RAFTBEAT_MEMBERS even if its name starts with a byte order mark: without a member list, every node
-  // would be a leader. Other variables with the mark stay ignored, because reading them could move the store
-  // or change the secret.
+  // would be a leader. Other variables that start with a byte order mark stay ignored, because reading them
+  // could move the store or change the secret.
   const marked = name === 'RAFTBEAT_MEMBERS' ? markedVariables(env).get(name) : undefined;
   return unquote((marked ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
 }

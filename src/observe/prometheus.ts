@@ -61,7 +61,7 @@ function nameOf({ name, unit, kind }: Instrument): string {
   return parts.join('_');
 }
 
-/** Caches `read` until the next microtask, so that one scrape sees a consistent snapshot. */
+/** Caches `read` until the next microtask, so that all values in one scrape come from the same moment. */
 function oncePerTurn<T>(read: () => T): () => T {
   let cached: { readonly value: T } | null = null;
   return () => {

@@ -29,8 +29,8 @@ interface Write {
  *
  * ```text
  * node -> arbiter                          arbiter -> node
- *   vote request   acquire the entry         another replica wrote            heartbeat
- *   heartbeat      renew it                  the entry expired or was freed   leadership transfer
+ *   vote request   acquire the lease         another replica wrote            heartbeat
+ *   heartbeat      renew it                  the lease expired or was freed   leadership transfer
  *   transfer       release it
  * ```
  */
@@ -39,8 +39,8 @@ export class Arbiter {
   readonly #options: ArbiterOptions;
   readonly #receive: Receive;
   /**
-   * The next write to the record. A newer write replaces the waiting write, so that a slow database cannot
-   * build up a queue.
+   * The next write to the shared record. A newer write replaces the waiting write, so that a slow database
+   * cannot build up a queue.
    */
   #waiting: Write | null = null;
   #failure: { readonly reason: string; readonly isWrite: boolean } | null = null;
@@ -62,14 +62,14 @@ export class Arbiter {
     this.lease = new RecordLease(options);
   }
 
-  /** Why the record cannot be used at the moment, or null. */
+  /** Why the shared record cannot be used at the moment, or null. */
   get problem(): string | null {
     return this.#failure && `cannot use the shared record: ${this.#failure.reason}`;
   }
 
   /**
-   * Starts the arbiter. Rejects if the record is misconfigured. A database outage only causes a warning, so
-   * that the service can still start.
+   * Starts the arbiter. Rejects if the shared record is misconfigured. A database outage only causes a
+   * warning, so that the service can still start.
    */
   async start(): Promise<void> {
     await this.lease.refresh().catch((error: unknown) => {
@@ -129,7 +129,7 @@ export class Arbiter {
     });
   }
 
-  /** Makes all calls to the record, one at a time. */
+  /** Runs all reads and writes of the shared record, one at a time. */
   async #run(): Promise<void> {
     const { clock, timing } = this.#options;
     // If the lease is already free, poll immediately. The poll starts an election.
@@ -139,11 +139,11 @@ export class Arbiter {
     while (!this.#isStopped) {
       this.#forwardChange();
       const { entry, expiresAt, ownTerm } = this.lease;
-      // Poll faster if a candidate wrote the current entry. The candidate renews the entry as soon as it
+      // Poll faster if a candidate has just acquired the lease. The candidate renews the lease as soon as it
       // learns that it has won.
       const intervalMs = timing.heartbeatMs / (entry?.candidate === true && expiresAt > calledAt ? 5 : 1);
       // A replica does not poll while it holds the lease, because its renewals already detect any change to
-      // the record.
+      // the shared record.
       const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : intervalMs;
       const pollAt = Math.min(calledAt + pollMs, expiresAt > calledAt ? expiresAt : Infinity);
       const write = this.#waiting;
@@ -165,7 +165,7 @@ export class Arbiter {
       return this.#onFailure(error, false);
     }
     // A successful read does not clear a write failure, because a read-only standby also answers reads. A
-    // write failure is cleared only if the read returns a new entry that is not marked `candidate`.
+    // write failure is cleared only if the read returns a newly written lease that is not marked `candidate`.
     const { entry } = this.lease;
     if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
       this.#failure = null;
@@ -174,7 +174,8 @@ export class Arbiter {
     // poll repeats it.
     if (!this.lease.isExpired) return this.lease.requestTurn().catch(() => {});
     this.#forwardChange();
-    // The term is raised to the Unix time, so that fencing tokens keep increasing even if the record is lost.
+    // The term is raised to the Unix time, so that fencing tokens keep increasing even if the shared record
+    // is lost.
     const peer = this.#sendHeartbeat(Math.floor(this.#options.clock.wallNow()));
     await this.#receive({ type: 'transfer', peer }, ARBITER_ID);
   }

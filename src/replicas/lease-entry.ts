@@ -2,30 +2,30 @@ import { RaftError, shortText } from '../core/errors.js';
 import { MAX_MS } from '../core/timing.js';
 
 /**
- * The version of the entry's format. A new field needs no new version, because readers ignore unknown fields.
- * Raise the version only to lock older replicas out of the election.
+ * The format version of the stored lease. A new field needs no new version, because readers ignore unknown
+ * fields. Raise the version only to lock older replicas out of the election.
  */
 const FORMAT = 1;
 const KIND = 'raftbeat-lease';
 
-/** The content of a record that replicas use for their election. */
+/** The lease that replicas store in the shared record to elect a leader. */
 export interface LeaseEntry {
   /**
    * The state of the lease. A replica writes `vacant` if the record does not exist. All replicas must then
-   * wait for the `vacant` entry to expire, because an unknown replica may still hold the lease.
+   * wait for the `vacant` lease to expire, because an unknown replica may still hold the lease.
    */
   readonly state: 'held' | 'released' | 'vacant';
   /** A random id that the writing replica generated when it started. */
   readonly writer: string;
-  /** Counts the writer's swaps, so that no value is written twice. */
+  /** Counts the writing replica's compare-and-swap calls, so that it never writes the same value twice. */
   readonly sequence: number;
   readonly label: string;
   readonly term: number;
-  /** How long the entry must stay unchanged before another replica may replace it. */
+  /** How long the stored lease must stay unchanged before another replica may replace it. */
   readonly timeoutMs: number;
   /**
-   * True in the entry that a replica writes to acquire the lease. That replica becomes the leader only after
-   * it has renewed the entry.
+   * True if a replica has acquired the lease but has not renewed it yet. The replica becomes the leader only
+   * after its first renewal.
    */
   readonly candidate?: true;
   /**
@@ -40,7 +40,7 @@ export function encodeEntry(entry: LeaseEntry): string {
 }
 
 /**
- * Decodes the record's value. A replica never overwrites a value that it cannot decode.
+ * Decodes the lease in the shared record. A replica never overwrites a value that it cannot decode.
  *
  * @throws RaftError `STORE_MISMATCH`, `STORE_TOO_NEW` or `STORE_CORRUPT`
  */

@@ -53,9 +53,9 @@ const NOT_A_COLLECTION =
   "With Mongoose, pass connection.db.collection('raftbeat') once it has connected";
 
 /**
- * Returns a record stored in the document `{ _id: name, value }`, which is created on first use. Writes wait
- * for a majority, and reads go to the primary, whatever the client's settings. Calls use the client's
- * connection pool, so the leader can lose its lease if the pool is exhausted.
+ * Returns a `SharedRecord` that stores its value in the document `{ _id: name, value }`, which is created on
+ * first use. Writes wait for a majority, and reads go to the primary, whatever the client's settings. Calls
+ * use the client's connection pool, so the leader can lose its lease if the pool is exhausted.
  *
  * @param name the document's `_id`. Use a separate name for each election, and for each service's schedules
  * @throws RaftError `BAD_OPTION`
@@ -80,9 +80,9 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
 }
 
 /**
- * Wraps the record so that its first read also checks the privilege to update. Otherwise a replica would
- * notice a missing privilege only when it tries to become the leader. The wrapper has no connection of its
- * own, because the driver cannot reserve one.
+ * Wraps a `SharedRecord` so that its first read also checks the privilege to update. Otherwise a replica
+ * would notice a missing privilege only when it tries to become the leader. The wrapper has no connection of
+ * its own, because the driver cannot reserve one.
  */
 function checkingAccess(record: SharedRecord): DedicatedRecord {
   let isChecked = false;

@@ -11,8 +11,8 @@ export interface ReplicaOptions
     'heartbeatMs' | 'clockDrift' | 'handoverMs' | 'stopOnSignals' | 'logger' | 'clock' | 'random'
   > {
   /**
-   * The record that decides the election, such as `inPostgres(pool, 'billing')`. All replicas must use the
-   * same record.
+   * The shared record that stores the leader's lease, such as `inPostgres(pool, 'billing')`. All replicas
+   * must use the same record.
    */
   readonly record: SharedRecord;
   /**

@@ -19,26 +19,29 @@ export interface LeaseOptions {
 type Change = Pick<LeaseEntry, 'state' | 'term' | 'candidate'>;
 
 /**
- * Holds a running replica's view of the record, and implements the rules for changing the record (protocol,
- * section 6). Calls must not overlap. A call that rejects leaves the view unchanged. If the rejected call's
- * swap took effect anyway, the next swap fails and the record is read again.
+ * Keeps a running replica's view of the shared record, and implements the rules for changing the record
+ * (protocol, section 6). Calls must not overlap. A call that rejects leaves the view unchanged. If the
+ * rejected call's swap took effect anyway, the next swap fails and the record is read again.
  */
 export class RecordLease {
-  /** The last entry read or written. */
+  /** The lease that this replica last read or wrote. */
   entry: LeaseEntry | null = null;
-  /** When `entry` may be replaced, on the local monotonic clock. */
+  /** When the lease in `entry` expires and may be replaced, on the local monotonic clock. */
   expiresAt: number = Infinity;
-  /** The highest term seen. It can exceed the entry's term after the database is restored from a backup. */
+  /**
+   * The highest term seen. It can exceed the stored lease's term after the database is restored from a
+   * backup.
+   */
   highestTerm = 0;
   /**
    * This replica's random writer id. If the id were derived from the label, two workers with the same label
-   * would each treat the other's entry as their own.
+   * would each treat the other's lease as their own.
    */
   readonly #id: string = crypto.randomUUID();
   readonly #options: LeaseOptions;
   readonly #dedicated: DedicatedRecord | undefined;
   #value: string | null = null;
-  /** The term of the last entry that a leader wrote. Entries marked `candidate` or `vacant` do not count. */
+  /** The term of the last lease that a leader wrote. Leases marked `candidate` or `vacant` do not count. */
   #ledTerm: number | null = null;
   #sequence = 0;
   /** The latest term in which another replica asked to take over from this replica. */
@@ -55,14 +58,14 @@ export class RecordLease {
     return this.#options.clock.now() >= this.expiresAt;
   }
 
-  /** The term in which this replica holds the entry, or null. */
+  /** The term in which this replica holds the lease, or null. */
   get ownTerm(): number | null {
     return this.entry?.state === 'held' && this.entry.writer === this.#id ? this.entry.term : null;
   }
 
   /**
-   * The current entry if another replica holds an unexpired lease, otherwise null. A candidate's entry does
-   * not count, because the candidate may never learn that its write succeeded.
+   * The stored lease if another replica holds it and it has not expired, otherwise null. A lease marked
+   * `candidate` does not count, because the candidate may never learn that its write succeeded.
    */
   get otherHolder(): LeaseEntry | null {
     const isLeading = this.entry?.state === 'held' && this.entry.candidate !== true;
@@ -87,11 +90,11 @@ export class RecordLease {
       await this.#store(this.#value, { ...holder, turn: 'requested' });
   }
 
-  /** Reads the record, and creates it if it is missing. */
+  /** Reads the shared record, and creates it if it is missing. */
   async refresh(): Promise<void> {
     if (await this.#read()) return;
-    // The record may have been deleted while a leader held the lease, so write a unique `vacant` entry and
-    // wait for the entry to expire. Seeing no record for a whole timeout would prove nothing: a record can be
+    // The record may have been deleted while a leader held the lease, so write a unique `vacant` lease and
+    // wait for it to expire. Seeing no record for a whole timeout would prove nothing: a record can be
     // created and deleted again between two reads.
     const timeoutMs = Math.max(this.#options.timing.leaderTimeoutMs, this.entry?.timeoutMs ?? 0);
     if (!(await this.#swap(null, { state: 'vacant', term: this.highestTerm, timeoutMs }))) await this.#read();
@@ -109,7 +112,7 @@ export class RecordLease {
     return this.#writeIf(() => this.ownTerm === term, { state: 'held', term });
   }
 
-  /** Marks the entry as released. Deleting the record instead would lose the term. */
+  /** Marks the lease as released. Deleting the shared record instead would lose the term. */
   release(term: number): Promise<boolean> {
     return this.#writeIf(() => this.ownTerm === term, { state: 'released', term });
   }
@@ -150,8 +153,8 @@ export class RecordLease {
   async #store(expected: string | null, entry: LeaseEntry): Promise<boolean> {
     const next = encodeEntry(entry);
     const isStored = await this.#call((record, options) => record.swap(expected, next, options));
-    // A custom record might return its driver's result object. Such an object is truthy even when no row
-    // matched, so every replica would become the leader.
+    // A custom `SharedRecord` might return its driver's result object. Such an object is truthy even when no
+    // row matched, so every replica would become the leader.
     if (typeof isStored !== 'boolean')
       throw new RaftError('BAD_REPLY', `record.swap() must return a boolean, got ${typeof isStored}`);
     if (isStored) this.#observe(next);
@@ -159,7 +162,7 @@ export class RecordLease {
   }
 
   /**
-   * Updates the local view with a value that was read or written. The entry's timeout counts from now, not
+   * Updates the local view with a value that was read or written. The lease's timeout counts from now, not
    * from the start of the read, because a slow read can return a renewal that was written after the read
    * began.
    */
@@ -187,15 +190,15 @@ export class RecordLease {
   /**
    * Whether the lease was released and this replica may take it without waiting for the timeout. The replica
    * that released the lease must wait, so that another replica wins. A replica that has seen a higher term
-   * must also wait: the `released` entry was restored from a backup, and a later leader may still be active.
+   * must also wait: the `released` lease was restored from a backup, and a later leader may still be active.
    */
   #isHandover({ state, writer, term }: LeaseEntry): boolean {
     return state === 'released' && writer !== this.#id && term >= this.highestTerm;
   }
 
   /**
-   * Warns if the record was deleted or its term decreased. There is no warning if only a candidate's write
-   * was lost, because no job has run in the candidate's term.
+   * Warns if the shared record was deleted or its term decreased. There is no warning if only a candidate's
+   * write was lost, because no job has run in the candidate's term.
    */
   #warnIfRolledBack({ state, term, candidate }: LeaseEntry): void {
     const ledTerm = this.#ledTerm;
@@ -212,8 +215,8 @@ export class RecordLease {
   }
 
   /**
-   * Runs one call to the record, with a time limit of half the election timeout. After a timeout, the leader
-   * then still has time to reconnect and renew its lease.
+   * Runs one read or write of the shared record, with a time limit of half the election timeout. After a
+   * timeout, the leader then still has time to reconnect and renew its lease.
    */
   async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
     const { clock, timing, record } = this.#options;

@@ -27,10 +27,10 @@ export interface SharedRecord {
    */
   swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean>;
   /**
-   * Returns a copy of this record that has its own connection, so that the application's queries cannot delay
-   * its calls. A `Replica` calls this method at each `start()`, makes one call at a time to the returned
-   * record, and closes that record at `stop()`. Omit this method if the record does not share a connection
-   * pool.
+   * Returns a `SharedRecord` for the same stored value that has its own connection, so that the application's
+   * queries cannot delay its calls. A `Replica` calls this method at each `start()`, makes one call at a time
+   * to the returned record, and closes that record at `stop()`. Omit this method if your implementation does
+   * not share a connection pool.
    *
    * @param warn a callback that makes the replica emit a warning
    */

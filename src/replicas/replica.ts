@@ -118,7 +118,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     return this.#node.state;
   }
 
-  /** The term that was last seen in the record, or 0 while the replica is stopped. */
+  /** The term that was last seen in the shared record, or 0 while the replica is stopped. */
   get term(): number {
     return this.#arbiter?.lease.entry?.term ?? 0;
   }
@@ -148,8 +148,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * Reads the record and joins the election. Idempotent. If the database is unreachable, the call still
-   * resolves; the replica emits a `RECORD_UNAVAILABLE` warning and keeps retrying.
+   * Reads the shared record and joins the election. Idempotent. If the database is unreachable, the call
+   * still resolves; the replica emits a `RECORD_UNAVAILABLE` warning and keeps retrying.
    *
    * @throws RaftError `STORE_FAILED` for wrong credentials or missing privileges; `STORE_MISMATCH`,
    *   `STORE_TOO_NEW` or `STORE_CORRUPT` if the record contains something other than a supported lease
@@ -188,8 +188,9 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * Waits up to `handoverMs` for running jobs, then releases the lease to whichever replica reads the record
-   * next. If there is no other replica, this replica becomes the leader again after one election timeout.
+   * Waits up to `handoverMs` for running jobs, then releases the lease to whichever replica reads the shared
+   * record next. If there is no other replica, this replica becomes the leader again after one election
+   * timeout.
    *
    * @throws RaftError `NOT_LEADER` or `NOT_RUNNING`. Any other error code means that leadership has ended
    *   despite the error, and the lease will expire by itself
@@ -202,7 +203,10 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     }
   }
 
-  /** Returns the same JSON-serializable metrics as a node. The only entry in `peers` describes the record. */
+  /**
+   * Returns the same JSON-serializable metrics as a node. `peers` has a single element, which describes the
+   * shared record as if it were a peer.
+   */
   metrics(): RaftMetrics {
     const { changes } = this.#counters;
     const { leaderChanges, errors } = this.#counters.metrics();

@@ -4,21 +4,21 @@ import { runsOf } from './reports.js';
 import type { State } from './state.js';
 
 /**
- * Limits how many ticks of a new schedule definition are compared with the old definition, because the
- * comparison blocks the event loop.
+ * After a schedule has changed, at most this many of its new scheduled times are compared with the old ones,
+ * because the comparison blocks the event loop.
  */
 const MAX_COMPARED_TICKS = 100;
 
 /**
  * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. Only the
- * follower knows that the runs were due. The follower does not report the runs until a leader has adopted the
- * follower's definition. A node with an outdated definition therefore reports nothing.
+ * follower knows that the runs were due. The follower reports the runs only after a leader has stored the
+ * follower's cron expression and time zone. A node whose schedule is outdated therefore reports nothing.
  */
 export class AdoptionWatch {
   readonly #schedule: Registration;
   /**
-   * A snapshot from just before a leader adopted this node's definition: the stored state, and the tick that
-   * this node expected next.
+   * The stored state and this node's next scheduled time, as they were just before a leader stored this
+   * node's cron expression and time zone.
    */
   #before: { readonly state: State; readonly nextDueMs: number } | null = null;
 
@@ -47,8 +47,8 @@ export class AdoptionWatch {
   }
 
   /**
-   * Returns the first and last tick that were due before the leader registered the definition. The leader
-   * ignores such ticks, even if this node had already registered the definition.
+   * Returns the first and last of this node's scheduled times that passed before the leader got the same cron
+   * expression and time zone. The leader does not run the job for those times.
    */
   #tooEarly(firstMs: number, countedFromMs: number): readonly number[] {
     if (firstMs > countedFromMs) return [];
@@ -57,9 +57,9 @@ export class AdoptionWatch {
   }
 
   /**
-   * Returns the ticks that the leader missed because it was still using the previous definition instead of
-   * this node's definition. These ticks are lost, because a leader never starts a tick that is older than a
-   * recorded run.
+   * Returns the scheduled times that the leader missed because it was still using the previous cron
+   * expression or time zone. Their runs are lost, because a leader never starts a run that was due before an
+   * already recorded run.
    */
   #passedOver({ definitions, cursorMs }: State): readonly number[] {
     const { calendar, history } = this.#schedule;

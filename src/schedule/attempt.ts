@@ -10,13 +10,13 @@ import type { Run } from './state.js';
 export interface AttemptOptions {
   readonly schedule: Registration;
   readonly hooks: TaskHooks;
-  /** Called when the attempt has something to record, is aborted, or has settled. */
+  /** Called when the attempt has an update to store, is aborted, or has settled. */
   readonly onChange: () => void;
 }
 
 /**
- * One call of the job function. An attempt begins when the leader claims it in the stored state. It ends when
- * the call has settled and the result is recorded.
+ * One call of the job function. An attempt begins when the leader marks it as running in the stored state. It
+ * ends when the call has settled and the result is recorded.
  */
 export class Attempt {
   /** The latest update to this attempt that still has to be stored, or null if there is none. */
@@ -36,8 +36,9 @@ export class Attempt {
   }
 
   /**
-   * The health fault of a hung attempt, or null. An attempt counts as hung if the job function keeps running
-   * after its signal was aborted, for longer than a handover would wait.
+   * The problem to show in `health.jobFaults` if this attempt is hung, otherwise null. An attempt counts as
+   * hung if the job function keeps running after its signal was aborted, for longer than a handover would
+   * wait.
    */
   get fault(): JobFault | null {
     return !this.isSettled && this.msUntilHung <= 0 ? (this.#hang?.fault ?? null) : null;
@@ -78,7 +79,10 @@ export class Attempt {
     });
   }
 
-  /** Releases the claim without calling the job function. The attempt does not count toward `maxAttempts`. */
+  /**
+   * Changes the attempt from `running` to `pending` without calling the job function. The attempt does not
+   * count toward `maxAttempts`.
+   */
   cancel(): void {
     const run = this.#run;
     this.isSettled = true;

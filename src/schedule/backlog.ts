@@ -1,20 +1,23 @@
 import type { Clock } from '../runtime/clock.js';
 import type { Calendar } from './calendar.js';
 
-/** How many ticks to compute per turn of the event loop, so that a long backlog does not delay heartbeats. */
+/**
+ * How many scheduled times to compute per turn of the event loop, so that a long backlog does not delay
+ * heartbeats.
+ */
 const TICKS_PER_TURN = 100;
 
 /**
- * Finds the most recent overdue ticks, up to a maximum of `limit`. The cost depends on `limit`, not on the
- * length of an outage.
+ * Finds the most recent scheduled times whose runs are overdue, up to a maximum of `limit`. The cost depends
+ * on `limit`, not on the length of an outage.
  */
 export class Backlog {
   readonly #calendar: Calendar;
   readonly #limit: number;
   readonly #clock: Clock;
   /**
-   * The ticks found by the last call, oldest first. Without this cache, every run in a backlog would compute
-   * all the remaining ticks again.
+   * The scheduled times found by the last call, oldest first. Without this cache, every run in a backlog
+   * would compute all the remaining times again.
    */
   #ticks: readonly number[] = [];
 
@@ -25,8 +28,8 @@ export class Backlog {
   }
 
   /**
-   * Returns the tick to run next. Of the ticks between `first` and `now`, at most `limit` are eligible,
-   * counting back from the newest. The oldest eligible tick runs first.
+   * Returns the scheduled time of the run to start next. Takes the newest `limit` scheduled times between
+   * `first` and `now`, and returns the oldest of them.
    */
   async oldest(first: number, now: number): Promise<number> {
     if (this.#calendar.next(first) > now) return first;

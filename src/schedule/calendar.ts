@@ -4,8 +4,8 @@ import { reasonOf } from '../runtime/reason.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
 
 /**
- * Caches recently computed ticks for all calendars. Computing a tick parses the expression, and thousands of
- * schedules can share one expression.
+ * Caches recently computed scheduled times for all calendars. Each computation parses the expression, and
+ * thousands of schedules can share one expression.
  */
 const knownTicks = new Map<string, number>();
 const MAX_KNOWN_TICKS = 10_000;
@@ -13,13 +13,13 @@ const MAX_KNOWN_TICKS = 10_000;
 const validZones = new Set<unknown>();
 
 /**
- * Computes the ticks of a cron expression in a time zone. A tick is a time that matches the expression, in ms
- * since the epoch.
+ * Computes the times that match a cron expression in a time zone, in ms since the epoch. The code calls such
+ * a scheduled time a tick.
  */
 export class Calendar {
   readonly cron: string;
   readonly timeZone: string;
-  /** Identifies this definition in the stored state. */
+  /** The cron expression and time zone as one string, which identifies this calendar in the stored state. */
   readonly id: string;
   readonly #mayHitMidnightGap: boolean;
   #cached = { after: 0, next: 0 };
@@ -48,7 +48,8 @@ export class Calendar {
   }
 
   /**
-   * Returns the calendar of a stored definition, or null if `id` is missing or this version cannot parse it.
+   * Returns the calendar for the cron expression and time zone in a stored `id`, or null if `id` is missing
+   * or this version cannot parse it.
    */
   static fromId(id: string | undefined): Calendar | null {
     const [, cron = '', timeZone = ''] = /^(.+) (\S+)$/.exec(id ?? '') ?? [];
@@ -59,20 +60,20 @@ export class Calendar {
     }
   }
 
-  /** Returns the first tick that is later than the time `after`, or Infinity if there is no such tick. */
+  /** Returns the first scheduled time that is later than `after`, or Infinity if there is none. */
   next(after: number): number {
     if (after < this.#cached.after || after >= this.#cached.next)
       this.#cached = { after, next: Math.min(this.#cronerTick(after), this.#gapTick(after)) };
     return this.#cached.next;
   }
 
-  /** Returns up to `count` ticks later than `after`. */
+  /** Returns up to `count` scheduled times later than `after`. */
   upcoming(after: number, count: number): readonly number[] {
     const tick = count === 0 ? Infinity : this.next(after);
     return tick === Infinity ? [] : [tick, ...this.upcoming(tick, count - 1)];
   }
 
-  /** Yields the ticks later than `after`, up to and including `until`, newest first. */
+  /** Yields the scheduled times later than `after`, up to and including `until`, newest first. */
   *backwards(after: number, until: number): Generator<number> {
     let cron: Cron | undefined;
     const previous = (before: number): number => {
@@ -125,8 +126,8 @@ export class Calendar {
 }
 
 /**
- * Returns the cached tick for `key`, or computes and caches it. Times in keys are rounded to seconds, because
- * ticks fall on whole seconds.
+ * Returns the cached scheduled time for `key`, or computes and caches it. Times in keys are rounded to
+ * seconds, because scheduled times fall on whole seconds.
  */
 function remembered(key: string, compute: () => number): number {
   const tick = knownTicks.get(key) ?? compute();
@@ -159,7 +160,7 @@ function isTimeZone(zone: unknown): boolean {
 
 /**
  * Passes UTC to croner as a fixed offset. That avoids `Intl`, which accounts for most of the cost of
- * computing a tick.
+ * computing a scheduled time.
  */
 function zoneOption(timezone: string): { utcOffset: number } | { timezone: string } {
   return timezone === 'UTC' ? { utcOffset: 0 } : { timezone };

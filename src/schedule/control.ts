@@ -27,8 +27,8 @@ export interface RunNowOptions {
  * survive restarts.
  *
  * Each method resolves once the change is stored. If the write fails, the method rejects with the error of
- * the registry or record. After `OUTCOME_UNKNOWN` or an error from the record itself, the change may still
- * take effect.
+ * the registry or shared record. After `OUTCOME_UNKNOWN` or an error from the shared record's database, the
+ * change may still take effect.
  */
 export interface ScheduleControl {
   /**

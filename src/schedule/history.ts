@@ -3,16 +3,16 @@ import type { Calendar } from './calendar.js';
 import { INITIAL, isUnfinished, resumeAfter, type State } from './state.js';
 
 /**
- * Remembers what this process has seen of a schedule's state. This history determines the next tick when the
- * stored state is not enough. That happens when a schedule is new or has changed, and after the state was
- * deleted or restored from a backup.
+ * Remembers what this process has seen of a schedule's state. This history determines the next scheduled time
+ * when the stored state is not enough. That happens when a schedule is new or has changed, and after the
+ * state was deleted or restored from a backup.
  */
 export class History {
   /** The state that was seen last. */
   state: State = INITIAL;
   /**
-   * Ticks at or before this time must not run. The field is set only while recorded runs are missing from the
-   * stored state, which happens after a deletion or a restore from backup.
+   * Runs that were due at or before this time must not start. The field is set only while recorded runs are
+   * missing from the stored state, which happens after a deletion or a restore from backup.
    */
   resetAtMs: number | null = null;
   /** The last state seen before the deletion or restore. */
@@ -49,14 +49,14 @@ export class History {
     return Math.round(this.#clock.wallNow() - (this.#clock.now() - this.#registeredAt));
   }
 
-  /** The time up to which ticks are known to have been claimed or skipped. */
+  /** Every run that was due up to this time is known to have been started or skipped. */
   get recordedUntilMs(): number {
     return Math.max(this.#cursorMs ?? 0, this.state.cursorMs);
   }
 
   /**
-   * When the next regular run is due, according to this node's definition of the schedule; Infinity during a
-   * pause.
+   * When the next regular run is due, according to this node's cron expression and time zone; Infinity during
+   * a pause.
    */
   get nextDueMs(): number {
     if (this.state.pausedAtMs !== undefined) return Infinity;

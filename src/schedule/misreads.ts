@@ -18,7 +18,8 @@ const PLAIN_ZONES: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * Describes the parts of a definition that are valid, but probably do not mean what their author intended.
+ * Describes the parts of a cron expression or time zone that are valid, but probably do not mean what their
+ * author intended.
  */
 export function findMisreads({ cron, timeZone }: Calendar): readonly string[] {
   return [findStraySpace(cron) ?? findTrailingYear(cron), findAbbreviation(timeZone)].filter(

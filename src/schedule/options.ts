@@ -18,9 +18,9 @@ export interface ScheduleOptions {
   /** The IANA time zone of `cron`. @default 'UTC' */
   readonly timeZone?: string | undefined;
   /**
-   * Where to keep the state. Required unless the node has a registry. Up to 500 schedules of one service may
-   * share a record. Do not use the record that holds a replica's lease, or a record that another service
-   * uses.
+   * The shared record in which to keep the schedule's state. Required unless the node has a registry. Up to
+   * 500 schedules of one service may share a record. Do not use the record that holds a replica's lease, or a
+   * record that another service uses.
    * @default the registry
    */
   readonly record?: SharedRecord | undefined;

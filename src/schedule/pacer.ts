@@ -1,6 +1,6 @@
 import type { Clock } from '../runtime/clock.js';
 
-/** How long schedules may use the event loop before heartbeats and requests get their turn. */
+/** How long schedules may use the event loop before they yield to heartbeats and requests. */
 const SLICE_MS = 5;
 
 /**
@@ -17,13 +17,13 @@ export class Pacer {
     this.#clock = clock;
   }
 
-  /** Resolves when the caller may take one step. Callers are served in order. */
+  /** Resolves when the caller may do its next piece of work. Callers are served in order. */
   turn(): Promise<void> {
     return new Promise((resolve) => this.enqueue(resolve));
   }
 
   /**
-   * Waits for a turn as `turn` does, but calls a callback instead of returning a promise. The callback is
+   * Like `turn()`, but calls a callback instead of returning a promise. The callback is
    * never called synchronously.
    */
   enqueue(resume: () => void): void {

@@ -19,13 +19,13 @@ import {
 const SKEW_CHECK_MS = 60_000;
 
 /**
- * A state to store by compare-and-swap. `report` and `claim` are acted on only after the write is known to
- * have succeeded.
+ * A schedule state to store by compare-and-swap. The runner calls `report` and starts the attempt in `claim`
+ * only after the write is known to have succeeded.
  */
 export interface Write {
   readonly state: State;
   readonly report?: () => void;
-  /** The attempt that this write claims. */
+  /** The attempt that this write marks as running, and that this node then starts. */
   readonly claim?: Run;
 }
 
@@ -43,17 +43,17 @@ export class Planner {
   readonly #schedule: Registration;
   readonly #clock: Clock;
   readonly #backlog: Backlog;
-  /** The prefix of the id of every attempt that this planner claims. */
+  /** The prefix of the id of every attempt that this planner creates. */
   readonly #id: string = crypto.randomUUID();
   #claims = 0;
   /**
-   * Describes this node's first read of the state after it became the leader. Holds the `cursorMs` that was
-   * read, and the wall-clock time of the read.
+   * The `cursorMs` that this node first read after it became the leader, and the wall-clock time of that
+   * read.
    */
   #inherited: { readonly cursorMs: number; readonly atMs: number } | null = null;
   /**
-   * The wall-clock interval during which the failover to this leader may have been in progress. Ticks in this
-   * interval do not count as missed.
+   * The wall-clock interval during which the failover to this leader may have been in progress. Runs that
+   * were due in this interval do not count as missed.
    */
   #failover: { readonly from: number; readonly until: number } | null = null;
   /** An upper bound on when the backoff after an attempt ends, on the monotonic clock. */
@@ -76,8 +76,8 @@ export class Planner {
   }
 
   /**
-   * Detects and reports a run that was started by another service that shares the record. A former leader
-   * never starts a new run during this leader's lease. A new run that this leader did not start must
+   * Detects and reports a run that was started by another service that uses the same shared record. A former
+   * leader never starts a new run during this leader's lease. A new run that this leader did not start must
    * therefore come from outside the cluster. Call this method with every state that is read.
    */
   onRead({ cursorMs, run }: State): void {
@@ -112,8 +112,8 @@ export class Planner {
   }
 
   /**
-   * Stores this node's definition as the current one. Runs that were still due under the previous definition
-   * are reported as skipped.
+   * Returns the write that replaces the stored cron expression and time zone with this node's. Runs that were
+   * still due under the previous schedule are reported as skipped.
    */
   #redefine(state: State, now: number): Write {
     const { calendar, history } = this.#schedule;
@@ -167,8 +167,8 @@ export class Planner {
   }
 
   /**
-   * When this node's definition took effect. This is the earlier of two times: when this node registered the
-   * schedule, and the definition's `firstSeenAtMs` in the lost state.
+   * When this node's cron expression and time zone took effect. This is the earlier of two times: when this
+   * node registered the schedule, and their `firstSeenAtMs` in the state that was deleted or overwritten.
    */
   get #countsFromMs(): number {
     const { calendar, history } = this.#schedule;
@@ -216,8 +216,8 @@ export class Planner {
   }
 
   /**
-   * Whether `tick` is too late to run under `catchUp: 'none'`. Time spent waiting for a manual run to finish
-   * does not count as lateness.
+   * Whether the run scheduled for the time `tick` is too late to start under `catchUp: 'none'`. Time spent
+   * waiting for a manual run to finish does not count as lateness.
    */
   #isTooLate({ run, resumedAtMs = 0 }: State, tick: number, now: number): boolean {
     const { maxCatchUp, failoverMs } = this.#schedule;
@@ -226,8 +226,8 @@ export class Planner {
   }
 
   /**
-   * Extends `write` to record and report that the ticks from `first` to `until` are skipped. Returns `write`
-   * unchanged if there are no such ticks.
+   * Extends `write` to record and report that the runs due from `first` to `until` are skipped. Returns
+   * `write` unchanged if there are no such runs.
    */
   #skip(
     write: Write,
@@ -268,7 +268,7 @@ export class Planner {
     return { untilMs: Math.min(storedMs - failoverMs, now + SKEW_CHECK_MS) };
   }
 
-  /** Returns the write that claims the attempt following `previous`. */
+  /** Returns the write that marks the attempt after `previous` as running on this leader. */
   #claim(state: State, previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>): Write {
     const claim: Run = {
       ...previous,

@@ -9,13 +9,13 @@ import type { StateStore } from './store.js';
 const CALL_TIMEOUT_MS = 10_000;
 
 /**
- * A record with more schedules than this causes a warning. Each write replaces the whole record, which is
- * about 250 kB at this size.
+ * A warning is emitted if one shared record stores more schedules than this. Each write replaces the whole
+ * record, which is about 250 kB at this size.
  */
 const MAX_SCHEDULES = 500;
 
 /**
- * A record of up to this many characters is polled at the base interval. A larger record is polled
+ * A shared record of up to this many characters is polled at the base interval. A larger record is polled
  * proportionally less often.
  */
 const POLL_SIZE = 100_000;
@@ -41,9 +41,9 @@ interface Batch {
 }
 
 /**
- * Stores the states of all schedules that share a record as one JSON document. Only one call to the record
- * runs at a time, and concurrent requests are batched. All the schedules together therefore use at most one
- * pooled connection.
+ * Stores the states of all schedules that share a record as one JSON document. Only one read or write of the
+ * record runs at a time, and concurrent requests are batched. All the schedules together therefore use at
+ * most one pooled connection.
  */
 export class RecordStore {
   readonly #record: SharedRecord;
@@ -96,8 +96,8 @@ export class RecordStore {
   }
 
   /**
-   * Reads the record periodically, so that the leader sees an operator's requests and followers see the
-   * status. Failed reads are ignored, because the leader reports outages when it next writes.
+   * Reads the shared record periodically, so that the leader sees an operator's requests and followers see
+   * the status. Failed reads are ignored, because the leader reports outages when it next writes.
    */
   #poll(): void {
     const intervalMs = this.#pollMs * Math.max(1, (this.#text?.length ?? 0) / POLL_SIZE);
@@ -187,7 +187,10 @@ export class RecordStore {
     return result;
   }
 
-  /** Calls the record with a timeout, which applies even if the record ignores its signal. */
+  /**
+   * Runs one read or write of the shared record with a timeout, which applies even if the `SharedRecord`
+   * implementation ignores the abort signal.
+   */
   async #call<T>(call: (options: RecordCallOptions) => Promise<T>): Promise<T> {
     const closed = (): RaftError =>
       new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped');

@@ -30,8 +30,8 @@ export interface Shared {
    */
   readonly registrations: Map<string, Registration>;
   /**
-   * For each name, the only runner that may call the job. The runner can belong to an earlier registration
-   * whose job has not ended.
+   * For each schedule name, the only runner that may call the job. The runner can belong to an earlier
+   * `schedule` call whose job has not ended.
    */
   readonly runners: Map<string, { readonly hungFault: JobFault | null }>;
 }
@@ -42,8 +42,7 @@ export interface Registration extends ResolvedSchedule {
   readonly clock: Clock;
   readonly shared: Shared;
   /**
-   * The longest delay that a failover is assumed to cause. It allows for a handover and a few election
-   * rounds.
+   * The longest delay that a failover is assumed to cause. It allows for a handover and a few elections.
    */
   readonly failoverMs: number;
   /** The term of the current leader, or null if there is none. */

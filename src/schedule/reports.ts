@@ -11,7 +11,7 @@ export interface ReportSinks {
   readonly onError: (error: RaftError) => void;
 }
 
-/** Reports one schedule's late and lost runs to the application, as events and as health faults. */
+/** Reports one schedule's late and lost runs to the application, as events and in `health.jobFaults`. */
 export class Reports {
   readonly #name: string;
   readonly #sinks: ReportSinks;
@@ -25,7 +25,7 @@ export class Reports {
     this.#sinks = sinks;
   }
 
-  /** Returns the schedule's entry in `health.jobFaults`, given the last state seen. */
+  /** Returns the problem that `health.jobFaults` shows for this schedule, or null if there is none. */
   fault(state: State): JobFault | null {
     if (this.#localLoss?.isCleared(state) === true) this.#localLoss = null;
     if (this.#delay !== null) return this.#fault('retrying', this.#delay);
@@ -52,8 +52,8 @@ export class Reports {
     const condition = result === 'timedOut' && retryAtMs !== null ? ' once the job has returned' : '';
     const summary = `${action} the run for ${iso(scheduledAtMs)}${condition}`;
     const text = `${summary}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`;
-    // Also keep the loss in memory for `health`. The outage that failed the run may prevent the loss from
-    // being stored.
+    // Also remember the failed run in memory, so that `health` shows it. The outage that made the run fail
+    // may also prevent the failure from being stored.
     const isCleared = (state: State): boolean =>
       state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
     if (retryAtMs === null) this.#localLoss ??= { text: summary, isCleared };
@@ -66,22 +66,26 @@ export class Reports {
   }
 
   /**
-   * Reports a loss that is not in the stored state. It remains a health fault until `isCleared` returns true.
+   * Warns about lost runs that the stored state does not record. They also appear in `health.jobFaults` until
+   * `isCleared` returns true.
    */
   lostLocally(code: RaftWarning['code'], text: string, isCleared: (state: State) => boolean): void {
     this.#localLoss = { text, isCleared };
     this.warn(code, text);
   }
 
-  /** Emits a warning, and lists the delay as a health fault until `onTime` is called. */
+  /**
+   * Emits a warning that the next run is late. The delay also appears in `health.jobFaults` until `onTime` is
+   * called.
+   */
   delayed(code: RaftWarning['code'], text: string): void {
     this.#delay = text;
     this.warn(code, text);
   }
 
   /**
-   * Emits an error because the leader cannot read or write the state, and lists a health fault until `onTime`
-   * is called.
+   * Emits an error because the leader cannot read or write the schedule's state. The problem also appears in
+   * `health.jobFaults` until `onTime` is called.
    */
   stateUnavailable(cause: unknown): void {
     this.#delay = `is paused until its state can be read and written: ${reasonOf(cause)}`;

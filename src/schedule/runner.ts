@@ -1,15 +1,15 @@
 // Runs one schedule. On the leader, each arrow is a compare-and-swap:
 //
-//   tick is due, or runNow() ──> running ──> succeeded
-//                                 ^   └────> failed | timedOut | interrupted ──> (no attempts left: wait for the next tick)
+//    run is due, or runNow() ──> running ──> succeeded
+//                                 ^   └────> failed | timedOut | interrupted ──> (no attempts left: wait for the next run)
 //                                 └──── after backoff ────┘
 //
 // If leadership ends after an attempt is recorded but before it starts, the attempt becomes `pending` and
 // does not count.
 //
-// Every due run either completes, or is reported by an event and a health fault:
-// - The leader reports failed and skipped runs, and stores the loss for every node's health (`Planner`,
-//   `Attempt`).
+// Every due run either completes, or is reported by an event and in `health.jobFaults`:
+// - The leader reports failed and skipped runs, and stores their times so that every node's health shows them
+//   (`Planner`, `Attempt`).
 // - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`).
 // - A node whose own attempt hangs reports that attempt (`HungWatch`).
 import { RaftError, type RaftErrorCode } from '../core/errors.js';
@@ -33,8 +33,8 @@ const MAX_QUIET_CONFLICTS = 3;
 const PREDECESSOR_POLL_MS = 100;
 
 /**
- * How long a step may wait for an unresponsive record after the node has stopped. The process cannot exit
- * during that wait.
+ * How long the runner may wait for an unresponsive database after the node has stopped. The process cannot
+ * exit during that wait.
  */
 const STOPPED_STEP_MS = 5_000;
 
@@ -59,14 +59,14 @@ export class Runner implements Task {
   /** The state that the store last passed to `#onChange`. */
   #announced: State | null = null;
   /**
-   * Whether this runner may call the job. False while an earlier registration of the same name may still be
-   * running its job.
+   * Whether this runner may call the job. False while an earlier `schedule` call with the same name may still
+   * be running its job.
    */
   #hasTurn = false;
   #isWriting = false;
   /** The last write whose outcome is unknown. */
   #inDoubt: Write | null = null;
-  /** How many steps in a row have failed, and since when. */
+  /** How many calls to `#step` in a row have failed, and since when. */
   #failures: { count: number; readonly since: number } | null = null;
   /**
    * Set when a former leader has stopped trying to record its attempt. The node tries again if it is
@@ -128,8 +128,8 @@ export class Runner implements Task {
   }
 
   /**
-   * Returns the fault of a hung job that blocks this schedule, even if an earlier registration started the
-   * job. Only the latest registration of a name returns the fault.
+   * Describes a hung job that blocks this schedule, even if an earlier `schedule` call with the same name
+   * started the job. Returns null if there is no such job, or if a later call has taken over the name.
    */
   fault(): JobFault | null {
     // Return early in the common case, because every heartbeat calls this for what may be thousands of
@@ -182,7 +182,7 @@ export class Runner implements Task {
   }
 
   /**
-   * After the node has stopped, limits how long the current step may wait. Closing the store makes its
+   * After the node has stopped, limits how long the runner waits for the store. Closing the store makes its
    * pending calls reject with `NOT_RUNNING`.
    */
   #limitStep(): void {
@@ -281,8 +281,8 @@ export class Runner implements Task {
     const state = decodeState(await this.#schedule.store.read());
     this.#observe(state);
     this.#planner?.onRead(state);
-    // Do not cache the result if the store announced a different version during the read, because the
-    // announced version may be newer.
+    // Do not cache the result if `#onChange` received a different version during the read, because that
+    // version may be newer.
     if (isSameWrite(this.#announced ?? state, state)) this.#state = state;
     // Yield to the pacer, because thousands of reads can complete at once.
     await this.#schedule.shared.pacer.turn();
@@ -320,7 +320,7 @@ export class Runner implements Task {
 
   async #start(claim: Run): Promise<void> {
     const schedule = this.#schedule;
-    // Yield to the pacer, because thousands of claims can be committed at once.
+    // Yield to the pacer, because the writes that start thousands of runs can be committed at once.
     await schedule.shared.pacer.turn();
     const leader = this.#leader;
     const onChange = (): void => {
@@ -362,8 +362,8 @@ export class Runner implements Task {
   }
 
   /**
-   * Makes a handover wait while there is something to record. A handover already waits for the job function
-   * itself.
+   * Makes a leadership handover wait until all updates to the schedule's state are stored. A handover already
+   * waits for the job function itself.
    */
   #holdHandover(): void {
     if (this.#isWriting || this.#hasUnsaved) this.#releaseHandover ??= this.#hooks.running.hold();

@@ -5,8 +5,8 @@ import type { ScheduleRunStatus } from '../wire/metrics-reply.js';
 export const FORMAT_VERSION = 1;
 
 /**
- * How long a replaced definition is remembered. Without this limit, a rollback to an old definition would
- * catch up on every run since that definition was replaced.
+ * How long a schedule's previous cron expression and time zone are remembered. Without this limit, a rollback
+ * to an old expression would catch up on every run since that expression was replaced.
  */
 const DEPLOY_WINDOW_MS = 3_600_000;
 
@@ -17,11 +17,14 @@ export interface State {
    * writes leave the id unchanged.
    */
   readonly writeId: string;
-  /** Every tick up to this time has been claimed or skipped, under any definition. Never decreases. */
+  /**
+   * Every run that was due up to this time has been started or skipped, even if the cron expression has
+   * changed since. Never decreases.
+   */
   readonly cursorMs: number;
   /**
-   * The schedule's definitions. The current definition comes first, followed by the recently replaced
-   * definitions.
+   * The combinations of cron expression and time zone that the schedule has used. The current one comes
+   * first, followed by those that were replaced recently.
    */
   readonly definitions: readonly Definition[];
   readonly run: Run | null;
@@ -43,8 +46,8 @@ export interface Loss {
   readonly firstMs: number;
   readonly lastMs: number;
   /**
-   * The loss is cleared when a run that was due at or after this time succeeds. Any successful manual run
-   * also clears the loss.
+   * Health stops showing these lost runs when a run that was due at or after this time succeeds, or when any
+   * manual run succeeds.
    */
   readonly clearedFromMs: number;
 }
@@ -115,16 +118,16 @@ export function isState(value: unknown): value is State {
 }
 
 /**
- * Returns the time from which the schedule resumes: only later ticks still have to run. Returns null if `id`
- * is not the current definition.
+ * Returns the time from which the schedule resumes: only runs that are due later still have to start. Returns
+ * null if `id` does not identify the currently stored cron expression and time zone.
  */
 export function resumeAfter({ definitions: [current], cursorMs }: State, id: string): number | null {
   return current?.id === id ? Math.max(cursorMs, current.firstSeenAtMs) : null;
 }
 
 /**
- * Makes `id` the current definition. A definition that was replaced only recently keeps its original
- * `firstSeenAtMs`.
+ * Returns `state` switched to the cron expression and time zone that `id` identifies. If they were also in
+ * use recently, they keep their original `firstSeenAtMs`.
  */
 export function withDefinition(state: State, id: string, seenAtMs: number, now: number): State {
   const recent = state.definitions
@@ -163,8 +166,8 @@ export function withRun(state: State, run: Run): State {
 }
 
 /**
- * Returns the state with an attempt's outcome or handover applied, or null if the update is already recorded
- * or has been superseded.
+ * Returns `state` updated with an attempt's result, or with the fact that its leader has begun a handover.
+ * Returns null if the update is already stored or has been superseded.
  */
 export function withOutcome(state: State, outcome: Run): State | null {
   const { run } = state;

@@ -3,7 +3,8 @@ import type { Pacer } from './pacer.js';
 
 /**
  * Lets one loop sleep until a time or an event. If an event arrives while the loop is busy, the loop's next
- * sleep ends immediately. One event can wake thousands of loops, so they resume through the pacer.
+ * sleep ends immediately. One event can wake thousands of loops, so `Pacer` spreads their wakeups over
+ * several turns of the event loop.
  */
 export class Sleeper {
   readonly #clock: Clock;
@@ -25,7 +26,7 @@ export class Sleeper {
     this.#resume = null;
   };
 
-  /** Wakes the loop as `wake` does, but bypasses the pacer. */
+  /** Like `wake`, but resumes the loop immediately instead of queuing it behind other schedules. */
   wakeNow(): void {
     const resume = this.#resume;
     this.#resume = null;
@@ -64,8 +65,8 @@ export class Sleeper {
 
 /**
  * Waits for wall-clock times. Timers follow the monotonic clock, so the wall clock has to be polled to notice
- * a clock jump or a suspended machine. All schedules of a node share one timer, so the idle cost does not
- * depend on the number of schedules.
+ * a clock jump or a suspended machine. All schedules of a node share one timer, so the cost of waiting does
+ * not depend on the number of schedules.
  */
 export class WallTimer {
   readonly #clock: Clock;

@@ -36,8 +36,8 @@ export class LeaseRecord implements SharedRecord {
   }
 
   /**
-   * Reads the record. Reads obey the `Retry-After` header, but swaps do not: a leader that delayed its
-   * renewals would lose its lease during a brief overload.
+   * Reads the value from the Lease. Reads obey the `Retry-After` header, but swaps do not: a leader that
+   * delayed its renewals would lose its lease during a brief overload.
    */
   async read({ signal }: RecordCallOptions): Promise<string | null> {
     const pausedMs = Math.ceil(this.#readsPausedUntil - performance.now());
@@ -66,7 +66,7 @@ export class LeaseRecord implements SharedRecord {
   }
 
   /**
-   * Returns a record that checks the permissions before its first read. Otherwise a missing `update`
+   * Returns a `SharedRecord` that checks the permissions before its first read. Otherwise a missing `update`
    * permission would go unnoticed until the leader is gone and this replica tries to take over.
    */
   dedicated(warn?: (warning: RaftWarning) => void): DedicatedRecord {

@@ -1,4 +1,4 @@
-// Converts between a record's value and a Lease object (protocol, section 6).
+// Converts between the string value of a `SharedRecord` and a Lease object (protocol, section 6).
 import { RaftError } from '../../core/errors.js';
 import { MAX_MS } from '../../core/timing.js';
 import { decodeEntry, encodeEntry, type LeaseEntry } from '../lease-entry.js';
@@ -44,7 +44,7 @@ export function readValue(lease: Lease): string | null {
 /**
  * If a program other than raftbeat holds the Lease, returns a `LeaseEntry` that represents that program.
  * Otherwise returns null. Other election libraries, such as client-go, ignore raftbeat's annotation, so
- * `holderIdentity` takes precedence over the annotation. The returned entry changes each time the program
+ * `holderIdentity` takes precedence over the annotation. The result changes each time the program
  * renews the Lease.
  */
 export function foreignEntry(lease: Lease): LeaseEntry | null {
@@ -86,7 +86,10 @@ export function withValue(lease: Lease, value: string): Lease {
   };
 }
 
-/** Copies the entry's holder to the Lease's `spec`, where kubectl and client-go look for it. */
+/**
+ * Copies the lease holder from `entry` to the Kubernetes Lease's `spec`, where kubectl and client-go look for
+ * it.
+ */
 function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNullable<Lease['spec']> {
   const holderIdentity = identityOf(entry);
   // The API requires microseconds.
@@ -104,14 +107,14 @@ function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNul
 }
 
 /**
- * Returns the `holderIdentity` for an entry. The identity is empty only if the lease was released. A `vacant`
- * entry gets a non-empty identity too, because the previous holder may still be active.
+ * Returns the `holderIdentity` for a lease. The identity is empty only if the lease was released. A `vacant`
+ * lease gets a non-empty identity too, because the previous holder may still be active.
  */
 function identityOf({ state, label, writer }: LeaseEntry): string {
   return state === 'released' ? '' : `${label}_${writer.slice(0, 8)}`;
 }
 
-/** Decodes a lease entry. Returns null for any other value, such as the state of schedules. */
+/** Decodes a replica's lease. Returns null for any other value, such as the state of schedules. */
 function entryOf(value: string | null): LeaseEntry | null {
   try {
     return value === null ? null : decodeEntry(value);

@@ -19,8 +19,8 @@ export interface KubernetesOptions {
 const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
 
 /**
- * Returns a record stored in a `coordination.k8s.io/v1` Lease, which is created on first use. The pod's
- * service account needs the verbs `get`, `update` and `create` on it.
+ * Returns a `SharedRecord` that stores its value in a `coordination.k8s.io/v1` Lease, which is created on
+ * first use. The pod's service account needs the verbs `get`, `update` and `create` on it.
  *
  * @param name the Lease's name. Use a separate name for each election, and for each service's schedules
  * @throws RaftError `BAD_OPTION` for an invalid argument, or if the process is not running in a pod

@@ -6,8 +6,8 @@ import { isContention } from './errors.js';
 
 /**
  * The maximum number of concurrent attempts to borrow a connection from the pool. The same limit applies
- * separately to connections opened outside the pool. The limit is needed because many records can be queried
- * at once.
+ * separately to connections opened outside the pool. The limit is needed because many `SharedRecord` objects
+ * can run queries at once.
  */
 const MAX_AT_ONCE = 2;
 

@@ -7,8 +7,8 @@ import { Scope } from './scope.js';
 /** Options of {@link inPostgres}. */
 export interface PostgresOptions {
   /**
-   * The schema of the table, spelled as in `pg_namespace`, without quotes. Changing it moves the record, so
-   * stop every replica first.
+   * The schema of the table, spelled as in `pg_namespace`, without quotes. Changing it makes the replica use
+   * another row, so stop every replica first.
    *
    * @default the schema in which the search path first finds the table
    */
@@ -27,10 +27,10 @@ const NOT_A_POOL =
 const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
 
 /**
- * Returns a record stored in one row of the table `raftbeat_records`, which is created on first use. Calls go
- * through `pool`, except that a `Replica` has a dedicated connection with the pool's settings and hooks. If
- * the pool has no `error` listener, raftbeat adds one when it queries the pool, so that a database restart
- * does not crash the process.
+ * Returns a `SharedRecord` that stores its value in one row of the table `raftbeat_records`, which is created
+ * on first use. Calls go through `pool`, except that a `Replica` has a dedicated connection with the pool's
+ * settings and hooks. If the pool has no `error` listener, raftbeat adds one when it queries the pool, so
+ * that a database restart does not crash the process.
  *
  * @param pool a `Pool` from the `pg` package, connected to the primary server
  * @param name the row's key, 1 to 500 characters. Use a separate name for each election, and for each

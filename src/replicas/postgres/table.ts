@@ -32,9 +32,9 @@ const locate = (preferred: string): string => `SELECT
 type Run = (text: string) => Promise<Rows>;
 
 /**
- * The table that stores the records. Its schema is pinned as soon as it is known, because the search path can
- * change, and behind PgBouncer a connection can inherit another client's search path. A different search path
- * could select a second table, which would run a separate election.
+ * The table that stores each `SharedRecord` as one row. Its schema is pinned as soon as it is known, because
+ * the search path can change, and behind PgBouncer a connection can inherit another client's search path. A
+ * different search path could select a second table, which would run a separate election.
  */
 export class Table {
   #schema: string | null;

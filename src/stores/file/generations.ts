@@ -27,7 +27,7 @@ interface SnapshotHeader {
   readonly stampFloor: number;
   readonly datums: number;
   readonly batches: number;
-  /** The sequence number of the first record in this generation's log. */
+  /** The sequence number of the first line in this generation's log. */
   readonly nextSequence: number;
 }
 
@@ -36,7 +36,7 @@ export interface TailRecord extends Omit<DataChanges, 'base'> {
   readonly committedSeq: number;
 }
 
-/** The registry data at one position in the log, and the sequence number of the next log record. */
+/** The registry data at one position in the log, and the sequence number of the next log line. */
 export interface Checkpoint {
   readonly data: RegistryState;
   readonly nextSequence: number;
@@ -49,7 +49,7 @@ export interface ReadData extends Checkpoint {
   readonly first: number;
   /** The complete lines of each log, from generation `first` onward. */
   readonly tails: readonly Buffer[];
-  /** Whether the log ends with a torn (partly written) record. Such a record was never acknowledged. */
+  /** Whether the log ends with a torn (partly written) line. Such a line was never acknowledged. */
   readonly isTorn: boolean;
 }
 

@@ -96,8 +96,8 @@ interface LogOptions {
 class GroupLog {
   readonly #options: LogOptions;
   /**
-   * Each group's latest entry. The entries are kept in memory so that compaction does not have to reread the
-   * log. Votes cannot be saved during a compaction, so rereading would delay them.
+   * Each group's latest saved state. The states are kept in memory so that compaction does not have to reread
+   * the log. Votes cannot be saved during a compaction, so rereading would delay them.
    */
   readonly #newest = new Map<string, Entry>();
   #file: AppendOnlyFile | null = null;

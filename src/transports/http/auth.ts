@@ -14,7 +14,7 @@ export interface Signable {
   readonly body: Buffer | string;
 }
 
-/** A request's auth header, and the digest to which the reply's signature is bound. */
+/** A request's auth header, and the request's digest, which the reply's signature must cover. */
 export interface Signature {
   readonly header: string;
   readonly digest: string;
@@ -104,7 +104,7 @@ export class HttpAuth {
     this.#currentDigests.add(cacheKey);
   }
 
-  /** Signs a reply, binding it to its request. */
+  /** Signs a reply. The signature also covers the request's digest, so it is valid only for that request. */
   signReply(
     requestDigest: string,
     status: number,

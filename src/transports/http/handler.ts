@@ -136,7 +136,8 @@ export class HttpHandler extends BaseHandler {
     }
     if (Object(request).type !== type)
       throw new RaftError('BAD_REQUEST', `request type must be '${type}' to match the path`);
-    // An AbortSignal is expensive to create. Only a `hold` request, which detects a disconnect, needs one.
+    // An AbortSignal is expensive to create. Only the request type `hold` needs one, because such a request
+    // stays open to detect a disconnect.
     const gone = type === 'hold' ? disconnectSignal(res) : undefined;
     return jsonResponse(await receive(request, remoteAddressOf(req.socket), gone));
   }

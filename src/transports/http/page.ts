@@ -72,8 +72,8 @@ export class StatusPage {
   }
 
   /**
-   * Sends a snapshot to all viewers, or a keep-alive comment if the previous snapshot is still
-   * pending.
+   * Sends the node's metrics to every client of the status page. If the previous request for the metrics is
+   * still pending, sends a keep-alive comment instead.
    */
   async #sendUpdate(): Promise<void> {
     if (this.#isFetching) return this.#broadcast(':\n\n');

@@ -91,7 +91,7 @@ class OwnServer implements HttpListener {
       this.#server.on('error', (cause) => {
         reject(new RaftError('UNREACHABLE', `cannot listen on ${host}:${port}: ${cause.message}`, { cause }));
       });
-      // Omitting the host also binds `::`, but falls back to 0.0.0.0 on a system without IPv6.
+      // If the host is omitted, Node listens on `::` too, but falls back to 0.0.0.0 on a system without IPv6.
       const at = host === '::' ? { port } : { host, port };
       // Without `exclusive`, node:cluster workers would share the port and receive each other's
       // requests.

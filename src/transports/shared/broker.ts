@@ -20,9 +20,10 @@ export function wellFormed(ip: string): string {
 }
 
 /**
- * Runs `task` with a signal that aborts after `ms`. The time is measured in timer ticks, so a long stall of
- * the event loop counts as only one tick. This matters because services often block the event loop while they
- * start. When the stall ends, the broker's reply may already be waiting to be read.
+ * Runs `task` with a signal that aborts after `ms`. The time is measured by counting the calls of an interval
+ * timer, so a long stall of the event loop counts as only one interval. This matters because services often
+ * block the event loop while they start. When the stall ends, the broker's reply may already be waiting to be
+ * read.
  */
 export async function withTimeout<T>(ms: number, task: (timeout: AbortSignal) => Promise<T>): Promise<T> {
   const timeout = new AbortController();

@@ -234,8 +234,8 @@ export class BusTransport implements Transport {
   }
 
   /**
-   * Checks the peers with pending requests, and evicts idle peers. Without eviction, the map of peers could
-   * grow without bound, because sender ids are unauthenticated.
+   * Checks the peers with pending requests, and forgets the peers that have none. Otherwise the map of peers
+   * could grow without bound, because sender ids are unauthenticated.
    */
   #checkLiveness(): void {
     if (this.#running === null) return;

@@ -25,7 +25,7 @@ export interface RpcChannelOptions {
    * always fit.
    */
   readonly send: (frame: Frame) => void;
-  /** Whether the owner calls `end` when the peer disconnects. */
+  /** Whether the transport that owns this channel calls `end` when the peer disconnects. */
   readonly detectsDisconnect: boolean;
 }
 
@@ -118,7 +118,8 @@ export class RpcChannel {
       send({ a: id, m: { code: 'BUSY', message } });
       return;
     }
-    // An AbortSignal is expensive to create. Only a `hold` request, which detects a disconnect, needs one.
+    // An AbortSignal is expensive to create. Only the request type `hold` needs one, because such a request
+    // stays open to detect a disconnect.
     const gone = detectsDisconnect && Object(request).type === 'hold' ? new AbortController() : null;
     this.#inbound.set(id, gone);
     receive(request, ip, gone?.signal).then(
