@@ -61,9 +61,9 @@ function isOwnObserver(core: Core, ip: string): boolean {
 }
 
 /**
- * Applies `checkSender` to the sender of a heartbeat. While this node's promise to the current leader lasts,
- * this check also rejects a sender that is not in the member list. Such a sender could be the leader of
- * another cluster that lists this node by mistake.
+ * Applies `checkSender` to the sender of a heartbeat. While this node has promised the current leader not to
+ * elect another node, this check also rejects a sender that is not in the member list. Such a sender could be
+ * the leader of another cluster that lists this node by mistake.
  */
 export function checkBeatSender(core: Core, ip: string, membersRevision?: Revision): void {
   const isAdmitted = checkSender(core, ip, membersRevision);

@@ -29,8 +29,8 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
 }
 
 /**
- * Counts a vote or pre-vote reply. If the voter denied the vote because of its promise to a leader, this node
- * retries by the time that promise expires.
+ * Counts a vote or pre-vote reply. If the voter denied the vote because it promised its leader not to elect
+ * another node yet, this node retries by the time the voter is free to vote.
  */
 export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
   if (reply.granted && !replyCounts(core, from, reply)) return;
@@ -54,8 +54,8 @@ function closeRoundIfWon(core: Core, round: PreVoteRound): void {
 }
 
 /**
- * Starts an election in the next term. `transfer` means that the leader requested the election, so voters
- * disregard their promises to that leader.
+ * Starts an election in the next term. `transfer` means that the leader requested the election, so voters may
+ * vote even though they promised that leader not to elect another node.
  */
 export function campaign(core: Core, transfer: boolean): void {
   core.state.round = null;

@@ -125,8 +125,8 @@ export class RaftCore {
   }
 
   /**
-   * @internal The leader that this node yielded to. It is set only if this node founded a second cluster
-   *   after losing its store.
+   * @internal If this node lost its store and created a second cluster by mistake, the id of the original
+   *   cluster's leader.
    */
   get supersededBy(): string | undefined {
     return this.registry?.founder.supersededBy;
@@ -301,9 +301,9 @@ export class RaftCore {
   }
 
   /**
-   * Applies the acknowledgements that a host collected while this group was idle. Each acknowledgement must
-   * cover this group in its current term. This call queues no outputs, never grants a first lease, and never
-   * revives an expired lease.
+   * Extends this group's lease with the acknowledgements that its host collected while the group had nothing
+   * to send. Each acknowledgement must cover this group in its current term. This call queues no outputs,
+   * never grants a first lease, and never revives an expired lease.
    *
    * @internal
    */
@@ -354,7 +354,7 @@ export class RaftCore {
 
   /**
    * Reports a lost connection to or from `ip`. This call has an effect only with `releaseOnDisconnect` (D17).
-   * If `ip` is this node's leader, this node drops its promise and may vote immediately. If this node is the
+   * If `ip` is this node's leader, this node may vote for another node immediately. If this node is the
    * leader, it discards the acknowledgements from `ip`.
    */
   disconnected(ip: string, now: number): void {
@@ -419,7 +419,7 @@ export class RaftCore {
    * `NO_LEADER`.
    *
    * Normally the lease proves that there is no other leader. With `releaseOnDisconnect` the lease cannot
-   * prove that, so the read waits for a heartbeat round.
+   * prove that, so the read waits until a quorum has acknowledged a new heartbeat.
    *
    * @throws RaftError `NOT_LEADER`, `UNSUPPORTED`
    */

@@ -10,7 +10,10 @@ export function campaignAfter(core: Core, base: number, leader?: string): void {
   core.state.electionDue = core.timeouts.after(base, leader);
 }
 
-/** Schedules the next campaign for the time when this node's promise to its leader expires. */
+/**
+ * Schedules the next campaign for the end of the period in which this node promised not to replace its
+ * leader.
+ */
 export function scheduleCampaign(core: Core): void {
   campaignAfter(core, Math.max(core.state.now, core.state.promise.until));
 }

@@ -10,8 +10,8 @@ import type { Core } from './state.js';
 import { castUnusedVote } from './term.js';
 import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
 
-// A follower accepts heartbeats (AppendEntries in the Raft paper), renews its promise with each one, and
-// campaigns when the heartbeats stop.
+// A follower accepts heartbeats (AppendEntries in the Raft paper), and campaigns when they stop. With each
+// heartbeat, it promises not to elect another node for a limited time.
 
 export function tickFollower(core: Core): void {
   if (core.state.now >= core.state.promise.until) core.peers.loseLeader();
@@ -33,7 +33,8 @@ export function nextDue(core: Core): number {
 
 /**
  * Makes this node a follower of the heartbeat's sender, in the sender's term. This node also promises not to
- * elect another node (section 3, promise). A new term or a longer promise is saved before the reply is sent.
+ * elect another node (section 3, promise). Before the reply is sent, the node saves the term if it is new,
+ * and the duration of the promise if it is the longest so far.
  */
 export function becomeFollower(core: Core, beat: Beat): void {
   const { peer } = beat;
@@ -92,7 +93,8 @@ export function localPeerReply(core: Core, beat: Beat, progress: BeatDataReply |
 }
 
 /**
- * Ends the promise early because the leader disconnected. This node may now vote, or campaign in rank order.
+ * Releases this node from its promise not to elect another node, because the leader has disconnected. This
+ * node may now vote, or campaign in rank order.
  */
 export function releasePromise(core: Core): void {
   endPromise(core);

@@ -121,7 +121,8 @@ function activateMembers(core: Core): void {
 }
 
 /**
- * Starts a heartbeat round for pending reads. Reads that arrive during a round all wait for the next round.
+ * Sends a heartbeat to confirm leadership for the pending reads, unless a quorum has yet to acknowledge the
+ * previous heartbeat. Reads that arrive in the meantime all share the next heartbeat.
  */
 export function startReadRound(core: Core): void {
   const { lease, now } = core.state;

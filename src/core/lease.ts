@@ -128,7 +128,10 @@ export class Lease {
     for (const ip of this.state.others) this.acknowledged(ip, other.sentAt(ip), Infinity);
   }
 
-  /** Discards a disconnected member's acknowledgements, because it may have dropped its promise (D17). */
+  /**
+   * Discards a disconnected member's acknowledgements, because that member may now vote for another node
+   * (D17).
+   */
   disconnected(ip: string, now: number): void {
     const at = this.state.others.indexOf(ip);
     if (at < 0) return;

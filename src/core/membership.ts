@@ -23,7 +23,7 @@ export interface Member {
 
 /** The member list from one node's point of view. */
 export interface Standpoint {
-  /** The node's own entry, or null if it is not a member. */
+  /** The member that represents this node, or null if the node is not a member. */
   readonly self: Required<Member> | null;
   /** The ids of all other members. */
   readonly others: readonly string[];
@@ -65,7 +65,7 @@ export class Membership {
     return this.#places.get(ip) ?? this.#places.get(nodeIdKey(ip));
   }
 
-  /** Returns the member entry whose id is `ip`, or null. */
+  /** Returns the member whose id is `ip`, or null. */
   member(ip: string): Required<Member> | null {
     const place = this.placeOf(ip);
     return place === undefined ? null : (this.members[place] as Required<Member>);

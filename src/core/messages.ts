@@ -20,9 +20,12 @@ export interface Vote {
   readonly peer: PeerSnapshot;
   /** Marks a pre-vote, which asks whether the vote would be granted and changes no state. */
   readonly preVote?: boolean;
-  /** The pre-vote round, echoed in the reply. */
+  /** The number of the candidate's pre-vote attempt, echoed in the reply. */
   readonly round?: number;
-  /** Marks an election started by a leadership transfer, which overrides the voters' promises. */
+  /**
+   * Marks an election started by a leadership transfer, in which voters may vote even though they promised
+   * the leader not to elect another node.
+   */
   readonly transfer?: boolean;
   /** The candidate's latest revision. Defaults to `{ term: 0, seq: 0 }`. */
   readonly revision?: Revision;
@@ -42,7 +45,10 @@ export interface Beat {
   readonly peer: PeerSnapshot;
   /** The leader's keys under the Nacos rules; otherwise empty. */
   readonly datums: readonly DatumKey[];
-  /** The leader's election timeout in milliseconds. The follower's promise lasts at least this long. */
+  /**
+   * The leader's election timeout in milliseconds. The follower promises not to elect another node for at
+   * least this long.
+   */
   readonly leaderTimeoutMs?: number;
   /**
    * The send time in milliseconds on the leader's clock. The reply echoes it, and the lease is measured from
@@ -50,8 +56,8 @@ export interface Beat {
    */
   readonly sentAt?: number;
   /**
-   * The replication data. It is omitted if there is no registry. If `sendBeatOnly` is set, idle heartbeats
-   * omit it too.
+   * The replication data. It is omitted if there is no registry. If `sendBeatOnly` is set, it is also omitted
+   * when there is nothing new to replicate.
    */
   readonly data?: BeatData;
   /** Set if the cluster grew from a single voter that is still a member (section 4, sole founder). */
@@ -70,8 +76,9 @@ export interface VoteReply extends PeerSnapshot, StoreIdentity {
   /** The request's pre-vote round. */
   readonly round?: number;
   /**
-   * For a denied vote, how many more milliseconds the voter must deny it. The cause is a promise to a leader,
-   * the voter's own lease, or the wait for the founders of a new cluster.
+   * For a denied vote, how many more milliseconds the voter must deny it. The voter may have promised a
+   * leader not to elect another node, may hold a lease itself, or may be waiting for the other voters of a
+   * new cluster.
    */
   readonly promiseMs?: number;
 }
@@ -149,7 +156,7 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
    * responder, this field stays true until the first election.
    */
   readonly empty?: boolean;
-  /** The responder's own recovery id, while it is recovering. */
+  /** A random id of the responder's process, set while the responder recovers from an empty store. */
   readonly rejoinId?: number;
   /**
    * Whether the responder and the requesting process founded the cluster together, or are still founding it.
@@ -161,7 +168,10 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
   readonly blank?: boolean;
   /** The role of the request's `sender` in the responder's member list. Version 0.2.0 omits it. */
   readonly senderRole?: 'voter' | 'observer' | 'unlisted';
-  /** The responder's longest promise or its election timeout, whichever is greater, in milliseconds. */
+  /**
+   * The longest time for which the responder has promised a leader not to elect another node, in
+   * milliseconds. It is at least the responder's election timeout.
+   */
   readonly promisedMs?: number;
 }
 

@@ -38,8 +38,8 @@ export class OutputBuffer extends Emitter<RaftEvents> {
   }
 
   /**
-   * Ends a `hold`. The outermost call emits the deferred events, and any further events that their listeners
-   * trigger.
+   * Ends the deferral of events that `hold()` began. The outermost call emits the deferred events, and any
+   * further events that their listeners trigger.
    */
   release(): void {
     if (this.#holds === 1 && this.#events !== null) {
@@ -49,7 +49,7 @@ export class OutputBuffer extends Emitter<RaftEvents> {
     this.#holds--;
   }
 
-  /** Emits an event now, or defers it during a `hold`. */
+  /** Emits an event now, or defers it if called between `hold()` and `release()`. */
   protected queue(emit: () => void): void {
     this.#events ??= [];
     this.#events.push(emit);

@@ -10,8 +10,8 @@ export interface StoredState {
   readonly term: number;
   readonly voteFor: string | null;
   /**
-   * The longest promise this node has made, in milliseconds. After a restart, the node waits at least this
-   * long before voting.
+   * The longest time for which this node has promised a leader not to elect another node, in milliseconds.
+   * After a restart, the node waits at least this long before voting.
    */
   readonly promisedMs: number;
   /**

@@ -29,8 +29,9 @@ export interface RaftPeerSetOptions {
 export interface LeaderState extends FormerLeaders {
   leader: PeerSnapshot | null;
   /**
-   * True from a leader change until the new leader's member entry is next updated. During that time, Nacos
-   * uses a single object for both the leader and its member entry, so a change to either affects both.
+   * True from a leader change until the new leader's last known state is next updated. During that time,
+   * Nacos uses the same object in its `leader` field and in its map of peers, so a change to either affects
+   * both.
    */
   isLeaderFresh: boolean;
   /** The leader named in the latest `makeLeader` event; null after `leaderLost`. */
@@ -105,9 +106,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * The leader, provided that it is a remote node whose member entry has not been updated since the leader
-   * change. In any other case, the value is null. The returned term includes any update made by
-   * `noteLeaderTerm`.
+   * The leader, if it is another node and its last known state has not been updated since the leader change.
+   * Otherwise null. The returned term includes any update made by `noteLeaderTerm`.
    */
   get freshLeader(): PeerSnapshot | null {
     return this.state.isLeaderFresh && this.state.leader !== this.self ? this.state.leader : null;
@@ -187,7 +187,7 @@ export class RaftPeerSet extends OutputBuffer {
     return this.member(ip)?.observer === false;
   }
 
-  /** Returns the entry of `ip` in the list of members, or null. */
+  /** Returns the configuration of the member `ip`, or null if it is not a member. */
   member(ip: string): Required<Member> | null {
     return ip === this.self.ip ? this.#standpoint.self : this.#table.membership.member(ip);
   }
@@ -250,7 +250,7 @@ export class RaftPeerSet extends OutputBuffer {
 
   /**
    * Replaces the member list. A node that is already known keeps the spelling of its id, because the recorded
-   * leader, vote and promise may contain that exact string.
+   * leader, the vote and `promise.holder` may contain that exact string.
    */
   #setMembers(given: Membership): void {
     const self = this.self;
@@ -288,8 +288,8 @@ export class RaftPeerSet extends OutputBuffer {
 
   /**
    * Sets the leader and emits `makeLeader` if the leader's id or term is new (D8). Then fetches the state of
-   * former leaders, and updates the leader's member entry. These are the steps of `RaftPeerSet.makeLeader` in
-   * Nacos.
+   * former leaders, and updates the last known state of the new leader. These are the steps of
+   * `RaftPeerSet.makeLeader` in Nacos.
    *
    * @throws RaftError `UNKNOWN_PEER`, in which case nothing has changed
    */

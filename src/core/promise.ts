@@ -2,11 +2,12 @@ import { leaseLeftMs } from './leadership.js';
 import type { Beat } from './messages.js';
 import type { Core } from './state.js';
 import type { Timing } from './timing.js';
-// Every change to a node's promise goes through this file (section 3, promise).
+// A follower promises its leader not to elect another node for a limited time. Every change to that
+// commitment goes through this file (section 3, promise).
 
 /**
- * Begins the startup wait, during which this node does not vote. The wait is needed because a promise made
- * before the restart may still back a leader's lease (D15).
+ * Begins the startup wait, during which this node does not vote. Before the restart, the node may have
+ * promised a leader not to elect another node, and that leader's lease may still depend on this (D15).
  */
 export function beginStartupWait(core: Core): void {
   const { now, promise, durable } = core.state;
@@ -24,7 +25,9 @@ export function makePromise(core: Core, beat: Beat): number {
   return ms;
 }
 
-/** Ends the promise early, because the leader that received the promise has disconnected (D17). */
+/**
+ * Releases this node from its promise not to elect another node, because the leader has disconnected (D17).
+ */
 export function endPromise(core: Core): void {
   core.state.promise.until = core.state.now;
 }
@@ -34,8 +37,8 @@ export function isPromisedTo(core: Core, ip: string): boolean {
 }
 
 /**
- * Returns the duration of the promise that a heartbeat asks for: the longer of the two nodes' election
- * timeouts.
+ * Returns how long the receiver of a heartbeat must not elect another node: the longer of the two nodes'
+ * election timeouts.
  */
 export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'leaderTimeoutMs'>): number {
   return Math.max(timing.leaderTimeoutMs, leaderTimeoutMs);
@@ -43,13 +46,14 @@ export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'l
 
 /**
  * Returns how many more milliseconds this node must deny a vote or pre-vote to `ip`, or 0 if it need not
- * wait. The cause can be a promise, this node's own lease or the startup wait. `ip` may be this node itself.
+ * wait. This node may have promised a leader not to elect another node, may hold a lease itself, or may be in
+ * its startup wait. `ip` may be this node itself.
  *
  * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a
  * flapping node and depose itself.
  *
- * @param transfer whether the leader requested the election. That leader gave up its lease first, so promises
- *   to it no longer apply
+ * @param transfer whether the leader requested the election. That leader gave up its lease first, so
+ *   followers are free to elect another node
  */
 export function promisedForMs(core: Core, ip: string, transfer: boolean): number {
   const { holder, until } = core.state.promise;

@@ -1,8 +1,8 @@
 /** A position in the replicated log. Revisions are ordered by `term`, then by `seq`. */
 export interface Revision {
-  /** The term of the leader that wrote the entry, an integer from 0 to 2^53 - 1. */
+  /** The term of the leader that wrote the log entry, an integer from 0 to 2^53 - 1. */
   readonly term: number;
-  /** The entry's sequence number, an integer from 0 to 2^53 - 1. */
+  /** The log entry's sequence number, an integer from 0 to 2^53 - 1. */
   readonly seq: number;
 }
 

@@ -15,7 +15,10 @@ export interface Rules {
   readonly grantsUnspentVotes: boolean;
   /** D8: re-election in a new term counts as a leader change. */
   readonly termsTellLeadersApart: boolean;
-  /** D10, D15: pre-votes, promises, the start-up wait and empty-store recovery. */
+  /**
+   * D10, D15: followers promise their leader not to elect another node. The flag also covers pre-votes, the
+   * start-up wait and empty-store recovery.
+   */
   readonly promises: boolean;
   /**
    * D11 to D13: revisions track data freshness. If this flag is false, heartbeats list every key, and every

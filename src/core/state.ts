@@ -48,13 +48,13 @@ export interface CoreState {
   roundNumber: number;
   /** Set during recovery from an empty store. */
   rejoin: Rejoin | null;
-  /** Set while this node founds a cluster and waits for the other founders to save their stores. */
+  /** Set while this node waits for the other voters of a new cluster to save their initial state. */
   founding: Founding | null;
-  /** The recovery ids of the processes that founded the cluster together with this process. */
+  /** The random ids of the processes that created the cluster together with this process. */
   bootstrapPeerIds: readonly number[];
   /**
-   * The term in which the cluster was founded. It is normally 0. It is higher if the founders had seen a
-   * higher term from nodes that later lost their stores.
+   * The term in which the cluster was created. It is normally 0. It is higher if the initial voters had seen
+   * a higher term from nodes that later lost their stores.
    */
   bootstrapTerm: number;
   /** The current member list, as encoded in the registry. */
@@ -72,7 +72,7 @@ export interface CoreState {
    * suspended.
    */
   aheadMs: number;
-  /** When the latest heartbeat was sent, in lease time. */
+  /** When the latest heartbeat was sent, on the clock that the lease uses. */
   lastSentAt: number;
 }
 
@@ -131,7 +131,7 @@ export interface Core {
   readonly registry: Registry | null;
   /** The Nacos data store, or null under the default rules. */
   readonly nacosDatums: NacosStore | null;
-  /** Whether a quorum may found the cluster without the other voters. */
+  /** Whether a quorum may start a new cluster without the other voters. */
   readonly isBootstrap: boolean;
   /** The heartbeat interval in milliseconds; Infinity for a group, whose host sends the heartbeats. */
   readonly beatEveryMs: number;

@@ -72,7 +72,7 @@ export function resolveTiming(given: Partial<Timing> = {}): Timing {
 /**
  * Returns the lease duration in milliseconds, measured from when an acknowledged heartbeat was sent. The
  * duration is the election timeout minus a margin for `clockDrift`. The lease therefore expires before a
- * follower's promise, even if the leader's clock is slow and the follower's clock is fast.
+ * follower may vote for another node, even if the leader's clock is slow and the follower's clock is fast.
  */
 export function leaseMs(timing: Timing): number {
   return (timing.leaderTimeoutMs * (1 - timing.clockDrift)) / (1 + timing.clockDrift);

@@ -19,8 +19,9 @@ import { mayVote, storeIdentity } from './voting-rights.js';
 export function answerVote(core: Core, vote: Vote): VoteReply {
   const { peer, transfer = false, revision = NO_REVISION } = vote;
   if (!mayVote(core, vote)) return voteReply(core, false);
-  // Check the promise before the term: a follower of a healthy leader must not even adopt a candidate's
-  // higher term. Otherwise one node with a flaky connection could depose the leader repeatedly.
+  // Before comparing terms, check whether this node has promised its leader not to elect another node: a
+  // follower of a healthy leader must not even move to a candidate's higher term. Otherwise one node with a
+  // flaky connection could depose the leader repeatedly.
   const promisedMs = promisedForMs(core, peer.ip, transfer);
   if (promisedMs > 0) return voteReply(core, false, promisedMs);
   if (peer.term < core.self.term) return voteReply(core, false);

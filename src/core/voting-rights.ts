@@ -7,7 +7,10 @@ import type { Core } from './state.js';
 
 // This file decides which nodes may vote and campaign, including during an uncommitted membership change.
 
-/** Whether this node is a voter in its latest member list, and neither a learner nor superseded. */
+/**
+ * Whether this node is a voter in its latest member list, is not a learner, and has not stepped down
+ * permanently after creating a second cluster by mistake.
+ */
 export function votes(core: Core): boolean {
   const phase = joinPhase(core);
   return phase !== 'learner' && phase !== 'superseded' && core.peers.isVoter(core.self.ip);
@@ -30,16 +33,17 @@ export function isNewerMemberList(core: Core, membersRevision: Revision = NO_REV
 }
 
 /**
- * Returns the entries for `ip` in the committed member list and in every uncommitted member list. Empty
- * unless a membership change is pending.
+ * Returns the member `ip` as it appears in the committed member list and in each uncommitted member list.
+ * Empty unless a membership change is pending.
  */
 export function pendingMemberEntries(core: Core, ip: string): readonly StoredMember[] {
   return core.registry?.datums.standings(ip) ?? [];
 }
 
 /**
- * If this node's removal is uncommitted, returns the voter entry that this node had before the removal. This
- * node can still campaign, because it may be the only node with the full log. Its own vote does not count.
+ * If this node was a voter and its removal is uncommitted, returns its configuration from before the removal.
+ * This node can still campaign, because it may be the only node with the full log. Its own vote does not
+ * count.
  */
 function formerVoterEntry(core: Core): StoredMember | undefined {
   if (core.state.learner !== undefined) return undefined;

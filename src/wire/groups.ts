@@ -11,8 +11,8 @@ export const MAX_GROUPS = 100_000;
 export const MAX_GROUP_REQUESTS = 1_000;
 
 /**
- * The maximum number of groups that a host lists as having a job fault. A list of this length means that all
- * of the host's groups count as faulty.
+ * The maximum number of groups that a host's heartbeat reply names as having a failed or hung job. If a reply
+ * names this many, its receiver assumes that every group on that host has such a job.
  */
 export const MAX_FAULTY_GROUPS = 100;
 

@@ -248,8 +248,8 @@ export interface ScheduleRunStatus {
 }
 
 /**
- * A problem with a `whileLeader` job or a schedule. A faulty job would not run even if its node were the
- * leader. A faulty schedule has a late or lost run.
+ * A problem with a `whileLeader` job or a schedule. A job is reported if it would not run even if its node
+ * became the leader. A schedule is reported if one of its runs is late or lost.
  */
 export interface JobFault {
   /**
@@ -262,6 +262,6 @@ export interface JobFault {
   readonly message: string;
   /** On a host, the job's group. */
   readonly group?: string;
-  /** The name of the schedule, if the fault concerns one. */
+  /** The name of the schedule, if the problem concerns a schedule. */
   readonly schedule?: string;
 }

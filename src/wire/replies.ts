@@ -40,8 +40,8 @@ export interface BeatsReply {
   readonly version: number;
   readonly refused: readonly RefusedBeat[];
   /**
-   * The groups that have a failed or hung job on the receiver, if any. The host that sent the heartbeat uses
-   * this list as a hint when it balances leaders.
+   * The groups that have a failed or hung job on the receiver, if any. The host that sent the heartbeat
+   * avoids transferring the leadership of these groups to the receiver.
    */
   readonly faulty?: readonly string[];
   /** The groups in which the receiver has a failed `retry` job that has not succeeded since. */

@@ -32,7 +32,8 @@ export interface FoundingState {
 }
 
 /**
- * Delays a founder's first campaign until the other voters have saved a store (section 3, first election).
+ * In a new cluster, delays this node's first campaign until the other voters have saved a store (section 3,
+ * first election).
  *
  * Counterexample: nodes A and B elect A while node C is still in its startup wait. Node A then stops. Without
  * a reply from A, node C cannot tell a new cluster from a lost disk, so C cannot vote. Node B cannot win
@@ -65,8 +66,8 @@ export class Founding {
   }
 
   /**
-   * The time between queries. This interval is shorter than the default `staggerMs`, so that the founders
-   * still campaign in rank order.
+   * The time between queries. This interval is shorter than the default `staggerMs`, so that the voters of a
+   * new cluster still campaign in rank order.
    */
   get #intervalMs(): number {
     return this.#timing.requestTimeoutMs / 2;
@@ -110,7 +111,7 @@ export class Founding {
   /**
    * Stops waiting for voters that a quorum does not need. The time limit does not start until a quorum of
    * voters have saved their stores. No election could succeed before that point, so a voter that starts
-   * earlier can still be a founder.
+   * before then can still take part in creating the cluster.
    */
   #giveUpOnSpareVoters(now: number): void {
     const { state } = this;

@@ -38,8 +38,8 @@ function currentFounding({ state, self, peers }: Core): Founding | null {
 /**
  * Returns the stored state to start from, or null if this node must start in the `empty` phase.
  *
- * Version 0.3.0 turned a founder into a learner if another founder restarted before the first election. At
- * term 0, such a node has never followed a leader, so it starts over.
+ * In version 0.3.0, a voter of a new cluster became a learner if another voter restarted before the first
+ * election. At term 0, such a node has never followed a leader, so it starts over.
  */
 export function initialState(
   peers: RaftPeerSet,
@@ -48,7 +48,7 @@ export function initialState(
   return stored?.term === 0 && stored.learner !== undefined && peers.isVoter(peers.self.ip) ? null : stored;
 }
 
-/** Enters the `empty` phase. The Nacos rules have no such state. */
+/** Starts recovery from an empty store, which is the `empty` phase. Does nothing under the Nacos rules. */
 export function beginRejoin(core: Core, rules: Omit<RejoinRules, 'timing'>): void {
   if (!core.peers.isNacos) core.state.rejoin = new Rejoin({ ...rules, timing: core.timing });
 }
@@ -97,7 +97,8 @@ export function awaitedVoters(core: Core): readonly AwaitedVoter[] {
 
 /**
  * Returns how long this node denies a pre-vote for `term`. The node denies the pre-vote while it waits for
- * other founders to save their stores. Only the first election is delayed in this way.
+ * the other voters of a new cluster to save their initial state. Only the first election is delayed in this
+ * way.
  */
 export function foundingDelayMs(core: Core, term: number): number {
   return term === core.self.term + 1 ? (currentFounding(core)?.delayMs(core.state.now) ?? 0) : 0;
@@ -156,7 +157,7 @@ function finishFounding(core: Core): void {
 
 /**
  * Switches this node between learner and member after a membership change. A switch can happen when the new
- * member list binds this node's entry to a store, or suspends the entry.
+ * member list names the store that this node must vote with, or suspends this node's vote.
  */
 export function onMembersChanged(core: Core, registry: Registry): void {
   const learner = registry.binding.onMembersChanged(core.state.learner);

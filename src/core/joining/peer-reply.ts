@@ -12,12 +12,13 @@ import { storeIdentity } from '../voting-rights.js';
 export function peerReply(core: Core, now: number, id?: number, sender?: string): PeerReply {
   const { rejoin, learner, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
   const isNew = core.self.term === bootstrapTerm;
-  // After the first election, recognizing a co-founder matters only with a registry. A process that
-  // co-founded the cluster cannot have lost any data, so it need not become a learner.
+  // Check whether the requesting process created the cluster together with this node. After the first
+  // election, this matters only with a registry: such a process cannot have lost any data, so it need not
+  // become a learner.
   const isForFounder = (isNew || core.registry !== null) && id !== undefined && bootstrapPeerIds.includes(id);
   const isBlank = core.registry?.datums.last.seq === 0 && rejoin === null && learner === undefined;
-  // A founder that restarts forgets the recovery ids of its co-founders. At term 0, it can safely report any
-  // requester as a co-founder, because no data exists yet.
+  // After a restart, this node no longer knows which processes created the cluster with it. At term 0, it can
+  // safely report any requester as one of them, because no data exists yet.
   const vouches = isForFounder || (isBlank && core.self.term === 0 && id !== undefined);
   return {
     ...snapshot(core, now),

@@ -3,7 +3,7 @@ import type { StoredMember } from '../registry/members.js';
 /** A node that is listed as a voter, but whose replies say that it is a learner. */
 interface Applicant {
   readonly store: number;
-  /** When the leader first heard from this store, in lease time. */
+  /** When the leader first heard from this store, on the clock that the lease uses. */
   since: number;
 }
 
@@ -42,8 +42,8 @@ export class Readmission {
   }
 
   /**
-   * Returns the member entry for the first step of a readmission. While this entry applies, no reply from
-   * `member` counts toward a quorum, so the other voters must commit the entry.
+   * Returns `member` marked as suspended, the first step of restoring its vote after it lost its store. No
+   * reply from a suspended member counts toward a quorum, so the other voters must commit this change.
    *
    * Counterexample without this step: node C votes for node B, acknowledges B's writes, and then loses its
    * store. Node A, the deposed leader, readmits C and forms a quorum with C to commit conflicting writes.
@@ -53,8 +53,8 @@ export class Readmission {
   }
 
   /**
-   * Returns the member entry for the second step of a readmission. While this entry applies, only replies
-   * from the node's new store count toward a quorum.
+   * Returns the member with its suspension lifted and the id of its new store set, the second step of
+   * readmission. From then on, only replies from that store count toward a quorum.
    */
   bind({ readmit, ...member }: StoredMember): StoredMember {
     return readmit === undefined ? member : { ...member, learner: readmit };

@@ -164,15 +164,15 @@ export class Rejoin {
     return registry !== undefined && (this.state.existingClusterReply !== null || peers.voters.length === 0);
   }
 
-  /** The recovery ids of the peers that were also empty. */
+  /** The random process ids of the peers that reported that they too are recovering from an empty store. */
   get emptyPeerIds(): readonly number[] {
     return this.#replies().flatMap(({ rejoinId }) => rejoinId ?? []);
   }
 
   /**
-   * Returns the earliest time at which recovery can finish. A leader with a longer election timeout may rely
-   * on a promise that this node has forgotten. At least one responder made the same promise, so waiting for
-   * the longest reported promise is safe.
+   * Returns the earliest time at which recovery can finish. Before losing its store, this node may have
+   * promised a leader not to elect another node for longer than its own election timeout. At least one
+   * responder made the same promise, so waiting for the longest reported duration is safe.
    */
   #recoverDue(): number {
     const { peers, timing } = this.#rules;
@@ -190,8 +190,9 @@ export class Rejoin {
     const { peers, rejoin, registry } = this.#rules;
     if (this.state.answers.size === peers.otherVoters.length) return true;
     const needed = peers.voters.length - peers.majorityCount() + 1;
-    // With a registry, count only co-founders. A reply from a voter without data does not prove that no data
-    // exists. A leader may have committed a write using only this node's old store and a third node.
+    // With a registry, count only the peers that created the cluster together with this process. A reply from
+    // a voter without data does not prove that no data exists. A leader may have committed a write using only
+    // this node's old store and a third node.
     const counts = ({ empty, founder }: PeerReply): boolean =>
       empty === false && (registry === undefined || founder === true);
     return rejoin !== 'strict' && this.#replies().filter(counts).length >= needed;
@@ -221,16 +222,17 @@ export function drawProcessId(random: () => number): number {
 }
 
 /**
- * Whether `state` is what a founder saves before the first election: term 0, with its vote marked as used.
+ * Whether `state` is what a node of a new cluster saves before the first election: term 0, with its vote
+ * marked as used.
  */
 export function isFoundingRecord({ term, voteFor }: Pick<PeerSnapshot, 'term' | 'voteFor'>): boolean {
   return term === 0 && voteFor !== null;
 }
 
 /**
- * Whether the responder has no record of any election. The state that a founder saves at term 0 does not
- * count as the record of an election. Otherwise restarting a founder would make a new cluster look like an
- * established cluster.
+ * Whether the responder has never seen an election. The nodes of a new cluster save a used vote at term 0,
+ * which does not count as an election. Otherwise restarting one of them would make the new cluster look like
+ * an established cluster.
  */
 function isUnused(reply: PeerReply): boolean {
   return reply.empty !== false || isFoundingRecord(reply);

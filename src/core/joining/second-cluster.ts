@@ -5,8 +5,10 @@ import { promisedForMs } from '../promise.js';
 import type { Core } from '../state.js';
 
 /**
- * Rejects a heartbeat from a cluster with a different founder id. There are two exceptions:
- * - If this node founded the second cluster, this node steps down permanently and keeps its data.
+ * Rejects a heartbeat from another cluster. A voter that creates a cluster alone gives it a random id, so a
+ * different id reveals another cluster. There are two exceptions:
+ * - If this node created the sender's cluster, lost its store and created a second one, it steps down
+ *   permanently and keeps its data.
  * - If the sender is the only voter in this node's member list, no other leader is possible. This node then
  *   follows the sender, but does not accept the sender's data.
  */

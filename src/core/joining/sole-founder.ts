@@ -10,8 +10,8 @@ import type { Founder } from '../registry/messages.js';
 const RECOVERED_TERM: number = 2 ** 40;
 
 /**
- * Picks a random founder id for a cluster that a sole voter founds in `term`. A recovered store gets no id,
- * so that it never yields to another cluster.
+ * Picks the random id of a cluster that a sole voter creates in `term`. A store that went through `recover`
+ * gets no id, so that its node never steps down in favor of another cluster.
  */
 export function drawFounderId(term: number, random: () => number): number {
   return term < RECOVERED_TERM ? 1 + Math.floor(random() * 2 ** 48) : UNKNOWN_FOUNDING;
@@ -31,8 +31,7 @@ export class SoleFounder {
   readonly #datums: Datums;
   readonly #self: string;
   /**
-   * The encoded member list that `#entry` was read from. The entry is cached because every heartbeat needs
-   * it.
+   * The encoded member list that `#entry` was read from. `#entry` is cached because every heartbeat needs it.
    */
   #list: string | undefined;
   #entry: StoredMember | undefined;
@@ -42,7 +41,9 @@ export class SoleFounder {
     this.#self = self;
   }
 
-  /** The cluster's founder, as this node's heartbeats announce it. */
+  /**
+   * The voter that created the cluster alone, if any. This node includes it in the heartbeats that it sends.
+   */
   get announced(): Founder | undefined {
     const entry = this.#read();
     return entry?.founder === undefined ? undefined : { ip: entry.ip, id: entry.founder };
@@ -57,7 +58,10 @@ export class SoleFounder {
     return this.announced ?? { ip: leader, id: UNKNOWN_FOUNDING };
   }
 
-  /** The leader that this node yielded to, if any. */
+  /**
+   * If this node lost its store and created a second cluster by mistake, the id of the original cluster's
+   * leader.
+   */
   get supersededBy(): string | undefined {
     const entry = this.#read();
     return entry?.supersededBy !== undefined && isSameNodeId(entry.ip, this.#self)
@@ -101,14 +105,17 @@ export class SoleFounder {
     return own !== UNKNOWN_FOUNDING && own !== id;
   }
 
-  /** Records in the log that this node has yielded, so that it does not lead again after a restart. */
+  /**
+   * Records in the log that this node has stepped down in favor of the original cluster's `leader`, so that
+   * it does not lead again after a restart.
+   */
   yieldTo(leader: string, term: number): void {
     const marked = (member: StoredMember): StoredMember =>
       member.founder === undefined ? member : { ...member, supersededBy: leader };
     this.#datums.appendMembers(this.#datums.memberList.map(marked), term);
   }
 
-  /** Returns the founder's entry in the latest member list. */
+  /** Returns the member that created the cluster alone, if the latest member list has such a member. */
   #read(): StoredMember | undefined {
     const list = this.#datums.members?.value;
     if (list === this.#list) return this.#entry;

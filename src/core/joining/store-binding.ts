@@ -4,8 +4,8 @@ import type { StoredMember } from '../registry/members.js';
 import type { StoreIdentity } from '../registry/messages.js';
 
 /**
- * The default store id. It applies to a node whose member entry has never been bound to a store, such as a
- * founding node.
+ * The store id of a node for which the member list has never named a store, such as one of the cluster's
+ * initial nodes.
  */
 export const ORIGINAL_STORE = 0;
 
@@ -16,11 +16,11 @@ export const ORIGINAL_STORE = 0;
 export class StoreBinding {
   readonly #datums: Datums;
   readonly #self: string;
-  /** The store id in this node's member entry; undefined if the node is not listed. */
+  /** This node's store id according to the member list; undefined if the node is not a member. */
   #store: number | undefined;
   /**
-   * The member entries that restrict which store may vote under their node id. They are cached because they
-   * are searched for every reply. The list is usually empty.
+   * The members that may vote only with one specific store, or not at all until their readmission completes.
+   * They are cached because they are searched for every reply. The list is usually empty.
    */
   #bound: readonly StoredMember[] = [];
 
@@ -49,7 +49,7 @@ export class StoreBinding {
   }
 
   /**
-   * Applies a new member list. If this node's entry now names another store, this node becomes a learner.
+   * Handles a new member list. If the list names another store for this node, this node becomes a learner.
    * Otherwise, accepting the list would make this node vote under the other store's id.
    *
    * @returns this node's learner id from now on, or undefined if it is not a learner
@@ -62,7 +62,7 @@ export class StoreBinding {
     return own.learner === store ? undefined : store;
   }
 
-  /** Refreshes the fields derived from the member list, and returns this node's entry. */
+  /** Refreshes the fields derived from the member list, and returns the member that represents this node. */
   #readMembers(): StoredMember | undefined {
     const members = this.#datums.memberList;
     const own = findMember(members, this.#self);

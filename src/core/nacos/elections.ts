@@ -8,8 +8,8 @@ import { grant, voteReply } from '../voter.js';
 import { mayEverCampaign } from '../voting-rights.js';
 
 /**
- * The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no promises, leases
- * or pre-votes.
+ * The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no leases or
+ * pre-votes. Followers do not promise to stay with their leader.
  */
 export const NACOS_ELECTIONS: Elections = {
   start,

@@ -6,8 +6,9 @@ import type { MembersWrite } from './writes.js';
 /** The time window in which a quorum must respond before a manual membership change is appended. */
 export interface ChangeWait {
   /**
-   * The start of the window, in lease time. An acknowledgement counts only if its heartbeat was sent at or
-   * after this time. A follower that acknowledged an earlier heartbeat may have crashed since.
+   * The start of the wait for a quorum, on the clock that the lease uses. An acknowledgement counts only if
+   * its heartbeat was sent at or after this time. A follower that acknowledged an earlier heartbeat may have
+   * crashed since.
    */
   readonly since: number;
   /** The time at which the leader gives up, on the core's clock. */

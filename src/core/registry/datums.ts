@@ -206,9 +206,9 @@ export class Datums {
   }
 
   /**
-   * Returns the entries for `ip` in `memberLists` while a change is pending, and an empty list otherwise. An
-   * uncommitted removal can be lost if the leader fails, so the removed node may still be needed for a
-   * quorum.
+   * Returns the member `ip` as it appears in each of `memberLists`. The result is empty unless a membership
+   * change is pending. An uncommitted removal can be lost if the leader fails, so the removed node may still
+   * be needed for a quorum.
    */
   standings(ip: string): readonly StoredMember[] {
     if (!this.isChangingMembers) return [];

@@ -192,8 +192,8 @@ export class MemberChangePlanner {
   #nextEntry(ip: string, sentAt: number): StoredMember | undefined {
     const { datums, binding, readmission } = this.#registry;
     if (readmission === null) return undefined;
-    // Finish a readmission without waiting for the suspended node, so that a dead node cannot block the
-    // readmission of others.
+    // Finish a readmission in progress without waiting for the node that is being readmitted, so that a dead
+    // node cannot block the readmission of others.
     if (binding.suspended !== undefined) return readmission.bind(binding.suspended);
     const store = readmission.eligibleStore(ip, sentAt);
     if (store === undefined || !this.#hasCaughtUp(ip, datums.membersRevision.seq)) return undefined;
@@ -202,8 +202,8 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Whether `ip` is a learner whose store id differs from the id in its member entry. If the ids match, the
-   * node is a learner only because it has not received that entry yet.
+   * Whether `ip` is a learner whose store id differs from the store id that the member list gives for it. If
+   * the ids match, the node is a learner only because it has not received that list yet.
    */
   #hasOtherStore(ip: string): boolean {
     const bound = findMember(this.#registry.datums.memberList, ip)?.learner;

@@ -8,7 +8,7 @@ export const RESERVED_PREFIX: string = 'raftbeat:';
 /** The key under which the members are stored (section 4, members). */
 export const MEMBERS_KEY: string = `${RESERVED_PREFIX}members`;
 
-/** An entry in the replicated member list. */
+/** A member as it is stored in the replicated member list. */
 export interface StoredMember extends Required<Member> {
   /**
    * The id of the only store that may vote under this node id. The field is absent until the node joins with
@@ -23,8 +23,8 @@ export interface StoredMember extends Required<Member> {
   /** Set on a voter that founded the cluster alone; see `Founder.id`. */
   readonly founder?: number;
   /**
-   * Set on a founder that lost its store and founded this cluster by mistake. The value is the node id of the
-   * original cluster's leader.
+   * Set on a node that created a cluster alone, lost its store, and then created this second cluster by
+   * mistake. The value is the node id of the original cluster's leader.
    */
   readonly supersededBy?: string;
 }
@@ -98,9 +98,9 @@ export function canLead({ observer, priority }: Required<Member>): boolean {
 }
 
 /**
- * The placeholder founder id for a sole voter that never drew a random id. That is the case if the node
- * became the only voter through `recover` or through removals. It is also the case if an older version
- * founded the cluster.
+ * A voter that creates a cluster alone identifies the cluster by a random id. This placeholder stands in for
+ * that id if the node became the only voter through `recover` or through removals, or if an older version
+ * created the cluster.
  */
 export const UNKNOWN_FOUNDING = 0;
 

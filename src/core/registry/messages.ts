@@ -53,8 +53,8 @@ export interface BeatDataReply {
 /** An ordered list of writes forwarded to the leader. */
 export interface WritesRequest {
   /**
-   * The founder of the sender's cluster, if a single voter founded that cluster. The receiver rejects the
-   * request if it has since lost its store and founded a second cluster.
+   * The voter that created the sender's cluster, if it did so alone. If the receiver is that voter, but has
+   * since lost its store and created a second cluster, it rejects the request.
    */
   readonly founder?: Founder;
   /** A random id of the sending process, used for deduplication. */

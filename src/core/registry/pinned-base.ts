@@ -13,7 +13,7 @@ const KEY_OVERHEAD = 64;
 
 /**
  * Serves the leader's snapshot to lagging followers (section 4, catching up). One snapshot is pinned on the
- * first request, shared by all followers, and released when idle.
+ * first request, shared by all followers, and released when no follower has requested it for a while.
  */
 export class PinnedBase {
   readonly #datums: Datums;
@@ -45,7 +45,10 @@ export class PinnedBase {
     return this.#state.pinned?.revision.seq ?? Infinity;
   }
 
-  /** Releases the snapshot if it is idle, or if the batches that follow it have been discarded. */
+  /**
+   * Releases the snapshot if no follower has requested it for `idleMs`, or if the batches that follow it have
+   * been discarded.
+   */
   release(now: number): void {
     const isLost = this.keepSince < this.#datums.since.seq;
     if (now >= this.#state.pinnedAskedAt + this.#idleMs || isLost) this.drop();

@@ -77,8 +77,9 @@ export class Registry {
   /** @internal */
   readonly changeQueue: ChangeQueue;
   /**
-   * Omits replication data from idle heartbeats, as in Nacos. Writes and commits are still replicated, but a
-   * follower that misses those messages catches up only on the next write.
+   * Omits replication data from heartbeats when there is nothing new to replicate, as in Nacos. Writes and
+   * commits are still replicated, but a follower that misses those messages catches up only on the next
+   * write.
    */
   sendBeatOnly = false;
   readonly #limits: Required<RegistryLimits>;
@@ -138,8 +139,9 @@ export class Registry {
       reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
     });
     this.founder = new SoleFounder(datums, peers.self.ip);
-    // The stored log may contain committed batches that are not applied yet. A superseded node must apply
-    // them now, because no leader will ever send it a commit point.
+    // The stored log may contain committed batches that are not applied yet. A node that has given up the
+    // second cluster that it created by mistake must apply them now, because no leader will ever send it a
+    // commit point.
     if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
@@ -235,8 +237,8 @@ export class Registry {
   }
 
   /**
-   * @internal Records that this node has yielded to `leader`. The node applies its whole log, because no
-   *   leader will ever send it a commit point.
+   * @internal Records that this node has permanently stepped down in favor of `leader`, which leads the
+   *   original cluster. The node applies its whole log, because no leader will ever send it a commit point.
    */
   yieldTo(leader: string, term: number): void {
     this.founder.yieldTo(leader, term);
@@ -372,7 +374,8 @@ export class Registry {
   }
 
   /**
-   * Whether to start a heartbeat round now, because reads are pending and the previous round has completed.
+   * Whether to send a heartbeat now, because reads are pending and a quorum has acknowledged the previous
+   * heartbeat.
    */
   needsBeat(majoritySentAt: number, now: number): boolean {
     const lastSentAt = this.#lastSentAt?.() ?? Infinity;
