@@ -11,7 +11,10 @@ export const SEED = 7_001;
 const ms = (min: number): fc.Arbitrary<number> =>
   fc.double({ min, max: MAX_MS, noNaN: true }).filter((value) => !Object.is(value, -0));
 
-/** Generates any valid peer snapshot. Some have the ids of the test cluster: `a:1`, `b:1` and `c:1`. */
+/**
+ * Generates any valid status that a node can report about itself. Some values use the node ids of the test
+ * cluster: `a:1`, `b:1` and `c:1`.
+ */
 export const arbitraryPeer: fc.Arbitrary<PeerSnapshot> = fc.record({
   ip: fc.oneof(
     fc.constantFrom('a:1', 'b:1', 'c:1', 'd:1', '__proto__'),

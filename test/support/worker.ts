@@ -4,7 +4,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { endWithParent } from './parent.js';
 
-/** How long a process may take to write its profile, in ms. */
+/** How long a process may take to exit, in ms. It may have to write a profiler's output first. */
 const EXIT_TIMEOUT_MS = 5_000;
 
 /** The functions of a process that its parent can call. */
@@ -97,7 +97,7 @@ export class Worker<Remote extends Calls> {
     await this.ended();
   }
 
-  /** Requests a clean exit, so that the process can write its profile. */
+  /** Requests a clean exit, so that the process can write a profiler's output. */
   async end(): Promise<void> {
     if (this.#process.connected) this.#process.disconnect();
     await Promise.race([this.ended(), delay(EXIT_TIMEOUT_MS, undefined, { ref: false })]);

@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { type Fate, ReplicaCluster, type SimProcess, TIMEOUT } from '../virtual/replica-cluster.js';
 
 /**
- * Injects 10 random faults among replicas with drifting clocks, then asserts that all running replicas agree
- * on a leader.
+ * Injects 10 random failures among replicas with drifting clocks, then asserts that all running replicas
+ * agree on a leader.
  *
- * @returns the number of leaderships
+ * @returns how many times a replica became the leader
  */
 export async function runChaos(seed: number): Promise<number> {
   const world = new ReplicaCluster(seed);

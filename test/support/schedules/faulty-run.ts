@@ -11,8 +11,8 @@ import { delay, fail, ScheduleCluster, START } from './schedule-cluster.js';
 const NAMES = ['first', 'second'];
 
 /**
- * Runs two schedules under seeded faults. Even seeds keep their state in the registry, and odd seeds in an
- * unreliable record.
+ * Runs two schedules while injecting random failures. The schedules keep their state in the registry if the
+ * seed is even, and in an unreliable `SharedRecord` if the seed is odd.
  */
 export class FaultyRun {
   readonly #cluster = new ScheduleCluster([A, B, C], { handoverMs: 1_000 });
@@ -118,7 +118,9 @@ export class FaultyRun {
     this.#succeeded.add(label);
   }
 
-  /** Returns a record whose calls are randomly slow, and can fail before or after they take effect. */
+  /**
+   * Returns a `SharedRecord` whose calls are randomly slow, and can fail before or after they take effect.
+   */
   #recordFor(peer: Peer): SharedRecord {
     const travel = async (): Promise<void> => {
       await delay(peer, this.#chance(0.3) ? this.#random.below(300) : 1);

@@ -23,8 +23,8 @@ const OPERATIONS = [
   'delete',
 ] as const;
 /**
- * The time within which a cluster without new faults must either start a due run or report the reason for the
- * delay.
+ * Once failures are no longer injected, the cluster has this long to start a due run or report why the run is
+ * late.
  */
 const CALM_MS = 3 * FAILOVER_MS + 2 * L;
 
@@ -37,7 +37,7 @@ function rangeIn(message: string): readonly [number, number] {
 /**
  * Puts one schedule through a seeded sequence of deploys, crashes, outages and hung jobs, on instances with
  * different versions. It checks that no attempt starts twice. It also checks that every due run either
- * completes, or is reported by both an event and a health fault.
+ * completes, or is reported both by an event and in the health report.
  */
 export class Operations {
   readonly #service: Service;
@@ -46,7 +46,7 @@ export class Operations {
   readonly #lives = new Map<Instance, { from: number; until: number }>();
   /** When each run completed. */
   readonly #completed = new Map<number, number>();
-  /** The times at which some instance listed a fault. */
+  /** The times at which the health report of any instance showed a problem with the schedule. */
   readonly #faultyAt: number[] = [];
   /** The runs that an operator has requested with `runNow`. */
   readonly #requested: number[] = [];
@@ -57,7 +57,7 @@ export class Operations {
   #hangsNext = false;
   #isFaulty = true;
 
-  /** @param open creates the records for the lease and the schedules */
+  /** @param open creates a `SharedRecord`, which stores either the lease or the state of the schedules */
   constructor(kind: Kind, seed: number, open = (): SharedRecord => new MemoryRecord()) {
     this.#service = new Service(kind, { seed, lease: open(), record: open() as MemoryRecord });
     const { random } = this.#service;
@@ -96,8 +96,8 @@ export class Operations {
   }
 
   /**
-   * Waits without injecting faults. Then checks that no run is still pending, unless an instance has warned
-   * about the delay and lists a health fault for it.
+   * Waits without injecting failures. Then checks that no run is still pending, unless an instance has warned
+   * about the delay and shows the delay in its health report.
    */
   async #checkAfterCalm(): Promise<void> {
     const service = this.#service;
@@ -119,8 +119,8 @@ export class Operations {
     const losses = this.#service.problems.filter(({ message }) => /gave up on|skipped the/.test(message));
     for (const { at, message, instance } of losses) {
       const hasStopped = (this.#lives.get(instance)?.until ?? 0) < START + at + 2 * L;
-      // A successful run clears the health fault, even if a former leader recorded the success late. A
-      // cleared fault does not have to be listed.
+      // A successful run removes the lost run from the health report, even if a former leader recorded the
+      // success late. In that case, the lost run may never be seen in the report.
       const isCleared = [...this.#completed].some(
         ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
       );
@@ -146,8 +146,9 @@ export class Operations {
   }
 
   /**
-   * Whether the run at `tick` must complete or be reported. This is required if the stored state already
-   * existed at `tick`. It is also required if an instance that had the schedule at `tick` is still running.
+   * Whether the run scheduled for the time `tick` must complete or be reported as lost. This is required if
+   * the schedule's stored state already existed at that time. It is also required if an instance that had
+   * registered the schedule by then is still running.
    */
   #isDue(tick: number): boolean {
     const [first] = this.#service.starts;
@@ -208,8 +209,8 @@ export class Operations {
   }
 
   /**
-   * Makes the record unreachable for a while. If the instances are nodes, also partitions the network so that
-   * the registry has no quorum.
+   * Makes the shared record unreachable for a while. If the instances are nodes, also partitions the network
+   * so that the registry has no quorum.
    */
   async #outage(): Promise<void> {
     const service = this.#service;

@@ -39,7 +39,10 @@ export class Instance {
   readonly clock: VirtualProcess;
   readonly process: RaftNode | RaftHost | Replica;
   readonly raft: ScheduleTarget;
-  /** The record that holds the state of this instance's schedules, or undefined if they use the registry. */
+  /**
+   * The `SharedRecord` that stores the state of this instance's schedules, or undefined if they use the
+   * registry.
+   */
   readonly record: SharedRecord | undefined;
   readonly #service: Service;
 
@@ -131,7 +134,7 @@ export class Instance {
 
 /**
  * A service of three instances on virtual time. Nodes keep schedule state in the registry; groups and
- * replicas keep it in a record.
+ * replicas keep it in a `SharedRecord`.
  */
 export class Service {
   readonly kind: Kind;
@@ -175,7 +178,7 @@ export class Service {
     return this.instances.filter(({ raft }) => !raft.isLeader()) as [Instance, Instance];
   }
 
-  /** The `scheduledAt` of each start, in seconds since `START`. */
+  /** The scheduled time of each attempt that has started, in seconds since `START`. */
   get ticks(): number[] {
     return this.starts.map(({ scheduledAt }) => (scheduledAt.getTime() - START) / 1_000);
   }
@@ -248,7 +251,10 @@ export async function elected(kind: Kind, options = {}): Promise<Service> {
 /** This schedule is due at 40, 100 and 160 seconds of virtual time. */
 export const EVERY_MINUTE = { cron: '* * * * *' };
 
-/** Matches a list of health faults whose only entry is about the `report` schedule and contains `text`. */
+/**
+ * Matches the `jobFaults` of a health report if they consist of one problem with the `report` schedule, whose
+ * message contains `text`.
+ */
 export const fault = (state: string, text: string) => [
   { state, schedule: expect.stringContaining('report'), message: expect.stringContaining(text) },
 ];

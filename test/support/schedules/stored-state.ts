@@ -12,8 +12,8 @@ const ESTABLISHED: State = {
 };
 
 /**
- * A record that lets a test read the stored state of the `report` schedule, and change that state as another
- * process would.
+ * A `SharedRecord` that lets a test read the stored state of the `report` schedule, and change that state as
+ * another process would.
  */
 export class ScheduleRecord extends MemoryRecord {
   get state(): State {
@@ -46,7 +46,7 @@ export function storedRun(seconds: number, change: Partial<Run> = {}): Run {
 
 /**
  * Registers the `report` schedule on a single node that has not started yet. The schedule keeps its state in
- * a record, which is polled on every whole second. On this node, `failoverMs` is five seconds.
+ * a `SharedRecord`, which is polled on every whole second. On this node, `failoverMs` is five seconds.
  */
 export function singleNode(options: Partial<ScheduleOptions> = {}, job?: Job, record = new ScheduleRecord()) {
   const cluster = new ScheduleCluster([A], { registry: false, handoverMs: 1_000 });

@@ -5,8 +5,9 @@ import type { ContractCase } from '../../../src/testing/contract.js';
  * Registers tests that check a store contract itself. The contract must accept a correct store and reject
  * each faulty store. Each of its cases must fail for at least one faulty store.
  *
- * @param faults maps each fault to the names of the cases that must detect it; other cases may fail too
- * @param casesFor returns the contract for a store with the given fault, or for a correct store
+ * @param faults maps each store defect to the names of the cases that must detect it; other cases may fail
+ *   too
+ * @param casesFor returns the contract for a store with the given defect, or for a correct store
  */
 export function testAgainstFaultyStores<Fault extends string>(
   faults: Readonly<Record<Fault, readonly string[]>>,

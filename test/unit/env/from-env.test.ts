@@ -41,7 +41,7 @@ test('the error for a missing variable also names the misspelled variable that w
 describe.each([
   ['store', 'STORE_IN_USE', () => ({})],
   ['port', 'UNREACHABLE', () => ({ store: new MemoryStore() })],
-])('while another process holds the %s, start()', (_, code, options) => {
+])('while another process is using the %s, start()', (_, code, options) => {
   let old: RaftNode;
   beforeEach(async () => {
     vi.stubEnv('RAFTBEAT_MEMBERS', (await freeAddresses(1)).join());

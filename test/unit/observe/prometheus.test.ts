@@ -117,7 +117,7 @@ test('the Prometheus exporter removes the per-peer series when a leader becomes 
   expect(lines(await registry.metrics()).filter((line) => line.includes('peer='))).toEqual([]);
 });
 
-test("all values in a Prometheus scrape come from the same snapshot of the node's metrics", async () => {
+test("all values in a Prometheus scrape come from a single read of the node's metrics", async () => {
   let reads = 0;
   const registry = new Registry();
   const metrics = () => ({ ...LEADER, term: ++reads, leaderChanges: reads });

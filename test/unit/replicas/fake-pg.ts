@@ -8,7 +8,7 @@ export const failing =
   (): Promise<never> =>
     Promise.reject(Object.assign(new Error(message), { code }));
 
-/** A fake `pg` client that needs no server. It answers as if the table of records exists and is empty. */
+/** A fake `pg` client that needs no server. It answers as if raftbeat's table exists and is empty. */
 export class FakeClient extends EventEmitter {
   readonly queries: string[] = [];
   readonly connection: { stream: { destroy(): void } } | undefined;
@@ -80,12 +80,15 @@ export class FakePool extends EventEmitter {
   }
 }
 
-/** A fake `pg` pool that lends clients, and reuses those that are released intact. */
+/**
+ * A fake `pg` pool whose `connect` returns clients. It reuses a client unless the client was released as
+ * broken.
+ */
 export class LendingPool extends FakePool {
   readonly idle: FakeClient[] = [];
   /** The number of times that the pool was asked for a client. */
   requests = 0;
-  /** Runs before a client is lent. It can delay or fail the request. */
+  /** Runs before the pool hands out a client. It can delay or fail the request. */
   beforeLending: () => unknown = () => {};
 
   async connect(): Promise<FakeClient> {

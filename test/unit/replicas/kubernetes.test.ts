@@ -130,7 +130,7 @@ describe('the Kubernetes Lease', () => {
     });
   });
 
-  test('keeps unrelated annotations and names no holder when storing data other than a leader lease', () => {
+  test('keeps unrelated annotations, and gets no holder, when it stores a value other than a leader lease', () => {
     const lease = withValue({ metadata: { name: 'billing', annotations: { team: 'a' } } }, '{"version":1}');
     expect(lease).toEqual({
       metadata: { name: 'billing', annotations: { team: 'a', 'raftbeat/record': '{"version":1}' } },
@@ -138,7 +138,7 @@ describe('the Kubernetes Lease', () => {
     expect(readValue(heldBy(lease, {}))).toBe('{"version":1}');
   });
 
-  test('holds at most 256 KiB of annotations', () => {
+  test('stores at most 256 KiB of annotations', () => {
     const fitting = 'x'.repeat(262_144 - 'raftbeat/record'.length);
     expect(readValue(withValue(newLease('billing'), fitting))).toBe(fitting);
     expect(() => withValue(newLease('billing'), `é${fitting.slice(1)}`)).toThrow(

@@ -35,8 +35,8 @@ function setUp() {
   };
   const lease = new RecordLease(options);
   /**
-   * Writes another replica's lease entry to the record, or deletes the record if `changes` is null. Then
-   * makes the lease read the record.
+   * Stores another replica's lease in the shared record, or deletes the record if `changes` is null. Then
+   * makes `lease` reread the record.
    */
   const see = (changes: Partial<LeaseEntry> | null): Promise<void> => {
     record.value = changes && encodeEntry({ ...OTHER, ...changes });
@@ -79,7 +79,7 @@ describe('a lease', () => {
     expect([await lease.renew(6), swap.mock.calls.length]).toEqual([false, 2]);
   });
 
-  test('does not adopt the proposed term if the compare-and-swap fails', async () => {
+  test('does not raise `highestTerm` to the requested term if acquire() loses the compare-and-swap', async () => {
     const { lease, record, state, see } = setUp();
     await see({ state: 'released' });
     record.value = encodeEntry({ ...OTHER, term: 6 });
@@ -99,7 +99,7 @@ describe('a lease', () => {
 });
 
 describe('when a job has failed', () => {
-  test('the leader marks the lease as offered to other replicas until the lease is released', async () => {
+  test('the leader offers the lease to other replicas, and removes the offer when releasing the lease', async () => {
     const { lease, state, hold, stored } = setUp();
     await hold();
     state.hasFailedJob = true;
@@ -113,7 +113,7 @@ describe('when a job has failed', () => {
     [false, 'requested'],
     [true, 'offered'],
   ])(
-    'a follower requests an offered lease only if its own job is healthy (own job failed: %s)',
+    "a follower accepts the leader's offer of the lease only if the follower's job is healthy (job failed: %s)",
     async (failed, turn) => {
       const { lease, state, see, stored } = setUp();
       state.hasFailedJob = failed;

@@ -11,7 +11,7 @@ function fake() {
 }
 
 // Every later release must be able to read a document of this shape.
-test('the MongoDB record writes with majority write concern and reads from the primary', async () => {
+test('the MongoDB adapter writes with majority write concern and reads from the primary', async () => {
   const { record, findOne, insertOne, updateOne } = fake();
   findOne.mockResolvedValueOnce(null).mockResolvedValue({ _id: 'billing', value: 'a' });
   updateOne.mockResolvedValueOnce({ matchedCount: 1 }).mockResolvedValue({ matchedCount: 0 });
@@ -81,7 +81,7 @@ test('a dedicated MongoDB connection checks the update privilege on every read u
 test.each([
   [{ name: 'MongoTopologyClosedError' }, 'call `await client.connect()` before start()'],
   [Object.assign(new Error('not authorized'), { code: 13 }), 'not authorized'],
-])('the MongoDB record wraps the driver error %j in an error with an explanation', async (cause, text) => {
+])('the MongoDB adapter wraps the driver error %j in an error with an explanation', async (cause, text) => {
   const { record, findOne } = fake();
   findOne.mockRejectedValue(cause);
   await expect(record.read(call)).rejects.toMatchObject({ message: expect.stringContaining(text), cause });
@@ -102,7 +102,7 @@ test.each([
   ['a Mongoose model', Object.assign(() => {}, fake())],
   ['null', null],
 ])(
-  'the MongoDB record rejects %s as the collection, without showing the value in the error',
+  'the MongoDB adapter rejects %s as the collection, without showing the value in the error',
   (_, collection) => {
     expect(() => inMongo(collection as never, 'billing')).toThrow(
       /^collection must be a Collection(?!.*password)/,
@@ -110,6 +110,6 @@ test.each([
   },
 );
 
-test.each(['', { $ne: null }])('the MongoDB record rejects the name %j', (name) => {
+test.each(['', { $ne: null }])('the MongoDB adapter rejects the name %j', (name) => {
   expect(() => inMongo(fake(), name as never)).toThrow(/^name: /);
 });

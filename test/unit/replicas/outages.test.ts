@@ -24,7 +24,7 @@ async function follow(changes: Partial<LeaseEntry> = {}) {
   return { world, process, replica: process.replica };
 }
 
-describe('a replica that cannot reach its record', () => {
+describe('a replica that cannot reach the database', () => {
   test.each<[string, Fate]>([
     ['ECONNRESET', { fails: 'before' }],
     ['no response within 500 ms', { requestMs: Infinity }],
@@ -64,7 +64,7 @@ describe('a replica that cannot reach its record', () => {
     expect(replica.leader).toBeNull();
   });
 
-  test("retries only once per heartbeat interval after another replica's candidacy has expired", async () => {
+  test('retries only once per heartbeat interval, even after a lease written by a candidate has expired', async () => {
     const { world, process } = await follow({ candidate: true, timeoutMs: 20 });
     process.link = () => ({ fails: 'before' });
     await world.run(TIMEOUT / 2);
@@ -92,7 +92,7 @@ describe('a replica that cannot reach its record', () => {
 });
 
 describe('a leading replica', () => {
-  test('steps down at its next heartbeat if the record is deleted', async () => {
+  test('steps down at its next heartbeat if the lease record is deleted', async () => {
     const world = new ReplicaCluster();
     const [leader] = await world.pair();
     world.record.value = null;
@@ -153,7 +153,7 @@ describe('a following replica', () => {
 });
 
 describe("a replica's metrics", () => {
-  test('show since when the replica has been stopped, waiting for a leader, or aware of a leader', async () => {
+  test('show whether the replica is stopped, is waiting for a leader or knows the leader, and when the leader changed', async () => {
     const { world, replica } = await follow({ timeoutMs: TIMEOUT });
     const quorum = { failuresTolerated: null, missing: [], nonVoting: [] };
     const { health, leaderSinceMs, changes } = replica.metrics();

@@ -1,4 +1,4 @@
-// Tests how records use the application's pool and its hooks, with a fake `pg` driver.
+// Tests how the PostgreSQL adapter uses the application's pool and its hooks, with a fake `pg` driver.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type DedicatedRecord, inPostgres, type SharedRecord } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
@@ -31,8 +31,8 @@ async function timeOut(record: SharedRecord): Promise<void> {
 
 describe.each([
   ['a lease', () => new LendingPool(), dedicated],
-  ['a record that uses pooled connections', () => new LendingPool(), pooled],
-  ['a record that connects outside the pool', () => new FakePool(), pooled],
+  ['a PostgreSQL adapter that uses pooled connections', () => new LendingPool(), pooled],
+  ['a PostgreSQL adapter that connects outside the pool', () => new FakePool(), pooled],
 ])('%s', (_, newPool, open) => {
   test('reconnects after a read-only error, in order to reach the new PostgreSQL primary', async () => {
     const pool = newPool();
@@ -51,7 +51,7 @@ describe.each([
   });
 });
 
-describe('a record that uses pooled connections', () => {
+describe('a PostgreSQL adapter that uses pooled connections', () => {
   test('returns the connection to the pool with no listener left attached', async () => {
     const pool = new LendingPool();
     for (const _ of [1, 2]) await pooled(pool).read(call);
@@ -242,7 +242,7 @@ describe('PostgreSQL errors', () => {
     },
   );
 
-  test('a missing-table error makes the record look for the table again', async () => {
+  test('a missing-table error makes the adapter look for the table again', async () => {
     const pool = new LendingPool();
     await pooled(pool).read(call);
     pool.on('acquire', (client: FakeClient) => Object.assign(client, { schema: 'moved' }));
@@ -255,7 +255,7 @@ describe('PostgreSQL errors', () => {
 describe('after one lease has found the PostgreSQL table in a schema,', () => {
   /**
    * Lets a lease find the table in the schema `public`, and then changes the search path. Then calls `open`
-   * to get a record, and returns the schema in which that record runs its queries.
+   * to get a PostgreSQL adapter, and returns the schema in which that adapter runs its queries.
    */
   async function schemaOf(pool: LendingPool, open: () => SharedRecord): Promise<string | undefined> {
     dedicated(pool, 'not connected yet');
@@ -270,19 +270,19 @@ describe('after one lease has found the PostgreSQL table in a schema,', () => {
   }
 
   test.each([
-    ['a pooled record', pooled],
+    ['an adapter that uses pooled connections', pooled],
     ['another lease', (pool: FakePool) => dedicated(pool, 'another')],
   ])('%s uses the same schema, even if the search path has changed', async (_, open) => {
     const pool = new LendingPool();
     expect(await schemaOf(pool, () => open(pool))).toBe('public');
   });
 
-  test('a pooled record searches again if the pool has an `acquire` listener', async () => {
+  test('an adapter that uses pooled connections looks up the schema again if the pool has an `acquire` listener', async () => {
     const pool = new LendingPool().on('acquire', () => {});
     expect(await schemaOf(pool, () => pooled(pool))).toBe('tenant');
   });
 
-  test('another lease searches again if the pool has a `verify` hook', async () => {
+  test('another lease looks up the schema again if the pool has a `verify` hook', async () => {
     const pool = new LendingPool({ verify: (_: FakeClient, done: () => void) => done() });
     expect(await schemaOf(pool, () => dedicated(pool, 'another'))).toBe('tenant');
   });

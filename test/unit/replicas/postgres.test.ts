@@ -178,7 +178,7 @@ describe("a lease's database connection", () => {
   });
 
   test.each(Array.from({ length: 20 }, (_, at) => at + 1))(
-    'the lease recovers from random faults, with at most two connections open and none leaked (seed %d)',
+    'the lease recovers from random failures, with at most two connections open and none leaked (seed %d)',
     async (seed) => {
       const random = new SimRandom(seed, 'connections');
       const pool = new FakePool({ maxLifetimeSeconds: random.pick([0.3, 2, 5]) });
@@ -240,7 +240,7 @@ describe('inPostgres', () => {
     expect(() => inPostgres(new FakePool(), 'a'.repeat(500), { schema: 'a'.repeat(63) })).not.toThrow();
   });
 
-  test('returns one record per pool, schema and name', () => {
+  test('returns the same object when called again with the same pool, schema and name', () => {
     const pool = new FakePool();
     const record = inPostgres(pool, 'a', { schema: 'x' });
     expect(inPostgres(pool, 'a', { schema: 'x' })).toBe(record);

@@ -36,12 +36,12 @@ test.each(
       dedicated: () => Object.assign(new MemoryRecord(), { close() {} }),
     }),
   }),
-)('the record contract tests fail for a record that %s', async (_, fault) => {
+)('the SharedRecord contract tests fail for an adapter that %s', async (_, fault) => {
   await expect(Promise.all(contractWith(fault).map(({ run }) => run()))).rejects.toThrow(/^expected/);
 });
 
 test.each(['writes', 'reads'])(
-  'the record contract tests detect a record that keeps %s inside an open transaction',
+  'the SharedRecord contract tests detect an adapter that keeps %s inside an open transaction',
   async (what) => {
     const committed = new Map<string, MemoryRecord>();
     const stored = (name: string) =>

@@ -27,7 +27,7 @@ const FORMAT_1 = {
 describe('replica election', () => {
   test.each(RULE_NAMES)('%s', (name) => expectToPass(() => checkRule(name)));
 
-  test.each([1, 2, 3, 4])('the replicas recover from random faults (seed %i)', async (seed) => {
+  test.each([1, 2, 3, 4])('the replicas recover from random failures (seed %i)', async (seed) => {
     expect(await runChaos(seed)).toBeGreaterThan(1);
   });
 
@@ -229,7 +229,7 @@ describe('replica input validation', () => {
     expect([world.record.value, world.leader]).toEqual([value, undefined]);
   });
 
-  test('a record is rejected if its swap() does not return a boolean', async () => {
+  test('a SharedRecord implementation is rejected if its swap() does not return a boolean', async () => {
     const record = { read: async () => null, swap: async () => ({ rowCount: 0 }) as never };
     await expect(new ReplicaCluster().create({ record }).replica.start()).rejects.toMatchObject({
       code: 'BAD_REPLY',
@@ -253,7 +253,7 @@ describe('replica input validation', () => {
     expect(() => new ReplicaCluster().create(options as never)).toThrow(message);
   });
 
-  test('the constructor reports the missing record if it is called without options', () => {
+  test('the constructor reports the missing `record` option if it is called without options', () => {
     expect(() => new Replica(undefined as never)).toThrow(/^record must be a SharedRecord/);
   });
 

@@ -210,7 +210,7 @@ test('a retry waits only for the normal backoff, even if a node with a fast cloc
   expect(cluster.attempts).toMatchObject([{ attempt: 2, at: 1_000 }]);
 });
 
-test('if a node is re-elected while it is claiming a run, the attempt gets the fencing token of the new term', async () => {
+test("if a node is re-elected while marking a run as started, the attempt gets the new term's fencing token", async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });

@@ -67,7 +67,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
-    'when a new cron expression adds a run time, only times before the last run count as skipped (expression: %s)',
+    'a time added by a new cron expression is reported as skipped only if it precedes the last run (expression: %s)',
     async (cron, expected) => {
       const service = await elected(kind);
       const { leader, followers } = service;

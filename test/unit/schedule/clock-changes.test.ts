@@ -131,7 +131,7 @@ describe('a schedule', () => {
   );
 });
 
-test('when a schedule has stored a future time, the health fault clears `failoverMs` before that time', async () => {
+test('a schedule whose stored time is in the future is reported as unhealthy until `failoverMs` before that time', async () => {
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(10) }));
   await cluster.runTo(4.9);
   expect(cluster.faults()).toMatchObject(fault('retrying', iso(10)));

@@ -80,7 +80,7 @@ describe.each(['the registry', 'a record'])('with the state in %s,', (place) => 
     return { cluster, node, record, changeState };
   }
 
-  test('a leader that is claiming a run does not overwrite a concurrent pause()', async () => {
+  test('a leader that is marking a run as started does not overwrite a concurrent pause()', async () => {
     const { cluster, node, record, changeState } = await running();
     const pause = () => changeState({ pausedAtMs: START });
     if (record === undefined)
@@ -111,7 +111,7 @@ describe.each(['the registry', 'a record'])('with the state in %s,', (place) => 
   });
 });
 
-test('processes that write different schedules in one record do not conflict', async () => {
+test('processes that write different schedules to one shared record do not conflict', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
   const open = (name: string) => new RecordStore(record, cluster.peer(A).host, L, () => {}).open(name);

@@ -159,7 +159,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
   });
 
   describe('a schedule that is aborted and registered again at once', () => {
-    test('uses its new definition, and waits for the previous job to end', async () => {
+    test('uses its new cron expression, and waits for the previous job to end', async () => {
       const aborter = new AbortController();
       const step = gate();
       const { service } = await running({ signal: aborter.signal }, () => step.shut);

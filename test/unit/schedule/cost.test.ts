@@ -33,7 +33,7 @@ test('when many schedules are due at once, their jobs start over several event l
   expect(Math.max(...startsPerTurn.values())).toBeLessThanOrEqual(6);
 });
 
-test('when a record holds more than 500 schedules, the node warns once and polls less often', async () => {
+test('when a shared record contains more than 500 schedules, the node warns once and polls less often', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
   const add = (at: number) => void cluster.add({ name: `tenant ${at}`, cron: '@daily', record });
@@ -50,7 +50,7 @@ test('when a record holds more than 500 schedules, the node warns once and polls
   expect(read.mock.calls.length).toBeCloseTo(1e7 / (record.value?.length ?? 0), -0.5);
 });
 
-test('the health report lists at most 100 schedule faults', async () => {
+test('the health report lists at most 100 failing schedules', async () => {
   const cluster = new ScheduleCluster();
   for (let at = 0; at < 110; at++) void cluster.add({ name: `tenant ${at}`, maxAttempts: 1 }, fail);
   await cluster.runTo(11);

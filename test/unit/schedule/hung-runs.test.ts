@@ -9,7 +9,7 @@ forbidUnhandledRejections();
 
 describe.each(KINDS)('for schedules on %s,', (kind) => {
   describe('an attempt that does not end', () => {
-    test('is listed as hung after its timeout, and causes a warning every minute', async () => {
+    test('is reported as hung after its timeout, and causes a warning every minute', async () => {
       const service = await elected(kind);
       const stuck = gate();
       service.add({ ...EVERY_MINUTE, timeoutMs: 500 }, () => service.starts.length === 1 && stuck.shut);
@@ -70,7 +70,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
   });
 });
 
-test('a timed-out job counts as hung after one more election timeout, even if `handoverMs` is shorter', async () => {
+test('a timed-out job counts as hung one election timeout after timing out, even if `handoverMs` is shorter', async () => {
   const cluster = new ScheduleCluster([A], { handoverMs: 200 });
   void cluster.add({ timeoutMs: 500 }, hang);
   await cluster.runTo(11.499);

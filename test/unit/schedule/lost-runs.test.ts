@@ -80,7 +80,7 @@ describe('a run that has used up its attempts', () => {
     expect(cluster.faults()).toEqual([]);
   });
 
-  test('is reported as a health fault even if the stored result is only "interrupted"', async () => {
+  test('appears in the health report even if the stored result is only "interrupted"', async () => {
     const { cluster, record } = singleNode({ maxAttempts: 1 }, (_, peer) => {
       if (cluster.attempts.length !== 2) return;
       // Simulate a later leader that records the attempt as interrupted, but does not store the run as lost.

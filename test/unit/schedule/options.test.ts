@@ -51,7 +51,7 @@ test.each([
   ]);
 });
 
-test('schedule() requires a record if the node has no registry', async () => {
+test('schedule() requires the `record` option if the node has no registry', async () => {
   await expect(new ScheduleCluster([A], { registry: false }).add()).rejects.toMatchObject(
     badOption('registry'),
   );
@@ -85,7 +85,7 @@ test.each<[string, (node: never) => Promise<void>]>([
   await expect(call(new ScheduleCluster().node(A) as never)).rejects.toMatchObject(badOption(`${name}:`));
 });
 
-test('schedule() on a replica requires a record, and the error does not suggest the registry', async () => {
+test('schedule() on a replica requires the `record` option, and the error does not suggest the registry', async () => {
   const replica = new Replica({ label: A, record: new MemoryRecord(), clock: new World().host() });
   await expect(schedule(replica, { name: 'report', cron: '@daily' }, () => {})).rejects.toThrow(
     /-schedules`\)$/,

@@ -40,7 +40,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     expect(cluster.faults(follower)).toEqual([]);
   });
 
-  test('does not warn about a run that has started since the last poll of the record', async () => {
+  test('does not warn about a run that has started since the follower last polled the shared record', async () => {
     const { cluster, record } = await onFollower();
     await cluster.runTo(16.1);
     record.edit({ cursorMs: wallMs(10), run: storedRun(10) });
@@ -48,7 +48,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
   });
 
-  test('that cannot read the record warns that the overdue run may have started', async () => {
+  test('that cannot read the shared record warns that the overdue run may have started', async () => {
     const { cluster, record } = await onFollower();
     vi.spyOn(record, 'read').mockRejectedValue(new Error('ECONNREFUSED'));
     await cluster.runTo(17);
@@ -69,7 +69,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
   });
 
   test.each(['attempt', 'leader'])(
-    'postpones the warning about an overdue retry after seeing a new %s',
+    'restarts the countdown to its warning about an overdue retry when it sees a new %s',
     async (change) => {
       const { cluster, record, leader, other } = await onFollower(change === 'leader' ? [A, B, C] : [A, B]);
       const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(-2) });
@@ -103,7 +103,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
   );
 });
 
-test('the leader reports a health fault while a due run waits for the previous run to end', async () => {
+test("the leader's health report shows a problem while a due run waits for the previous run to end", async () => {
   const job = gate();
   const { cluster } = singleNode({}, () => job.shut);
   await cluster.runTo(27);

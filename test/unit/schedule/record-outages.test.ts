@@ -92,7 +92,7 @@ describe('a node that shuts down', () => {
     expect([record.state.run?.result, cluster.errorCodes]).toEqual(['succeeded', []]);
   });
 
-  test('stores the result of a job that ends much later, even if the first write fails', async () => {
+  test('stores the result of a job that ends long after stop(), even if the first write fails', async () => {
     const job = gate();
     const { cluster, record, done } = singleNode(
       {},
@@ -127,7 +127,7 @@ describe('a node that shuts down', () => {
   });
 
   test.each(['is slow', 'is lost'])(
-    'while claiming a run releases that run without starting the job (the reply to the claim %s)',
+    'while marking a run as started resets the run to pending and starts no job (the reply to that write %s)',
     async (reply) => {
       const { cluster, record } = singleNode(
         {},

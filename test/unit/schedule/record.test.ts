@@ -11,7 +11,9 @@ import { World } from '../../support/virtual/time.js';
 
 forbidUnhandledRejections();
 
-/** Registers a schedule with one attempt per run, and advances to one second before its first tick. */
+/**
+ * Registers a schedule with one attempt per run, and advances to one second before its first scheduled time.
+ */
 async function setUp(members = [A]) {
   const cluster = new ScheduleCluster(members, { registry: false });
   const record = new MemoryRecord();
@@ -25,17 +27,20 @@ test.each([
   ['is rejected', async () => false],
   ['fails', fail],
   ['hangs', hang],
-])('while every write to the record %s, a schedule reports an error and starts no run', async (_, fault) => {
-  const { cluster, swap } = await setUp();
-  swap.mockImplementation(fault);
-  await cluster.runTo(21);
-  expect(cluster.ticks()).toEqual([]);
-  expect(new Set(cluster.errorCodes)).toEqual(new Set(['SCHEDULE_STATE_FAILED']));
-  expect(swap.mock.calls.length).toBeLessThan(10);
-  swap.mockRestore();
-  await cluster.runTo(31);
-  expect(cluster.ticks().at(-1)).toBe(30);
-});
+])(
+  'while every write to the shared record %s, a schedule reports an error and starts no run',
+  async (_, fault) => {
+    const { cluster, swap } = await setUp();
+    swap.mockImplementation(fault);
+    await cluster.runTo(21);
+    expect(cluster.ticks()).toEqual([]);
+    expect(new Set(cluster.errorCodes)).toEqual(new Set(['SCHEDULE_STATE_FAILED']));
+    expect(swap.mock.calls.length).toBeLessThan(10);
+    swap.mockRestore();
+    await cluster.runTo(31);
+    expect(cluster.ticks().at(-1)).toBe(30);
+  },
+);
 
 test('a schedule executes each run once, even if the replies to successful writes are lost', async () => {
   const { cluster, swap, realSwap } = await setUp();
@@ -78,7 +83,7 @@ test.each([
   ['{"version":1,"schedules":{"report":{"version":2}}}', 'STORE_TOO_NEW'],
   ['{"version":1,"schedules":{"report":{"version":1,"cursorMs":"soon"}}}', 'STORE_CORRUPT'],
 ])(
-  'when the record contains %s, a schedule reports an error and leaves the record unchanged',
+  'when the shared record contains %s, a schedule reports an error and leaves the record unchanged',
   async (value, code) => {
     const { cluster, record } = await setUp();
     record.value = value;
@@ -89,7 +94,7 @@ test.each([
   },
 );
 
-test('schedules in the same record share their timers, reads and writes', async () => {
+test('schedules stored in one shared record use the same timers, reads and writes', async () => {
   const { cluster, record, swap } = await setUp();
   const { timers } = cluster.peer(A).host;
   const emitWarning = vi.spyOn(process, 'emitWarning');
@@ -148,7 +153,7 @@ test('a schedule on replicas cannot store its state in the record that holds the
 });
 
 test.each(['{"schedules":{}}', '{"version":1,"schedules":null}'])(
-  'a schedule reports STORE_MISMATCH if the record contains %s',
+  'a schedule reports STORE_MISMATCH if the shared record contains %s',
   async (value) => {
     const { cluster } = singleNode({}, undefined, Object.assign(new ScheduleRecord(), { value }));
     await cluster.runTo(1);
@@ -156,7 +161,7 @@ test.each(['{"schedules":{}}', '{"version":1,"schedules":null}'])(
   },
 );
 
-test('a schedule polls its record at most once a second, even with a shorter election timeout', async () => {
+test('a schedule polls its shared record at most once a second, even with a shorter election timeout', async () => {
   const cluster = new ScheduleCluster([A], {
     leaderTimeoutMs: 500,
     heartbeatMs: 100,
@@ -171,7 +176,7 @@ test('a schedule polls its record at most once a second, even with a shorter ele
   expect(read).toHaveBeenCalledTimes(3);
 });
 
-test('when a record is already being polled, a newly registered schedule shows the stored status immediately', async () => {
+test('when a shared record is already being polled, a newly registered schedule shows the stored status immediately', async () => {
   const record = new ScheduleRecord().edit({ lastSuccessAtMs: START });
   const { cluster } = singleNode({ name: 'other' }, undefined, record);
   await cluster.advance(500);
@@ -180,7 +185,7 @@ test('when a record is already being polled, a newly registered schedule shows t
   expect(cluster.node(A).metrics().schedules?.[1]).toMatchObject({ name: 'report', lastSuccessAtMs: START });
 });
 
-test('a node warns when a record exceeds 500 schedules, and again when that number doubles', async () => {
+test('a node warns when a shared record exceeds 500 schedules, and again when that number doubles', async () => {
   const { cluster, record } = singleNode();
   const warnings: number[] = [];
   for (const count of [500, 501, 1_002, 1_003]) {
@@ -191,7 +196,7 @@ test('a node warns when a record exceeds 500 schedules, and again when that numb
   expect(warnings).toEqual([0, 1, 1, 2]);
 });
 
-test('a schedule polls a record of 400 kB only every four seconds', async () => {
+test('a schedule polls a shared record of 400 kB only every four seconds', async () => {
   const { cluster, record } = singleNode();
   record.value = JSON.stringify({ version: 1, schedules: { other: 'x'.repeat(400_000) } });
   await cluster.advance(1_500);

@@ -99,7 +99,7 @@ describe('when a schedule is aborted,', () => {
     expect(unlisten).toHaveBeenCalledExactlyOnceWith(...(listen.mock.calls[0] ?? []));
   });
 
-  test('polling of the record stops once nothing else uses the record', async () => {
+  test('polling of the shared record stops once nothing else uses that record', async () => {
     const [first, second] = [new AbortController(), new AbortController()];
     const { cluster, record } = singleNode({ signal: first.signal });
     void cluster.add({ name: 'other', record, signal: second.signal });

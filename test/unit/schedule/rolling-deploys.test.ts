@@ -78,7 +78,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);
     });
 
-    test('a handover counts as a failed attempt once the next run is due', async () => {
+    test('a handover that interrupts a run counts as a failed attempt once the following run is due', async () => {
       const { service, attempts } = await deploy(17);
       expect(attempts).toHaveLength(16);
       expect(service.messages('JOB_FAILED')).toEqual([

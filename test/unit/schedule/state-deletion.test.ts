@@ -45,7 +45,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('an aborted schedule gives up on a run in progress that then fails', async () => {
+    test('an aborted schedule does not retry a run that was in progress and fails after the deletion', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>

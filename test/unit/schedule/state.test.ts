@@ -69,7 +69,7 @@ test.each([
   [3_599_999, 10],
   [3_600_000, 99],
 ])(
-  'a schedule definition keeps its `firstSeenAtMs` only if a rollback restores the definition within an hour (after %d ms: %d)',
+  'a replaced cron expression keeps its `firstSeenAtMs` only if restored within an hour (after %d ms: %d)',
   (ms, firstSeenAtMs) => {
     const replaced = withDefinition(STATE, 'new', 50, 2_000);
     expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([

@@ -4,7 +4,7 @@ import { outcome } from '../../support/promises.js';
 import { KINDS, Service } from '../../support/schedules/service.js';
 
 test.each(KINDS)(
-  'on %s, schedule() resolves within 6 s of stop(), even if the record does not respond',
+  'on %s, schedule() resolves within 6 s of stop(), even if the database does not respond',
   async (kind) => {
     const service = new Service(kind);
     const record = new MemoryRecord();

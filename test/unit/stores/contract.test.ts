@@ -62,7 +62,7 @@ const DAMAGE = 'rejects corrupt data with STORE_CORRUPT on every open()';
 const HUNDRED = 'keeps the last of 100 sequential saves';
 const REOPENED = 'a reopened store keeps its state and can save again';
 
-/** Injected store faults, and the contract cases that must detect them. */
+/** Deliberate store defects, and the contract cases that must detect them. */
 const faults = {
   'forgets voteFor': ['reads back the saved state', 'preserves special characters in a vote'],
   'saves a null vote as a string': ['preserves a null vote', 'a save replaces every field'],
@@ -109,7 +109,7 @@ function emptyDisk(): Disk {
   return { text: null, former: null, kept: null, ip: null, holder: null };
 }
 
-/** A store that behaves correctly except for one injected fault. */
+/** A store that behaves correctly except for one deliberate defect. */
 class FaultyStore implements RaftStore {
   readonly durable: boolean = true;
   readonly #disk: Disk;

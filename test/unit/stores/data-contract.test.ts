@@ -19,7 +19,7 @@ const KEYS = 'preserves special characters in keys';
 const VALUES = 'preserves values verbatim';
 const MANY = 'stores 1,000 keys and 100 batches';
 
-/** Injected faults in the handling of registry data, and the contract cases that must detect them. */
+/** Deliberate defects in the handling of registry data, and the contract cases that must detect them. */
 const faults = {
   'returns data although none was saved': ['returns no registry data if none was saved'],
   'keeps no registry data': [ORDER, FOLDED, MANY],
@@ -84,7 +84,7 @@ interface Disk {
 
 const NOTHING: Data = { revision: { term: 0, seq: 0 }, stampFloor: 0, datums: [], tail: [] };
 
-/** A store that behaves correctly except for one injected fault. It does not implement locking. */
+/** A store that behaves correctly except for one deliberate defect. It does not implement locking. */
 class FaultyStore implements RaftStore {
   readonly durable = true;
   readonly #disk: Disk;

@@ -104,8 +104,9 @@ const SAVE = [
   'close directory',
 ];
 /**
- * The steps of a save on Linux, which needs fewer steps than other platforms. Each step delays a vote by one
- * event-loop turn. The two `open` steps run concurrently, so they count as one.
+ * The steps of a save on Linux, which needs fewer steps than other platforms. A node must save its vote
+ * before replying, so each step delays the reply by one event loop iteration. The two `open` steps run
+ * concurrently, so they count as one.
  */
 const LINUX_SAVE = [
   'check state.lock',

@@ -8,8 +8,8 @@ import { makeDirectory } from '../../support/temp-directory.js';
 const DATUMS = 60_000;
 
 /**
- * Calls `action`, and returns the largest number of entries that were added to maps within one turn of the
- * event loop.
+ * Calls `action`, and returns the largest number of entries that were added to maps within one event loop
+ * iteration.
  */
 async function mostInOneTurn(action: () => Promise<unknown>): Promise<number> {
   // The `Map` constructor also calls `set`, so copying a map is counted too.

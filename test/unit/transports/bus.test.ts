@@ -4,7 +4,7 @@ import { type BusListener, BusTransport } from '../../../src/transports/shared/b
 import { heapBytes } from '../../support/heap.js';
 import { answerPeer, cleanups, PEER } from '../../support/transports/http.js';
 
-/** This wait is longer than two intervals of the liveness check. */
+/** Long enough for the transport to run its periodic check for silent peers twice. */
 const EVICTION_WAIT_MS = 600;
 
 test('BusTransport forgets idle senders, so that messages from many different ids do not leak memory', async () => {

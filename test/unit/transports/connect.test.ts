@@ -20,7 +20,7 @@ import {
 } from '../../support/transports/http.js';
 import { peer } from '../../support/transports/websocket.js';
 
-/** Holds DNS lookups until the test releases them. */
+/** Delays DNS lookups until the test releases them. */
 function slowLookups() {
   const { lookup } = dns.promises;
   const answers: (() => void)[] = [];

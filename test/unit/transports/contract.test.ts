@@ -427,7 +427,7 @@ describe('In strict mode, the transport contract rejects a transport that', () =
   });
 });
 
-/** The faults in `BROKEN` that a node tolerates. */
+/** The transport defects in `BROKEN` that a node tolerates. */
 const TOLERATED: ReadonlySet<string> = new Set([
   'sends a request that is already aborted',
   'restarts when start() is called a second time',

@@ -162,8 +162,8 @@ describe('When HttpTransport has a secret', () => {
       clock.mockReturnValue(start + ms);
       return post(ip, 'peer', PEER, headers);
     };
-    // The first request starts a generation of the replay cache. The cache rotates after twice
-    // `authWindowMs`.
+    // The first request starts the replay cache's rotation period. After twice `authWindowMs`, the cache
+    // starts a new set of seen requests.
     expect((await at(0, sign(ip, { time: start }))).status).toBe(200);
     const futureDated = sign(ip, { time: start + 1_900 });
     expect((await at(900, futureDated)).status).toBe(200);

@@ -17,7 +17,7 @@ test('RpcChannel does not send a request whose signal is already aborted', async
   expect(sent).toEqual([]);
 });
 
-test('RpcChannel becomes idle when the last pending request is aborted', async () => {
+test('RpcChannel reports that no requests are pending once the last request is aborted', async () => {
   const { sent, idle, talk } = conversation();
   const abort = new AbortController();
   const asked = rejection(talk.ask(PEER, abort.signal));

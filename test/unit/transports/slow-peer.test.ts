@@ -83,7 +83,7 @@ describe('After several HTTP requests to a peer have timed out', () => {
 });
 
 describe('RequestLimiter', () => {
-  /** Returns a silent peer whose requests time out after 450 ms. */
+  /** Simulates a peer that never replies. Requests to that peer time out after 450 ms. */
   function silentPeer() {
     const limiter = new RequestLimiter('b', () => {});
     const counts = { opened: 0, open: 0 };

@@ -101,8 +101,8 @@ describe('When WebSocketTransport has a secret', () => {
       clock.mockReturnValue(start + ms);
       return (await dialed(b.ip, headers)).status;
     };
-    // The first handshake starts a generation of the replay cache. The cache rotates after twice
-    // `authWindowMs`.
+    // The first handshake starts the replay cache's rotation period. After twice `authWindowMs`, the cache
+    // starts a new set of seen requests.
     expect(await statusAt(0, await signedAt(0))).toBe(101);
     const [used, unused] = [await signedAt(1_900), await signedAt(1_900)];
     expect(await statusAt(1_900, used)).toBe(101);
