@@ -62,8 +62,8 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
 
 function canReceive(host: RemoteFollower | undefined, groupDriver: GroupDriver): boolean {
   if (host === undefined || groupDriver.isSaving) return false;
-  // Skip a group whose job has failed on both this host and the receiver. Moving it would begin another round
-  // of handovers.
+  // Skip a group whose job has failed on both this host and the receiver. Moving the group would make its
+  // leadership pass from host to host again.
   if (groupDriver.hasFailedJob && host.hasFailedJob(groupDriver.name)) return false;
   return !host.unconfirmed.has(groupDriver) && !host.hasJobFault(groupDriver.name);
 }

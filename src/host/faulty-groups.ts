@@ -4,8 +4,8 @@ import type { BeatsReply } from '../wire/replies.js';
 import type { HostedGroup } from './hosted-group.js';
 
 /**
- * The groups of a host that have a job fault. They are kept in a separate set, so that no heartbeat has to
- * scan thousands of healthy groups.
+ * The groups of a host in which a job or schedule has a problem, such as a failure or a hang. They are kept
+ * in a separate set, so that no heartbeat has to scan thousands of healthy groups.
  */
 export class FaultyGroups {
   readonly #groups = new Set<HostedGroup>();
@@ -22,7 +22,7 @@ export class FaultyGroups {
     return this.#groups.size === 0;
   }
 
-  /** Returns the faults of up to `MAX_FAULTY_GROUPS` groups. */
+  /** Returns the job and schedule problems of up to `MAX_FAULTY_GROUPS` groups. */
   faults(): readonly JobFault[] {
     return this.#select((group) => group.jobFaults().length > 0).flatMap((group) =>
       group.jobFaults().map((fault) => ({ ...fault, group: group.name })),
@@ -37,8 +37,8 @@ export class FaultyGroups {
   }
 
   /**
-   * Returns the first `MAX_FAULTY_GROUPS` groups that match. It also forgets the groups that no longer have a
-   * fault.
+   * Returns the first `MAX_FAULTY_GROUPS` groups that match. It also forgets the groups whose jobs and
+   * schedules no longer have a problem.
    */
   #select(matches: (group: HostedGroup) => boolean): readonly HostedGroup[] {
     const selected: HostedGroup[] = [];

@@ -54,7 +54,10 @@ export interface RunningHost {
   send(groupDriver: GroupDriver, output: Output): void;
   /** Called after a group's core has processed an input, and after each save. */
   changed(groupDriver: GroupDriver): void;
-  /** Applies the heartbeats that an idle group has skipped, and gives the group its own deadline again. */
+  /**
+   * If the group shares a deadline with other groups (see `IdleGroups`), updates its core with the heartbeats
+   * that it has skipped, and gives the group its own deadline again.
+   */
   wake(groupDriver: GroupDriver): void;
   /** Makes every group whose lease has expired step down. */
   expireLeases(now: number): void;
@@ -98,7 +101,7 @@ export class GroupDriver extends Mailbox implements HeapItem {
    */
   ledVersion = 0;
   pendingRequests = 0;
-  /** The sequence number of the latest heartbeat or reply applied to the core. */
+  /** The sequence number of the latest heartbeat or reply that the group's core has received. */
   syncedSequence = 0;
   /** The group's latest leadership transfer request. The host sets it. */
   transfer: Transfer | null = null;

@@ -119,8 +119,8 @@ export class HostDriver implements RunningHost {
     const core = new RaftCore({ peers, random, timing, stored, bootstrap, rejoin, group: name });
     const groupDriver = new GroupDriver(core, this, group);
     peers.groupDriver = groupDriver;
-    // Apply past clock jumps to the new core. All groups must use the same lease time as the host's
-    // heartbeats.
+    // Tell the new core about past clock jumps. Every group must measure its lease on the same adjusted clock
+    // as the host's heartbeats.
     core.wallClockGained(this.lease.aheadMs);
     this.groupDrivers.set(name, groupDriver);
     this.monitor.setLeaderless(true, name);
@@ -209,8 +209,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Handles a jump of the wall clock, which probably means that the machine was suspended. The
-   * acknowledgements from before the jump are applied first, and then the leases are shortened.
+   * Handles a jump of the wall clock, which probably means that the machine was suspended. Each core first
+   * receives the acknowledgements from before the jump, and then the leases are shortened.
    */
   #onClockJump(ms: number): void {
     for (const groupDriver of this.groupDrivers.values()) {
@@ -395,8 +395,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Handles a group's deadline. Skipped heartbeats and replies are applied first, because they may postpone
-   * it.
+   * Handles a group's deadline. The group's core first receives the heartbeats and replies that it has
+   * skipped, because they may postpone the deadline.
    */
   #processGroup(groupDriver: GroupDriver, now: number): void {
     this.heartbeats.sync(groupDriver);

@@ -187,7 +187,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * Returns a JSON-serializable snapshot of this host's state, health and counters, aggregated over all
+   * Returns this host's current state, health and counters as a JSON-serializable object, aggregated over all
    * groups.
    */
   metrics(): HostMetrics {
@@ -384,8 +384,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   /**
-   * Stops after a failed save or assertion. If a vote, or a promise not to vote, has not reached the store,
-   * continuing could cause split brain (protocol rule D4).
+   * Stops after a failed save or assertion. Continuing could cause split brain, because a vote, or an
+   * agreement with the leader not to vote for another node, may not have been saved (protocol rule D4).
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));

@@ -35,7 +35,7 @@ const FAILOVER_WINDOW = 2_500;
 /**
  * While this many messages are in flight, new requests stay queued until a reply or the next heartbeat. Over
  * HTTP each message needs its own connection, and a busy Node.js process accepts only one new connection per
- * event-loop turn.
+ * event loop iteration.
  */
 const MAX_MESSAGES = 2;
 
@@ -245,7 +245,10 @@ function isOpening({ request }: QueuedRequest): boolean {
   return request.type === 'peer' || (request.type === 'vote' && request.preVote === true);
 }
 
-/** Whether the request became obsolete in the queue, because its election round or term has ended. */
+/**
+ * Whether the request became obsolete in the queue, because the election attempt or the term that it belongs
+ * to has ended.
+ */
 function isOutdated({ groupDriver, request }: QueuedRequest): boolean {
   if (request.type === 'peer') return false;
   const { self, state } = groupDriver.core;

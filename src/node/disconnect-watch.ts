@@ -39,7 +39,8 @@ export class DisconnectWatch {
   }
 
   /**
-   * Holds a follower's request open. Without `wait`, the request is a probe and returns immediately.
+   * Keeps a follower's long-poll request open. Without `wait`, the request is a probe and returns
+   * immediately.
    *
    * @param gone aborted when the follower disconnects
    * @throws RaftError `UNSUPPORTED` if the transport provides no `gone` signal, `NOT_RUNNING` when this node

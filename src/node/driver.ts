@@ -96,9 +96,9 @@ export class NodeDriver extends Mailbox {
         this.deliver((core, now) => core.disconnected(ip, now));
       },
     });
-    // Skip the tick while a save is in progress, instead of queuing it. After a process pause, a queued tick
-    // would run before the node has read the heartbeats that arrived during the pause. The timer is re-armed
-    // when the save completes.
+    // While a save is in progress, skip the core's deadline check (`tick`) instead of queuing it. After a
+    // process pause, a queued check would run before the node has read the heartbeats that arrived during the
+    // pause. The timer is re-armed when the save completes.
     this.#timer = new DeadlineTimer(clock, this.now, () => {
       if (!this.isSaving) this.deliver(tick);
     });
@@ -194,7 +194,8 @@ export class NodeDriver extends Mailbox {
   }
 
   /**
-   * Holds a follower's request open; see `DisconnectWatch`.
+   * Keeps a follower's long-poll request open, so that a dropped connection reveals a crash; see
+   * `DisconnectWatch`.
    *
    * @throws RaftError `UNSUPPORTED`, `UNKNOWN_PEER`, `NOT_LEADER`, `NOT_RUNNING`
    */

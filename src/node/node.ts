@@ -337,7 +337,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     return this.#jobs.whileLeader(job, options);
   }
 
-  /** Returns a JSON-serializable snapshot of this node's state, health and counters. It performs no I/O. */
+  /**
+   * Returns this node's current state, health and counters as a JSON-serializable object. It performs no I/O.
+   */
   metrics(): RaftMetrics {
     const metrics = metricsOf({
       options: this.#options,
@@ -462,8 +464,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Stops after a failed save or assertion. If a vote, or a promise not to vote, has not reached the store,
-   * continuing could cause split brain (protocol rule D4).
+   * Stops after a failed save or assertion. Continuing could cause split brain, because a vote, or an
+   * agreement with the leader not to vote for another node, may not have been saved (protocol rule D4).
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));

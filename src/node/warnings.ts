@@ -119,9 +119,9 @@ export class NodeWarnings {
   }
 
   /**
-   * Warns if this node founded a second cluster and has yielded to the leader of the original cluster. The
-   * check runs at startup and on data changes. It warns only once per start, because such a node's data never
-   * changes again.
+   * Warns if this node created a second cluster after it lost its store, and has stopped leading because it
+   * found the original cluster's leader. The check runs at startup and on data changes. It warns only once
+   * per start, because such a node's data never changes again.
    */
   #checkSuperseded(): void {
     const leader = this.#node.core()?.supersededBy;

@@ -49,7 +49,7 @@ export function suspendAwareNow(clock: Clock, onJump: (ms: number) => void): () 
   return () => {
     const before = clock.now();
     const wall = clock.wallNow();
-    // Reset the offset after a backward jump, so that the jump cannot mask a later suspend.
+    // Reset the offset after a backward jump, so that the jump cannot hide a later suspend of the machine.
     offsetMs = Math.min(offsetMs, wall - before);
     if (wall - before - offsetMs <= JITTER_MS) return before;
     const now = clock.now();

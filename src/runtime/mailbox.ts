@@ -65,7 +65,7 @@ export abstract class Mailbox {
    */
   protected abstract lastTransfer(): Promise<RaftError | null>;
 
-  /** Applies any clock jump or deferred heartbeat to the core, and returns the current time. */
+  /** Passes any clock jump or deferred heartbeat to the core, and returns the current time. */
   protected abstract now(): number;
 
   /** Resolves when `output` is on disk. */

@@ -169,8 +169,8 @@ function timingOf(preset: PresetName, options: Partial<Timing>): Timing {
   const given = TIMING_KEYS.filter((key) => options[key] !== undefined).map((key) => [key, options[key]]);
   const timing = resolveTiming({ ...PRESETS[preset], ...Object.fromEntries(given) });
   if (preset !== 'service' || options.staggerMs !== undefined) return timing;
-  // Leave a long gap between candidates, because a busy node needs several event loop turns for its pre-vote.
-  // If the next candidate started meanwhile, the two would split the vote.
+  // Leave a long gap between candidates, because a busy node needs several event loop iterations for its
+  // pre-vote. If the next candidate started meanwhile, the two would split the vote.
   return resolveTiming({ ...timing, staggerMs: 0.3 * timing.leaderTimeoutMs });
 }
 

@@ -42,7 +42,7 @@ const DOWN_AFTER_FAILURES = 3;
  * individually until it accepts a heartbeat.
  */
 export class CoalescedHeartbeats {
-  /** The "led list": the groups that this host leads, in the order of their `ledVersion`. */
+  /** The groups that this host leads, in the order of their `ledVersion`. */
   readonly led: Set<GroupDriver> = new Set();
   readonly followers: readonly RemoteFollower[];
   readonly #leaders: ReadonlyMap<string, RemoteLeader>;
@@ -80,8 +80,9 @@ export class CoalescedHeartbeats {
       if (follows.sequence > syncedSequence)
         core.receivedBeat(follows.heartbeatFor(groupDriver.name), follows.receivedAt);
     } else if (groupDriver.ledVersion > 0) {
-      // Extend an idle group's lease before applying the replies. An idle group skips replies, so the lease
-      // in its core may look expired. Without the extension, the group would step down.
+      // Extend the group's lease before passing the latest replies to its core. The core of an idle group
+      // (see `IdleGroups`) has not seen the earlier replies, so its lease may look expired. Without the
+      // extension, the group would step down.
       if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
         if (follower.sequence <= syncedSequence || follower.unconfirmed.has(groupDriver)) continue;
@@ -175,7 +176,7 @@ export class CoalescedHeartbeats {
   async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
     // Read the clock before this heartbeat gets a sequence number. Reading the clock may detect a clock jump,
-    // and the jump handler applies every heartbeat that already has a sequence number to the cores.
+    // and the jump handler gives the cores every heartbeat that already has a sequence number.
     const now = this.#host.now();
     const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
     // Read the version of the leader's group list now. Another heartbeat may change the list while groups are
@@ -200,8 +201,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Detaches `group` from the coalesced heartbeats of `leader`. The heartbeats that have already arrived are
-   * applied to the group first.
+   * Stops counting the heartbeats of `leader` for `group`. The group's core first receives the heartbeats
+   * that have already arrived.
    */
   #detach(leader: RemoteLeader, group: string): void {
     const groupDriver = this.#host.groupDrivers.get(group);
@@ -245,8 +246,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Marks a group as confirmed after its core has accepted a heartbeat. From now on, the leader's coalesced
-   * heartbeats count for the group without being delivered to it one by one.
+   * Removes a group from `leader.unconfirmed` after the group's core has accepted a heartbeat from `leader`.
+   * From then on, that leader's heartbeats count for the group without being delivered to it one by one.
    */
   #attach(leader: RemoteLeader, groupDriver: GroupDriver): void {
     // The host may have left the group during the save.
@@ -345,14 +346,14 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Stops counting the follower's acknowledgements for this group, until the follower confirms the group
-   * again.
+   * Stops counting the follower's acknowledgements for this group, until the follower accepts the group's
+   * heartbeat again.
    */
   #markUnconfirmed({ unconfirmed }: RemoteFollower, groupDriver: GroupDriver): void {
     if (unconfirmed.has(groupDriver)) return;
     this.sync(groupDriver);
-    // Wake the group, because an idle group uses the host's shared lease. Every reply renews the shared
-    // lease, even a reply that rejects this group's heartbeat.
+    // Make the group track its own lease again. The group must not rely on the lease that the host's groups
+    // share, because every reply renews the shared lease, even a reply that rejects this group's heartbeat.
     this.#host.wake(groupDriver);
     unconfirmed.add(groupDriver);
   }

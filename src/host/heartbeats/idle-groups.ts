@@ -4,15 +4,15 @@ import type { RemoteFollower } from './remote-follower.js';
 import type { RemoteLeader } from './remote-leader.js';
 
 /**
- * Tracks the idle groups, which share a deadline instead of having their own in a heap. A group can be idle
- * if another host leads it. A group that this host leads can be idle if every peer has accepted the group's
- * heartbeat. Without the shared deadline, each group would be processed once per election timeout just to
- * move its deadline.
+ * Tracks the groups that share one deadline per leader, instead of each having its own deadline in a heap.
+ * These groups are called "idle". A group qualifies if another host leads it, or if this host leads it and
+ * every peer has accepted the group's heartbeat. Without the shared deadline, each group would be processed
+ * once per election timeout just to move its deadline.
  */
 export class IdleGroups {
   readonly #host: RunningHost;
   readonly #followers: readonly RemoteFollower[];
-  /** The hosts that lead idle groups; null stands for this host. */
+  /** The leaders of the groups that use a shared deadline; null stands for this host. */
   readonly #leaders = new Set<RemoteLeader | null>();
 
   constructor(host: RunningHost, followers: readonly RemoteFollower[]) {
@@ -26,8 +26,8 @@ export class IdleGroups {
   }
 
   /**
-   * Marks a group as idle until its next input, if it qualifies. The caller must first apply any skipped
-   * heartbeats to the group's core.
+   * Lets a group use a shared deadline instead of its own until its next input, if the group qualifies. The
+   * caller must first pass any skipped heartbeats to the group's core.
    */
   tryAdd(groupDriver: GroupDriver, now: number): boolean {
     const isConfirmed =
@@ -39,7 +39,7 @@ export class IdleGroups {
     return groupDriver.isIdle;
   }
 
-  /** Wakes the groups whose shared deadline has passed. */
+  /** Finds the groups whose shared deadline has passed, and gives each of them its own deadline again. */
   wake(now: number): void {
     for (const leader of this.#leaders) {
       if (this.#dueOf(leader) > now) continue;

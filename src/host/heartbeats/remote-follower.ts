@@ -4,26 +4,39 @@ import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
 
 /**
- * Limits how much of one heartbeat the changes to the led-group list may take up, in UTF-16 code units.
- * This limit keeps a heartbeat below the 1 MiB message limit, whatever characters the group names contain.
+ * A heartbeat carries changes to the list of groups that its sender leads. This is their maximum total size,
+ * in UTF-16 code units. This limit keeps a heartbeat below the 1 MiB message limit, whatever characters the
+ * group names contain.
  */
 const MAX_TEXT = 2 ** 18;
-/** The size that one change to the led-group list takes in a heartbeat, excluding the group name. */
+/**
+ * How many characters a heartbeat needs to announce that this host has started or stopped leading one group,
+ * excluding the group name.
+ */
 const ENTRY_TEXT = 32;
 
 /**
- * What this host, as a leader, knows about one follower: the follower's latest acknowledgement, and which
- * version of the led-group list (`CoalescedHeartbeats.led`) the follower has.
+ * What this host, as a leader, knows about one follower: the follower's latest acknowledgement, and the
+ * version of its copy of the list of groups that this host leads (`CoalescedHeartbeats.led`).
  */
 export class RemoteFollower {
   readonly ip: string;
-  /** The groups that this host leads, but that the follower's acknowledgements do not cover yet. */
+  /**
+   * The groups that this host leads, but for which the follower's heartbeat replies do not yet count as
+   * acknowledgements.
+   */
   readonly unconfirmed: Set<GroupDriver> = new Set();
-  /** The version of this host's led-group list that the follower has, or 0 if it has none. */
+  /**
+   * The version of the follower's copy of the list of groups that this host leads, or 0 if the follower has
+   * no copy.
+   */
   version = 0;
-  /** How many times the follower's copy of the led-group list has been reset. */
+  /** How many times the follower's copy of the list of led groups has been reset. */
   listResets = 0;
-  /** When the latest acknowledged heartbeat was sent, in lease time (the time base of `SharedLease`). */
+  /**
+   * When the latest acknowledged heartbeat was sent, on the clock of `SharedLease`, which is adjusted for
+   * wall clock jumps.
+   */
   sentAt: number = -Infinity;
   /** When the reply to the latest acknowledged heartbeat arrived. */
   repliedAt: number = -Infinity;
@@ -45,15 +58,15 @@ export class RemoteFollower {
   inFlight: Beats | null = null;
   /**
    * Whether the heartbeat was already resent because the follower reported a different version of the
-   * led-group list.
+   * list of led groups.
    */
   isRetried = false;
   #process = -1;
   #faultyGroups: readonly string[] = [];
   #failedGroups: readonly string[] = [];
   /**
-   * The changes to the led-group list that the follower lacks, oldest first. Maps each group name to the list
-   * version in which the group was last added or removed.
+   * The changes that the follower needs to update its list of the groups that this host leads, oldest first.
+   * Maps each group name to the list version in which the group was last added or removed.
    */
   readonly #changed = new Map<string, number>();
 
@@ -65,16 +78,16 @@ export class RemoteFollower {
     return this.#changed.size;
   }
 
-  /** Records that `group` was added to or removed from the led-group list in `version`. */
+  /** Records that `group` was added to or removed from the list of led groups in `version`. */
   changed(group: string, version: number): void {
     this.#changed.delete(group);
     this.#changed.set(group, version);
   }
 
   /**
-   * Returns the changes to the led-group list that the follower lacks. If they do not fit in one message,
-   * only the oldest changes are returned, with an intermediate version number. A long list therefore arrives
-   * in parts.
+   * Returns the changes that the follower needs to update its list of the groups that this host leads. If
+   * they do not fit in one message, only the oldest changes are returned, with an intermediate version
+   * number. A long list therefore arrives in parts.
    *
    * @param version the newest version of the list
    * @param termOf the term in which this host leads a group, or null
@@ -99,7 +112,9 @@ export class RemoteFollower {
     return { since, version, led, unled };
   }
 
-  /** Prepares to resend the led-group list from version 0, because the follower's copy is lost or too old. */
+  /**
+   * Prepares to resend the list of led groups from version 0, because the follower's copy is lost or too old.
+   */
   resetList(): void {
     this.listResets++;
     this.version = 0;
@@ -108,7 +123,7 @@ export class RemoteFollower {
 
   /**
    * Handles a reply, and returns whether it counts as an acknowledgement. A reply counts if it reports the
-   * version of the led-group list that was sent, and is not older than the previous reply.
+   * version of the list of led groups that was sent, and is not older than the previous reply.
    */
   onReply(
     { process, sentAt, version, faulty = [], failed = [] }: BeatsReply,

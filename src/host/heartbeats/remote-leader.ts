@@ -12,7 +12,9 @@ export class RemoteLeader {
    * leader. These groups receive each heartbeat individually.
    */
   readonly unconfirmed: Set<string> = new Set();
-  /** The version of the local copy of the remote host's led-group list, or 0 if there is no copy. */
+  /**
+   * The version of the local copy of the list of groups that the remote host leads, or 0 if there is no copy.
+   */
   version = 0;
   /** When the leader's latest heartbeat arrived, on the local clock. */
   receivedAt: number = -Infinity;
@@ -31,7 +33,8 @@ export class RemoteLeader {
   }
 
   /**
-   * Updates the local copy of the remote host's led-group list with the changes that a heartbeat carries.
+   * Updates the local list of the groups that the remote host leads, using the changes that a heartbeat
+   * carries.
    *
    * @param detach called for each group before it is added, removed or given a new term
    * @returns whether the local list now has the heartbeat's version

@@ -99,7 +99,7 @@ export class PendingCalls {
       core.write(this.#writes, now);
       this.#writes = [];
     };
-    // If the core rejects the input, it has applied none of the writes.
+    // If the core rejects the input, it has accepted none of the writes.
     this.#post(input).catch((result: RaftError) => {
       for (const { id } of this.#writes.splice(0)) this.ended({ id, result });
     });

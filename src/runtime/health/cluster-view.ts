@@ -20,8 +20,8 @@ export interface ClusterView {
   /** The voters that the first election is waiting for. This applies only to a cluster that may be new. */
   readonly awaited?: readonly AwaitedVoter[];
   /**
-   * The id of the original cluster's leader. It is set only if this node lost its store and founded a second
-   * cluster.
+   * Set only if this node lost its store and then created a second cluster by mistake. The value is the id of
+   * the original cluster's leader.
    */
   readonly supersededBy?: string | undefined;
   /**

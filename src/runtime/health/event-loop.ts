@@ -3,7 +3,8 @@ import type { EventLoopDelay } from '../../wire/metrics-reply.js';
 import type { Clock } from '../clock.js';
 
 /**
- * Between busy processes, sending a heartbeat and reading its reply takes up to this many event loop turns.
+ * Between busy processes, sending a heartbeat and reading its reply takes up to this many event loop
+ * iterations.
  */
 const TURNS_PER_RENEWAL = 8;
 
@@ -17,10 +18,10 @@ const JITTER_MS = 20;
 const QUIET_MS = 60_000;
 
 /**
- * Detects event loop delay that threatens a lease: one long block, or many slow turns.
+ * Detects event loop delay that threatens a lease: one long block, or many slow iterations.
  *
  * A timer samples the loop five times per election timeout. When the timer fires late, the monitor also times
- * the next event loop turns, to tell the two kinds of delay apart. They call for very different election
+ * the next event loop iterations, to tell the two kinds of delay apart. They call for very different election
  * timeouts.
  */
 export class EventLoopMonitor {

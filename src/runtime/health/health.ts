@@ -84,8 +84,8 @@ function assessAsLeader(input: HealthInput): Assessment {
 }
 
 /**
- * Whether the leader should report a peer as missing. A single lost heartbeat counts only if the peer has
- * never replied to this leader.
+ * Whether the leader should report a peer as missing. A single failed heartbeat is enough only if the peer
+ * has never replied to this leader.
  */
 function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: HealthInput): boolean {
   const { silentMs, problem } = peer;
@@ -122,7 +122,10 @@ function describeNonVoting(members: readonly MemberStatus[]): readonly string[] 
   return members.flatMap(({ ip, noVote }) => (noVote === null ? [] : describeNoVote(ip, noVote)));
 }
 
-/** Summarizes the job faults. Their messages are left out, because they quote the application's errors. */
+/**
+ * Summarizes the problems of jobs and schedules. The problems' messages are left out, because they quote the
+ * application's errors.
+ */
 export function describeJobFaults(faults: readonly JobFault[]): readonly string[] {
   if (faults.length === 0) return [];
   const states = [...new Set(faults.map(({ state }) => state))].join(', ');

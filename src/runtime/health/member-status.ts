@@ -49,8 +49,8 @@ export function withPollResult(
 }
 
 /**
- * Whether a peer lists itself as the only voter. Such a peer may have founded a second cluster, whose
- * revisions cannot be compared with this cluster's revisions.
+ * Whether a peer is the only voter in its own member list. Such a peer may have created a second cluster,
+ * whose revisions cannot be compared with this cluster's revisions.
  */
 function isSoleVoter({ members }: VotingStatus): boolean {
   return members?.filter(({ observer }) => !observer).length === 1;
@@ -80,8 +80,8 @@ function findMismatch(
   );
   if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
   // If the peer cannot vote, keep its earlier `UNKNOWN_PEER` error even though the member lists match. The
-  // peer may have founded a second cluster and then left it. Such a peer rejects requests even from the nodes
-  // that it lists.
+  // peer may have created a second cluster and then left it. Such a peer rejects requests even from the nodes
+  // in its member list.
   if (votes === false && peer.problem?.code === 'UNKNOWN_PEER') return peer.problem;
   // Keep reporting these rejections, because a peer can reply to a poll and still reject election requests.
   return peer.problem?.code === 'UNSUPPORTED' || peer.problem?.code === 'DUPLICATE_PEER'
@@ -135,8 +135,8 @@ export function describeMissing(peer: MemberStatus, viewpoint: Viewpoint): strin
 }
 
 /**
- * Explains that a peer does not list this node. The advice depends on whether the registry holds data,
- * because the `members` option cannot change the member list of a registry with data.
+ * Explains that this node is missing from a peer's member list. The advice depends on whether the registry
+ * holds data, because the `members` option cannot change the member list of a registry with data.
  */
 function describeUnlisted({ ip, revision }: MemberStatus, detail: string, { self, role }: Viewpoint): string {
   const cause = `${ip} does not list this node as a member`;

@@ -66,8 +66,8 @@ export class HealthMonitor {
   /**
    * Starts the health checks. Call this after the transport has started.
    *
-   * @param promisedMs the duration of the longest promise in the store. A node promises its leader not to
-   *   vote for another node during that time. The startup wait lasts at least this long
+   * @param promisedMs the longest time for which this node, according to its store, has agreed with a leader
+   *   not to vote for another node. After startup, the node waits at least this long before it votes
    */
   start(promisedMs: number): void {
     const { clock, timing } = this.#options;
@@ -92,8 +92,8 @@ export class HealthMonitor {
   }
 
   /**
-   * The remaining startup wait. Before a restart, this node may have promised a leader not to vote for
-   * another node, so it waits until any such promise has expired.
+   * How much longer this node must wait after startup before it votes. Before a restart, the node may have
+   * agreed with a leader not to vote for another node for some time, and that time must pass first.
    */
   get startupWaitMs(): number {
     const { clock, timing } = this.#options;

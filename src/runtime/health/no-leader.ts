@@ -33,7 +33,10 @@ export class NoLeaderWatch {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   readonly #hooks: NoLeaderHooks;
-  /** The tick at which each group lost its leader, oldest first. */
+  /**
+   * When each group lost its leader, oldest first. The times are values of `#tick`, which counts election
+   * timeouts.
+   */
   readonly #lostAt = new Map<string, number>();
   #tick = 0;
   #backoff = WARN_AFTER;

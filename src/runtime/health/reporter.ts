@@ -77,8 +77,8 @@ export class Reporter {
     if (this.#log === null) return;
     const fields = { ...this.#fields(event, group), leader: leader.ip, term };
     const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
-    // Rate-limit these log entries only for the groups of a host. One host failure changes the leader of
-    // thousands of groups, whereas a node has few changes.
+    // Rate-limit the logging of leader changes only for the groups of a host. One host failure changes the
+    // leader of thousands of groups, whereas a node has few changes.
     if (group === undefined) this.#log.write('info', fields, message);
     else this.#log.writeLimited('info', fields, `${message} of group ${group}`);
   }

@@ -38,7 +38,7 @@ export class StderrFallback {
   /** @param event the event that has no listener */
   print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning): void {
     if (event === 'warning' && NOT_PRINTED.has(code)) return;
-    // Ignore numbers, because messages with the same cause differ in their terms and times.
+    // Ignore numbers, because messages with the same cause can contain different Raft terms and times.
     const cause = message.replace(/\d+/g, '');
     const printed = this.#printed.get(code) ?? new Set();
     if (printed.has(cause) || printed.size >= MAX_PRINTED_PER_CODE) return;

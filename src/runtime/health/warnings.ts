@@ -117,8 +117,8 @@ export function learningText(ip: string, readmit: boolean): string {
 }
 
 /**
- * Tells an operator how to return a node to its cluster. The steps apply to a node that lists only itself as
- * a member, although its cluster has grown.
+ * Tells an operator how to return a node to its cluster. The steps are for a node whose member list contains
+ * only the node itself, although its cluster has grown.
  */
 export const REJOIN_STEPS: string = "stop it, move its store's files aside, and start it with `members: []`";
 

@@ -15,7 +15,7 @@ export interface FailedJob {
 }
 
 /**
- * The jobs that threw without `retry`. Each of these jobs is reported as a fault until the application
+ * The jobs that threw without `retry`. Each of these jobs is reported as failed until the application
  * registers the job again or aborts the job's signal.
  */
 export class FailedJobs {
@@ -36,7 +36,7 @@ export class FailedJobs {
     return this.all.some(({ mayBeReplaced }) => !mayBeReplaced);
   }
 
-  /** Clears the fault of a job that is registered again. */
+  /** Stops reporting a job as failed when the application registers the job again. */
   onRegistered(work: JobFunction): void {
     const same =
       this.all.find((failed) => failed.work === work) ??
@@ -47,7 +47,7 @@ export class FailedJobs {
 
   /**
    * Records that the application has registered different work, which may be a fallback for the failed jobs.
-   * Their faults are still reported, but no longer cause a failover.
+   * Those jobs are still reported as failed, but no longer cause a failover.
    */
   onOtherWork(): void {
     for (const failed of this.#jobs) failed.mayBeReplaced = true;

@@ -21,8 +21,8 @@ const MAX_RECENT_LEADERS = 32;
 
 /**
  * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether the cause of a
- * failure is local, so every node gets a turn at running the job. After a job with `retry` has failed on
- * every node, leadership stops moving, so that the other jobs can finish their work.
+ * failure is local, so leadership moves until every node has tried the job. After a job with `retry` has
+ * failed on every node, leadership stops moving, so that the other jobs can finish their work.
  */
 export class JobFailover {
   readonly turns: Turns;
@@ -98,9 +98,9 @@ export class JobFailover {
   }
 
   /**
-   * Whether a peer should try the failed job. This is true if the peer has not tried the job in this round.
-   * It is also true if the peer no longer reports a failure, because it has restarted or run the job
-   * successfully.
+   * Whether a peer should try the failed job. This is true if the peer has not tried the job since the job
+   * last succeeded. It is also true if the peer no longer reports a failure, because it has restarted or run
+   * the job successfully.
    */
   #deservesTurn(ip: string): boolean {
     return !this.turns.has(ip) || !this.#owner.peerHasFailedJob(ip);

@@ -65,8 +65,8 @@ type State =
   | { readonly name: 'failed'; readonly error: RaftError };
 
 /**
- * The maximum number of faults in a health report. The limit is needed because the report is sent over the
- * network, and an outage can affect thousands of schedules.
+ * The maximum number of job and schedule problems in a health report. The limit is needed because the report
+ * is sent over the network, and an outage can affect thousands of schedules.
  */
 const MAX_LISTED_FAULTS = 100;
 
@@ -119,7 +119,8 @@ export class JobRunner {
   }
 
   /**
-   * Returns the faults of jobs and schedules. The faults that keep work from running on this node come first.
+   * Returns the current problems of jobs and schedules. The problems that keep work from running on this node
+   * come first.
    */
   faults(): readonly JobFault[] {
     const faults = this.#blockingFaults();
@@ -130,14 +131,15 @@ export class JobRunner {
     return faults.slice(0, MAX_LISTED_FAULTS);
   }
 
-  /** Whether a fault makes this node a poor choice as the leader. */
+  /** Whether a failed or hung job makes this node a poor choice as the leader. */
   get shouldAvoidLeadership(): boolean {
     return this.#failed.needsFailover || this.#taskFaults().length > 0;
   }
 
   /**
-   * Whether this node has a failed `retry` job that has not succeeded since. The result is true only if this
-   * node has been the leader in the current round of failovers (see `Turns`).
+   * Whether this node has a failed `retry` job that has not succeeded since. The result becomes false once
+   * the job appears to have succeeded on a peer, and stays false until this node is the leader again (see
+   * `Turns`).
    */
   get hasFailedJob(): boolean {
     for (const job of this.#jobs) if (job.hasFailed) return this.#failover.turns.has(this.#options.ip);

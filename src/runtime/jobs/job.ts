@@ -12,8 +12,8 @@ const MIN_BACKOFF = 2;
 const MAX_BACKOFF = 20;
 
 /**
- * The fault of a failed `retry` job expires after this many backoff periods. A node that has become a
- * follower does not run the job, so the node cannot clear the fault by retrying. Without the expiry, load
+ * A failed `retry` job is reported as faulty for at most this many backoff periods. A node that has become a
+ * follower does not run the job, so no successful retry can clear the report. Without this limit, load
  * balancing would never move the group back to that follower.
  */
 const FAULT_LIFETIME = 10;
@@ -34,9 +34,12 @@ type JobState =
 
 /** What a job needs from its runner. */
 export interface JobHooks extends TaskHooks {
-  /** The job has thrown and will be retried. See `Turns.onFailure`. */
+  /** Called when the job has thrown and will be retried. See `Turns.onFailure` for the parameters. */
   onRetry(afterMs: number, isFirst: boolean): void;
-  /** The job has thrown and will not be retried. `run` rejects after the returned promise resolves. */
+  /**
+   * Called when the job has thrown and will not be retried. `run` rejects after the returned promise
+   * resolves.
+   */
   onFailure(cause: unknown): Promise<void>;
   emitError(error: RaftError): void;
 }
@@ -107,8 +110,8 @@ export class Job implements Task {
   }
 
   /**
-   * Returns the fault that keeps this job from running, or null. A job that is merely finishing its last step
-   * has no fault.
+   * Returns the problem that keeps this job from running, or null. A problem is reported if the job hangs, or
+   * if it has thrown and will be retried. A job that is merely finishing its last step is not reported.
    */
   fault(isLeader: boolean): JobFault | null {
     const state = this.#state;
@@ -119,8 +122,8 @@ export class Job implements Task {
   }
 
   /**
-   * Whether the job has failed on this node and has not succeeded since. Unlike the result of `fault()`, this
-   * flag does not expire.
+   * Whether the job has failed on this node and has not succeeded since. This flag does not expire, whereas
+   * `fault()` stops reporting the failure after a while.
    */
   get hasFailed(): boolean {
     return !this.#isClosed && this.#failedAfterMs !== null;

@@ -104,8 +104,8 @@ export class RunningJobs {
     this.#notify();
     return call.finally(() => {
       for (const invocation of exempt) invocation.handoverCalls--;
-      // Wait one event loop turn before checking whether the job is still running. If this call was the job's
-      // last step, the job will have ended by that time.
+      // Wait one event loop iteration before checking whether the job is still running. If this call was the
+      // job's last step, the job will have ended by that time.
       this.#clock.afterMail(() => this.#reportOverlap(exempt));
     });
   }
@@ -124,7 +124,10 @@ export class RunningJobs {
     return this.#waitFor(() => this.isDrained, timeoutMs);
   }
 
-  /** Like `drain`, but waits only for the library's own work (see `hold`). */
+  /**
+   * Like `drain`, but waits only for the library's own work, which is registered with `hold()`, and not for
+   * the application's jobs.
+   */
   drainHolds(timeoutMs: number): Promise<boolean> {
     return this.#waitFor(() => this.#holds.size === 0, timeoutMs);
   }

@@ -37,6 +37,9 @@ export interface Scheduling {
   /** A prefix for schedule names, so that the schedules of different groups on one host do not collide. */
   readonly namePrefix?: string;
   readonly hasRegistry?: boolean;
-  /** The record that stores a replica's lease. Schedules cannot be stored in the same record. */
+  /**
+   * The adapter for the database record that stores a replica's lease. Schedules cannot be stored in the same
+   * database record.
+   */
   readonly leaseRecord?: object;
 }

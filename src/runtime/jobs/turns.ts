@@ -1,11 +1,11 @@
 import type { Timing } from '../../core/timing.js';
 
-/** A run counts as successful after it has lasted for this many election timeouts. */
+/** A run of a job counts as successful after it has lasted for this many election timeouts. */
 const GOOD_RUN = 20;
 
 /**
- * The longest time that a run may need to last to count as successful after a failure. Below this cap, the
- * run must last twice as long as the failed run did.
+ * After a failure, the next run of a job counts as successful only if it lasts twice as long as the failed
+ * run. This constant caps that required duration.
  */
 const MAX_SLOW_FAILURE_MS = 600_000;
 
@@ -18,8 +18,8 @@ export function isGoodRun(ms: number, failedAfterMs: number, { leaderTimeoutMs }
 }
 
 /**
- * Tracks which nodes have tried a failing job in the current round. A failing job moves from node to node in
- * rounds, and each node gets one turn as the leader per round.
+ * Tracks which nodes have tried a failing job since the job last succeeded. Leadership moves from node to
+ * node until every node has tried the job once.
  */
 export class Turns {
   readonly #self: string;
@@ -38,8 +38,8 @@ export class Turns {
   }
 
   /**
-   * Records that a new leader has had its turn in this round. If the previous leader was a peer, and led for
-   * long enough that the job must have succeeded, a new round begins.
+   * Records that the new leader `ip` has tried the job. If the previous leader was a peer and led for long
+   * enough, the job is assumed to have succeeded there, and the earlier attempts are forgotten.
    */
   onLeader(ip: string, now: number): void {
     const previous = this.#current;
@@ -50,8 +50,8 @@ export class Turns {
   }
 
   /**
-   * @param isFirst whether this is the job's first failure since it last ran successfully. If so, a new round
-   *   begins
+   * @param isFirst whether this is the job's first failure since it last ran successfully. If so, the list of
+   *   nodes that have tried the job is cleared
    */
   onFailure(afterMs: number, isFirst: boolean): void {
     this.#failedAfterMs = afterMs;

@@ -77,11 +77,11 @@ export interface JobOwner {
    * `whileLeader` wait on this object until the start begins.
    */
   pendingStart(): Waiters<void> | null;
-  /** Whether the peer `ip` is known to have a job fault. */
+  /** Whether the peer `ip` is known to have a failed or hung job. */
   peerHasFault?(ip: string): boolean;
   /** Whether the peer `ip` reports that its last attempt to run a `retry` job failed. */
   peerHasFailedJob(ip: string): boolean;
-  /** Called when `JobRunner.faults` may have a new entry. */
+  /** Called when a job or schedule may have a new problem, which `JobRunner.faults` would return. */
   onFault?(): void;
   emitError(error: RaftError): void;
   warn(code: 'SLOW_JOB' | 'JOB_NOT_AWAITED' | 'JOB_NOT_RUNNING', message: string): void;
@@ -95,13 +95,13 @@ export interface Task {
   update(): void;
   close(): void;
   /**
-   * Returns the fault that keeps the task from doing its work, or null. A `hung` fault is the same object for
-   * as long as it lasts.
+   * Returns the problem that keeps the task from doing its work, or null. While the task hangs, every call
+   * returns the same object.
    */
   fault(isLeader: boolean): JobFault | null;
   /**
-   * Returns a fault for a scheduled run that is late or lost, or null. This fault never causes a failover. It
-   * appears only in the health report, because the task emits its own warning.
+   * Describes a scheduled run that is late or lost, or returns null if there is none. Such a problem never
+   * causes a failover. It appears only in the health report, because the task emits its own warning.
    */
   runFault?(): JobFault | null;
 }
@@ -116,6 +116,6 @@ export interface TaskHooks {
   isRunning(): boolean;
   /** Whether leadership is ending in a planned handover. */
   isHandingOver(): boolean;
-  /** Must be called when the task may have a new fault. */
+  /** The task must call this whenever it may have a new problem to report, such as a failure or a hang. */
   onFault(): void;
 }

@@ -35,7 +35,7 @@ export function recover(
 ): Recovery {
   const state = { term: beyond(term, now), voteFor: ip, promisedMs };
   // A stored `learner` field proves that this node has a registry, even if it has received no data yet. Only
-  // a node with a registry becomes a learner.
+  // a node with a registry becomes a learner (a node that lost its store and cannot vote).
   const held = data ?? (learner === undefined ? undefined : NO_DATA);
   return held === undefined ? { state } : { state, base: rewritten(ip, state.term, now * 1_000, held) };
 }
