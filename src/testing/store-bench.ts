@@ -73,7 +73,7 @@ export class StoreFixture<Store extends AnyStore<unknown> = RaftStore> {
     return this.#places.at(-1) as StorePlace<Store>;
   }
 
-  /** Switches `newStore` to a fresh location. */
+  /** Makes later calls to `newStore` use a new, empty storage location. */
   async newPlace(): Promise<void> {
     this.#places.push(await this.#harness.create());
   }

@@ -165,7 +165,7 @@ const RULES: Rules = {
     abort.abort();
     await outcomeOf(sent, 'a request to a peer that stopped before it answered');
   },
-  /** Only `releaseOnDisconnect` needs this signal, so a transport may omit it. */
+  /** A transport may omit the disconnect signal, because only `releaseOnDisconnect` needs it. */
   'aborts the signal of a held request only when the sender disconnects': async ([a, b]) => {
     const arrival = b.silence();
     const abort = new AbortController();

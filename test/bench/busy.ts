@@ -64,7 +64,7 @@ async function measureLeadership(services: readonly Service[], clients: number):
 
 /**
  * Compares the throughput of a leader that is running its job with that of the same program without raftbeat.
- * Short alternating rounds cancel out machine noise.
+ * The two are measured alternately for short periods, which cancels out machine noise.
  */
 async function measureThroughput(leader: Service): Promise<void> {
   const plain = await startService(null);

@@ -74,7 +74,7 @@ async function msToWriteAll(node: RaftNode): Promise<number> {
 }
 
 /**
- * Measures opening a store with `count` keys. Each round uses a fresh process, because a heap that has
+ * Measures opening a store with `count` keys. Each measurement uses a fresh process, because a heap that has
  * already grown needs fewer garbage collections.
  */
 async function opening(count: number, rounds: number): Promise<object> {

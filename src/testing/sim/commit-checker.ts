@@ -161,8 +161,8 @@ export class CommitChecker {
   }
 
   /**
-   * Whether the datum matches the batch that its revision names, and no different batch was committed with
-   * the same sequence number.
+   * Whether the datum matches what the batch at the datum's revision wrote, and no different batch was
+   * committed with the same sequence number.
    */
   #matchesBatch({ key, value, timestamp, revision }: Datum): boolean {
     const at = this.#at(revision.seq)?.revision ?? revision;

@@ -56,7 +56,10 @@ export class DataChecker {
     if (next?.size === 0) this.#expected.shift();
   }
 
-  /** Checks that reads and listeners reflect every commit. Called when the process is idle. */
+  /**
+   * Checks that reads and listeners reflect every commit. Called when the process has no disk write in
+   * progress and no queued messages.
+   */
   checkWhenIdle(): void {
     if (!this.#isChanged) return;
     this.#isChanged = false;

@@ -66,7 +66,8 @@ export class FaultGuard {
 
   /**
    * Whether a quorum of stores stays intact without this node's store (see "Empty store" in the
-   * specification). A node with a clone counts as wiped, because the clone replies from an empty disk.
+   * specification). A node counts as wiped while a second process uses its id, because that process replies
+   * from an empty disk.
    */
   mayBeEmpty(machine: Machine): boolean {
     const isKept = (one: Machine): boolean =>
@@ -116,8 +117,8 @@ export class FaultGuard {
 }
 
 /**
- * Whether the machine stays out of the cluster after the faults end, because it was abandoned or runs a
- * second cluster.
+ * Whether the machine stays out of the cluster after the faults end, because an `abandon` fault keeps it down
+ * or it runs a second cluster.
  */
 export function isGone({ blockedBy }: Machine): boolean {
   return blockedBy !== null && blockedBy !== 'late';

@@ -70,7 +70,10 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
       return sim.start(machine);
     };
   },
-  /** No node is abandoned before the first election, because a new cluster needs all of its nodes. */
+  /**
+   * Crashes a node and keeps it down. This fault is skipped before the first election, because a new cluster
+   * needs all of its nodes.
+   */
   abandon: ({ sim, machine }) => {
     const hasHadLeader = sim.checker.groupCheckers.every(({ elections }) => elections.count > 0);
     if (!hasHadLeader || !sim.checker.faultGuard.mayAbandon(machine)) return undefined;
@@ -112,7 +115,8 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
     return undefined;
   },
   /**
-   * The clone exits before its startup wait ends, because the protocol does not cover two voters with one id.
+   * Starts a second process with the same node id. That process exits before it is allowed to vote, because
+   * the protocol does not cover two voters with one id.
    */
   clone: async ({ sim, machine, fault, clockError }) => {
     if (isSoleFounder(sim, machine)) return undefined;
@@ -205,7 +209,9 @@ function forgedPeer(ip: string, term: number, state: PeerSnapshot['state']): Pee
   return { ip, voteFor: ip, term, leaderDueMs: 0, heartbeatDueMs: 0, state };
 }
 
-/** Arms each fault to start at its scheduled time or on its trigger. */
+/**
+ * Arranges for each fault to start at its scheduled time, or when a node performs the action in `fault.when`.
+ */
 export function inject(sim: Simulation, schedule: readonly Fault[], clockError: number): void {
   const { scheduler } = sim.state;
   const waiting = new Set<Fault>();

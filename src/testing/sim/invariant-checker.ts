@@ -150,8 +150,8 @@ export class InvariantChecker implements NetworkListener {
   /** Called after each event loop task. */
   afterTask({ dataChecker, disk, runtime, isStopping }: Process): void {
     this.checkSplitBrain();
-    // Do not check the data while callbacks from a stall are still queued, because one of them may complete a
-    // save.
+    // Do not check the data while callbacks are still queued after the event loop was blocked, because one of
+    // them may complete a save.
     const isIdle = !disk.isWriting && !runtime.isStalled && !runtime.hasQueuedMessages;
     if (isIdle && !isStopping) dataChecker?.checkWhenIdle();
   }

@@ -80,7 +80,7 @@ export class SimNetwork {
   readonly #state: SimState;
   readonly #listener: NetworkListener;
   readonly #links = new Map<string, Link>();
-  /** The processes that listen at each address. An address has two while a clone is running. */
+  /** The processes that listen at each address. An address has two during a `clone` fault. */
   readonly #served = new Map<string, readonly Served[]>();
   readonly #holds = new Set<HoldRequest>();
   #arrivals = 0;

@@ -9,8 +9,8 @@ interface VotePromise {
   readonly holder: string;
   readonly until: number;
   /**
-   * The arrival number (`Arrival.order`) of the heartbeat that began this promise. Later heartbeats have
-   * renewed the promise without a gap.
+   * The arrival number (`Arrival.order`) of the heartbeat since which the voter has supported this leader
+   * without a gap.
    */
   readonly since: number;
   /** The arrival number (`Arrival.order`) of the latest heartbeat. */
@@ -51,8 +51,8 @@ export class PromiseChecker {
       const newest = { until: Math.max(known.until, until), order: Math.max(known.order, order) };
       this.#promises.set(voter, { holder, since, ...newest });
     }
-    // Batching can reorder replies. If the voter has acknowledged two leaders, record only its promise to the
-    // leader whose heartbeat arrived last.
+    // Batching can reorder replies. If the voter has acknowledged two leaders, count the voter as supporting
+    // only the leader whose heartbeat arrived last.
     else if (order > (known?.order ?? 0)) this.#promises.set(voter, { holder, until, since: order, order });
   }
 
@@ -62,8 +62,8 @@ export class PromiseChecker {
   }
 
   /**
-   * Records that the voter's connection to `holder` closed, which releases the voter from its earlier
-   * promises to `holder`.
+   * Records that the voter's connection to `holder` closed, so the voter may elect another leader even though
+   * it has acknowledged heartbeats from `holder`.
    */
   onDisconnected(voter: string, holder: string, { order }: Arrival): void {
     this.#released.set(`${voter} ${holder}`, order);
@@ -74,8 +74,7 @@ export class PromiseChecker {
    * Checks that a vote, pre-vote or candidacy does not break the voter's promise to support its leader. This
    * method is not called for a leadership transfer.
    *
-   * @param order The request's arrival number. Promises that were made after the request arrived do not
-   *   apply.
+   * @param order The request's arrival number. The check ignores heartbeats that arrived after the request.
    */
   checkVote(voter: string, candidate: string, what: string, now: number, order: number = Infinity): void {
     const promise = this.#promises.get(voter);

@@ -61,7 +61,7 @@ export class SimRuntime implements Clock {
    * suspended one.
    */
   isSuspended = false;
-  /** Whether messages that queued up during a stall are still being processed. */
+  /** Whether the process is still handling messages that queued up while its event loop was blocked. */
   hasQueuedMessages = false;
   readonly #scheduler: Scheduler;
   readonly #random: SimRandom;

@@ -134,7 +134,7 @@ export class Simulation {
   }
 
   /**
-   * Starts a wiped node whose member list contains only itself. The node therefore founds a second cluster.
+   * Starts a wiped node whose member list contains only itself. The node therefore starts a second cluster.
    */
   async startSecondCluster(machine: Machine): Promise<void> {
     const disk = new SimDisk(this.state.scheduler, machine.random, null);
@@ -144,8 +144,8 @@ export class Simulation {
   }
 
   /**
-   * Restarts a machine that was abandoned. A machine that runs a second cluster is restarted with an empty
-   * member list, which is how an operator would repair it.
+   * Restarts a machine that an `abandon` fault has kept down. A machine that runs a second cluster is
+   * restarted with an empty member list, which is how an operator would repair it.
    */
   async repair(machine: Machine): Promise<void> {
     const { blockedBy } = machine;

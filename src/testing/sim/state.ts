@@ -16,7 +16,7 @@ import { Timeline } from './timeline.js';
 /** A simulated process that runs a `RaftNode` or a `RaftHost`. */
 export interface Process {
   readonly ip: string;
-  /** The node id, with a trailing apostrophe for a clone. */
+  /** The node id, with a trailing apostrophe for a second process that uses the same id. */
   readonly name: string;
   readonly runtime: SimRuntime;
   readonly disk: SimDisk;
@@ -120,7 +120,8 @@ export interface Machine extends Omit<MachineOptions, 'stored'> {
   rates: ClockRates;
   process: Process | null;
   /**
-   * Whether the node's `members` option is empty, because it is a joiner or was reconfigured after a wipe.
+   * Whether the node's `members` option is empty, because it joins the cluster later or was reconfigured
+   * after a wipe.
    */
   hasEmptyMemberList: boolean;
   /** True from the moment the disk is wiped until the node becomes a voter again. */

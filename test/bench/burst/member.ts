@@ -14,7 +14,10 @@ export interface Setup {
 
 export interface Result {
   readonly runs: number;
-  /** The longest event loop delay from the election until every run is recorded. */
+  /**
+   * The longest event loop delay between the election and the moment when every scheduled run has been
+   * recorded.
+   */
   readonly longestTurnMs: number;
   /**
    * The delay until the last run started. It is measured from the scheduled time, or from the election if

@@ -66,8 +66,7 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
       return at;
     },
     /**
-     * Waits for a leadership of this process that begins after the time `at`, and resolves with its start
-     * time.
+     * Waits until this process becomes the leader at a time later than `at`, and resolves with that time.
      */
     leadsAfter: (at: number): Promise<number> => beliefs.beginsAfter(at),
     /**

@@ -17,7 +17,10 @@ let holds = false;
 let beats = 0;
 let lastBeat: { readonly beat: unknown; readonly answer: unknown } | null = null;
 
-/** Wraps a transport to detect `hold` requests and count heartbeats. */
+/**
+ * Wraps a transport to count heartbeats, and to detect the long-lived `hold` requests that
+ * `releaseOnDisconnect` sends.
+ */
 function watched(transport: Transport): Transport {
   return {
     start: (local, receive) => transport.start(local, receive),

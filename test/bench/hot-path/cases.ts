@@ -62,7 +62,7 @@ function votes(members: Membership): Case {
   return { name: 'receivedVote', run };
 }
 
-/** Measures a leader whose followers take turns acknowledging successive heartbeats. */
+/** Measures how fast a leader handles heartbeat acknowledgements, which arrive from each follower in turn. */
 function acknowledgements(members: Membership): Case {
   const core = leader(members);
   const replies = members.ips.slice(1).map((ip): Draft<BeatReply> => acknowledgement(ip, READY_AT));
@@ -82,7 +82,7 @@ function acknowledgements(members: Membership): Case {
 
 /**
  * Measures calls of `tick`, each of which sends a heartbeat. The lease is long enough not to expire during a
- * round.
+ * measurement.
  */
 function beatTicks(members: Membership): Case {
   const timing = resolveTiming({

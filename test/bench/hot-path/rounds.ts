@@ -4,11 +4,11 @@
 export interface Case {
   readonly name: string;
   readonly run: (times: number) => void;
-  /** Runs before each round, and is not measured. */
+  /** Runs before each measurement, and is not timed. */
   readonly prepare?: () => void;
 }
 
-/** Rounds are short so that most of them finish without being preempted. */
+/** The length of one measurement. It is short so that most measurements finish without being preempted. */
 const ROUND_MS = 1;
 const WARM_UP_ROUNDS = 200;
 /**

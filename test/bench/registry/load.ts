@@ -22,7 +22,7 @@ export interface Load {
   readonly errors: number;
 }
 
-/** Runs closed-loop writers and waits for them to finish. */
+/** Runs concurrent writers for `ms`. Each writer waits for one write to finish before it starts the next. */
 export async function load(write: (key: string) => Promise<unknown>, { writers, ms }: Order): Promise<Load> {
   const latencies: number[] = [];
   let errors = 0;

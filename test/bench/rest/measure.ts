@@ -3,7 +3,7 @@ import type { Side } from './sides.js';
 import { bytesBetween, connections, type Socket, socketsOf } from './sockets.js';
 import { cpuMs, residentBytes } from './usage.js';
 
-/** One cluster's resource usage in one round. */
+/** One cluster's resource usage in one measurement period. */
 export interface Round {
   /** The CPU usage of each process, as a percentage of one core. */
   readonly cpu: readonly number[];

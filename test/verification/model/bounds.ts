@@ -27,16 +27,19 @@ export interface Bounds {
   /** The maximum number of clock pauses. */
   readonly stands: number;
   /**
-   * Whether saves take time. A saving node handles no input, and may crash with either the old or the new
-   * record.
+   * Whether saves take time. A saving node handles no input, and a crash may either lose or keep the data
+   * being saved.
    */
   readonly lateSaves: boolean;
-  /** Whether acknowledgements go through `extendLease` first, as they do for the idle groups of a host. */
+  /**
+   * Whether acknowledgements go through `extendLease` first, as they do for a `RaftHost` group that skips
+   * heartbeat replies and relies on the host's shared lease.
+   */
   readonly idleGroups: boolean;
   /**
    * Whether to keep state that a correct core ignores but a buggy core might use. This state consists of
-   * followers' vote tallies, followers' lease tables, replies to closed rounds, and replies to former
-   * leaders.
+   * followers' vote tallies, followers' lease tables, replies to finished pre-vote rounds, and replies to
+   * former leaders.
    */
   readonly keepDead: boolean;
   /**

@@ -19,7 +19,7 @@ export class Int32List {
     return (this.#chunks[at >>> CHUNK_BITS] as Int32Array)[at % CHUNK] as number;
   }
 
-  /** Fills `vector` with the entries that start at index `at`. */
+  /** Fills `vector` with the elements that start at index `at`. */
   read(at: number, vector: Int32Array): void {
     for (let of = 0; of < vector.length; of++) vector[of] = this.at(at + of);
   }

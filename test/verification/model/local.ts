@@ -21,7 +21,7 @@ export const CANDIDATE = 1;
 export const LEADER = 2;
 const STATES: readonly PeerState[] = ['FOLLOWER', 'CANDIDATE', 'LEADER'];
 
-/** Marks an absent value, such as no node, no round or no pending save. */
+/** Marks an absent value, such as no node, no pre-vote round or no pending save. */
 export const NONE = -1;
 
 /**
@@ -45,7 +45,7 @@ export interface Local {
   votes: number;
   holder: number;
   promise: number;
-  /** The nodes that granted a pre-vote in the current round, as a bit mask. */
+  /** The nodes that granted this node's latest pre-vote request, as a bit mask. */
   round: number;
   /** 1 if this leader has gained a lease, even if the lease has since expired. */
   gained: number;
@@ -56,14 +56,17 @@ export interface Local {
   electedAge: number;
   /** The age of the latest heartbeat that each peer acknowledged. */
   sent: number[];
-  /** The remaining startup wait of a node recovering from an empty store, otherwise NONE. */
+  /**
+   * How much longer a node that started with an empty store must wait before it may vote. NONE if the node is
+   * not recovering from an empty store.
+   */
   rejoin: number;
   /**
-   * Each peer's reply to this node during recovery. A reply is encoded as twice the peer's term, plus 1 if
-   * the peer's store was also empty.
+   * Each peer's reply while this node recovers from an empty store. A reply is encoded as twice the peer's
+   * term, plus 1 if the peer's store was also empty.
    */
   answers: number[];
-  /** The highest term that this node has seen during recovery. */
+  /** The highest term that this node has seen while recovering from an empty store. */
   seenTerm: number;
   /**
    * 1 if this node has ever lost its store. Such a node is exempt from the checks on its earlier terms and
@@ -77,9 +80,9 @@ export interface Local {
    */
   savedPromise: number;
   savedVote: number;
-  /** The term in the record that is being saved. */
+  /** The term that is being saved to the store. */
   pendingTerm: number;
-  /** The vote in the record that is being saved. */
+  /** The vote that is being saved to the store. */
   pendingVote: number;
   /** The messages that are held back until the save completes. */
   held: number[];
@@ -108,8 +111,8 @@ export const FIELDS: {
     ] as const),
     // Timers may fire at any time.
     ...(['electionDue', 'heartbeatDue', 'campaignBackoffUntil', 'ineligibleUntil'] as const),
-    // A new cluster's wait for all of its voters only delays the first campaign. In this model, a campaign
-    // may begin at any time.
+    // In a new cluster, each node waits for all voters before its first campaign. The model omits this wait,
+    // because it only delays the campaign, and the model lets a campaign begin at any time.
     'founding',
     // `openSaves` only matters for inputs that arrive during a save, and this model defers those inputs.
     'openSaves',
@@ -129,9 +132,12 @@ export const FIELDS: {
   rejoin: ['answers', 'startedAt', 'askDue', 'seenTerm', 'existingClusterReply', 'unlistedBy'],
 };
 
-/** One round number suffices, because messages from older rounds are dropped. */
+/** One pre-vote round number suffices, because messages from older rounds are dropped. */
 const ROUND = 1;
-/** One recovery id suffices, because messages from earlier processes are dropped. */
+/**
+ * The id in the queries of a node that is recovering from an empty store. One id suffices, because messages
+ * from earlier processes are dropped.
+ */
 export const ID = 0;
 
 /** Converts between the abstract state of a node (`Local`) and a real core. */
@@ -191,7 +197,7 @@ export class Cores {
         term: local.term,
       });
       peers.state.lastLeader = leader;
-      // While a follower's promise to its leader is in effect, set the follower's current leader. This lets
+      // Set a follower's current leader for as long as the follower must not vote for another node. This lets
       // the model cover the core's fast path for repeated heartbeats from the same leader.
       if (local.state === FOLLOWER && local.promise > 0 && local.lastLeader !== owner)
         peers.state.leader = leader;

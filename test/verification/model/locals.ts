@@ -10,7 +10,10 @@ export interface Transition {
   readonly emits: readonly number[];
   /** The id of `emits`. */
   readonly emitsId: number;
-  /** The phases that the input ended, as a bit mask of flags such as `END_ROUND`. */
+  /**
+   * Whether the input ended the node's pre-vote round, candidacy or leadership, as a bit mask of flags such
+   * as `END_ROUND`.
+   */
   readonly ends: number;
   readonly isCrash: boolean;
   readonly isOutOfBounds: boolean;

@@ -171,7 +171,9 @@ export class MessageSets {
     return rest;
   }
 
-  /** Whether a message has expired and is kept only as evidence. */
+  /**
+   * Whether a message has expired, and is kept only so that the invariant checks can see past wins and votes.
+   */
   hasExpired(code: number): boolean {
     return this.#messagesExpire && ageOf(code) === this.#oldAge;
   }

@@ -80,7 +80,7 @@ describe('when a three-node cluster is model-checked', () => {
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test("the election invariants hold for two terms with an idle group's delayed lease renewal", () => {
+  test("the election invariants hold for two terms when a RaftHost renews a group's lease late", () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 

@@ -100,7 +100,9 @@ export class Search {
     };
   }
 
-  /** Expands one layer. Returns false at the state limit. */
+  /**
+   * Visits the successors of all states at the current depth. Returns false if the state limit is reached.
+   */
   #layer(): boolean {
     const layer = this.#next;
     const first = this.#nextFirst;

@@ -22,9 +22,9 @@ import { readable } from './trace.js';
 const TIME = 8 * INPUTS;
 
 /**
- * The election state space. A state vector has two entries per node, and a last entry for the remaining
- * budgets. A node's first entry is its `Local`. Its second entry is the set of messages that it has sent,
- * plus its clock phase if clocks drift.
+ * The election state space. A state vector has two elements per node, and a last element that counts how many
+ * more crashes, transfers and wipes may happen. A node's first element is its `Local`. Its second element is
+ * the set of messages that it has sent, plus its clock phase if clocks drift.
  */
 export class States implements Space {
   readonly cores: Cores;
@@ -78,7 +78,7 @@ export class States implements Space {
     this.#timeMasks = bounds.slowClocks === 0 ? [all] : Array.from({ length: all }, (_, at) => all - at);
   }
 
-  /** All nodes start together, with initialized stores. */
+  /** Returns the initial state, in which all nodes have just started with initialized stores. */
   initial(): Int32Array {
     const vector = new Int32Array(this.size);
     const none = this.messageSets.id([]);
@@ -361,8 +361,8 @@ export class States implements Space {
 }
 
 /**
- * The remaining budgets are packed into one integer. Each of these constants is the amount that one event of
- * its kind subtracts from that integer.
+ * The numbers of crashes, transfers and wipes that may still happen are packed into one integer. Each of
+ * these constants is the amount that one event of its kind subtracts from that integer.
  */
 const A_TRANSFER = 16;
 const A_CRASH = 256;

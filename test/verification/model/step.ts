@@ -32,8 +32,8 @@ const SPECIAL = 8 * CODES;
 export const TICK = SPECIAL;
 export const PASS = SPECIAL + 1;
 /**
- * The node crashes and restarts. During a save, `CRASH` keeps the old record and `CRASH_SAVED` keeps the new
- * one.
+ * The node crashes and restarts. During a save, `CRASH` loses the data being saved and `CRASH_SAVED` keeps
+ * it.
  */
 export const CRASH = SPECIAL + 2;
 export const CRASH_SAVED = SPECIAL + 3;
@@ -67,7 +67,7 @@ export interface Step {
   readonly violation: string | null;
 }
 
-/** Gives an input to the real core that `local` describes. */
+/** Builds a real `RaftCore` in the state `local`, and passes it one input. */
 export function step(cores: Cores, bounds: Bounds, local: Local, input: number): Step {
   if (input === CRASH || input === CRASH_SAVED || input === WIPE) return restarted(cores, local, input);
   const core = cores.core(local);
@@ -252,10 +252,10 @@ class Run {
   }
 
   /**
-   * Extends the lease in the way that a host does for an idle group, but under worst-case assumptions. The
-   * model assumes that the acknowledgement reached the host at once. It also assumes that an expired lease
-   * ran out only just now, before anything observed the expiry. Every late acknowledgement can therefore
-   * extend the lease.
+   * Extends the lease as a `RaftHost` does for a group that skips heartbeat replies, but under worst-case
+   * assumptions. The model assumes that the acknowledgement reached the host at once. It also assumes that an
+   * expired lease ran out only just now, before anything observed the expiry. Every late acknowledgement can
+   * therefore extend the lease.
    */
   #extendLease(from: string, sentAt: number): void {
     const { peers, timing, state } = this.#core;

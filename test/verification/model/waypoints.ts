@@ -4,7 +4,7 @@ import { LEADER, type Local } from './local.js';
 type Rest = (other: Local, leader: Local, third: Local) => boolean;
 
 /**
- * Returns a waypoint that matches when a node has won `term` and the other two nodes satisfy `rest`. With
+ * Returns a condition that holds when a node has won `term` and the other two nodes satisfy `rest`. With
  * `byLease`, the winner must also hold the lease.
  */
 function led(term: number, byLease: boolean, rest: Rest): Waypoint {
@@ -19,7 +19,8 @@ function led(term: number, byLease: boolean, rest: Rest): Waypoint {
 /**
  * Directs the search through four terms within one time unit, with two transfers. Node X is the leader of
  * term 1. Node Y misses X's heartbeats and wins term 2. Node X then wins term 3. Node Y can now win term 4,
- * because node Z has promised its support to Y. Meanwhile, X still relies on Z's acknowledgement from term 1.
+ * because node Z last acknowledged a heartbeat from Y. Meanwhile, X still relies on Z's acknowledgement from
+ * term 1.
  */
 export const FOUR_TERMS: Partial<Bounds> = {
   timeout: 1,

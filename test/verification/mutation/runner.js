@@ -10,7 +10,10 @@ import {
 import { bundle } from './bundle.js';
 import { load, run } from './vitest.js';
 
-/** The tests of each part. They must import the source directly, and use no child processes or builds. */
+/**
+ * The test files to run for each part of the library. They must import the source directly, and use no child
+ * processes or builds.
+ */
 const TESTS = {
   // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,

@@ -14,7 +14,7 @@ test('replicas stay safe and recover in 1,000 simulated runs with clock drift, p
 
 type Mutant = readonly [rule: number, caughtBy: RuleName, file: string, find: string, replace: string];
 
-/** Each entry removes all or part of a rule in section 6 of the protocol. */
+/** Each mutant removes all or part of a rule in section 6 of the protocol. */
 const MUTANTS: readonly Mutant[] = [
   [
     1,

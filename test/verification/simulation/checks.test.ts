@@ -112,7 +112,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test("allows a voter to support a new leader between receiving and answering the new leader's heartbeat", () => {
+  test('allows a node to vote for a new leader whose heartbeat it has received but not yet answered', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);

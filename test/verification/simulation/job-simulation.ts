@@ -35,7 +35,7 @@ interface Run {
   outcome: 'pending' | 'returned' | 'threw';
 }
 
-/** One `whileLeader` call. In the last phase, the job with index 0 fails on every node. */
+/** One `whileLeader` call. In the simulation's last phase, the job with index 0 fails on every node. */
 interface Registration {
   readonly index: number;
   lastRun: Run | null;
@@ -51,14 +51,15 @@ const ignore = (): void => {};
 
 /**
  * Runs randomly misbehaving jobs and API calls, and checks three guarantees through the public API: jobs
- * never overlap, a leader never leaves a job idle without reporting it, and one failing job does not make the
+ * never overlap, a leader always reports a job that it is not running, and one failing job does not make the
  * cluster unavailable. A quorum always stays connected, so every change of leader is a planned handover.
  */
 export class JobSimulation {
   readonly violations: string[] = [];
   /**
-   * Availability during the last phase. `writes` is the fraction of writes that succeeded. `jobs` is the
-   * fraction of samples in which all healthy jobs were running.
+   * Availability during the simulation's last phase, in which one job fails on every node. `writes` is the
+   * fraction of writes that succeeded. `jobs` is the fraction of samples in which all healthy jobs were
+   * running.
    */
   readonly availability = { writes: 1, jobs: 0 };
   readonly #cluster: PeerCluster;

@@ -74,7 +74,7 @@ describe('a simulation', () => {
     expect([report.violations, report.elections]).toEqual([[], 1]);
   });
 
-  test('reports no violation if hosts are still rebalancing when the next faults begin', async () => {
+  test('reports no violation if new faults begin while hosts are still rebalancing leadership', async () => {
     const { violations, healedAfterMs } = await simulate({ seed: 312, groups: 3, hours: 0.03 });
     expect(violations).toEqual([]);
     expect(healedAfterMs.length).toBeGreaterThan(1);

@@ -18,10 +18,10 @@ export interface MembershipBounds {
    *
    * - `running`: all three nodes are voters, and node A is the leader of term 1.
    * - `empty`: all three nodes are voters with empty stores.
-   * - `growing`: node A is the leader and lists only itself. Nodes B and C have empty stores and list all
-   *   three nodes.
-   * - `single`: node A is the leader and lists only itself. Nodes B and C have empty stores, list no members
-   *   and wait to be added.
+   * - `growing`: node A is the leader, and its member list contains only itself. Nodes B and C have empty
+   *   stores, and their member lists contain all three nodes.
+   * - `single`: node A is the leader, and its member list contains only itself. Nodes B and C have empty
+   *   stores and empty member lists, and wait to be added.
    */
   readonly start: 'running' | 'empty' | 'growing' | 'single';
   readonly bootstrap: boolean;
@@ -60,7 +60,7 @@ export interface MembershipBounds {
   readonly calls: readonly Call[];
   /** Whether a heartbeat carries at most one batch, so that a follower replays the log step by step. */
   readonly singleBatches: boolean;
-  /** The nodes that run another version. */
+  /** The nodes that run another version of the library. */
   readonly versions: Readonly<Record<string, Version>>;
   readonly states: number;
 }

@@ -10,8 +10,9 @@ const STEP_MS = TIMING.leaderTimeoutMs / 4;
 
 /**
  * Runs cores without faults: the clock advances, timers fire, and every message arrives at once. A node that
- * has no core in this run counts as down. Unlike the search, this run has real pre-votes, promises and
- * leases, and no bounds on terms or logs. A liveness check must allow exactly what reality allows.
+ * has no core in this run counts as down. Unlike the search, this run has real pre-votes and leases,
+ * followers refuse to vote while their leader may hold a lease, and terms and logs are unbounded. A liveness
+ * check must allow exactly what reality allows.
  */
 export class Continuation {
   readonly #cores: ReadonlyMap<string, RaftCore>;

@@ -44,7 +44,8 @@ function bootstrapState({ state, self, registry }: RaftCore): unknown {
     founders?: readonly number[];
     foundingTerm?: number;
   };
-  // After the first election, the ids in `founders` matter only to a core that has a registry.
+  // After the first election, the ids of the cluster's original members matter only to a core that has a
+  // registry.
   return [registry === null && self.term > foundingTerm ? [] : founders.toSorted(), foundingTerm];
 }
 

@@ -12,7 +12,7 @@ import { exploreMembership, type MembershipOutcome } from './space.js';
 type Bounds = Partial<MembershipBounds>;
 
 const FIRST_START: Bounds = { start: 'empty', wipes: [], terms: 1, candidates: ['a'] };
-/** With these bounds the search starts no election, so every leader comes from the liveness check. */
+/** With these bounds the search starts no election, so leaders are elected only during the liveness check. */
 const EARLY_RESTARTS: Bounds = { ...FIRST_START, terms: 0, restarts: ['a', 'b'] };
 const SINGLE: Bounds = { start: 'single', wipes: [], terms: 1, singleBatches: true };
 const PROMOTION: Bounds = { ...SINGLE, calls: ['add b', 'promote b'] };
@@ -48,17 +48,17 @@ describe('the model checker finds that a leader can always be elected', () => {
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 3 });
   });
 
-  test('when one of two voters is removed and the newer voter restarts', () => {
+  test('when a second voter joins and restarts, and either voter is removed', () => {
     const calls = ['add b', 'promote b', 'remove a', 'remove b'] as const;
     const outcome = explore({ ...SINGLE, calls, restarts: ['b'], batches: 4 });
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 2 });
   });
 
-  test('when an operator removes a healthy voter while a wiped voter awaits readmission', () => {
+  test('when an operator removes a healthy voter while a voter that lost its disk is waiting to rejoin', () => {
     expect(explore(REMOVAL)).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
-  test("when a healthy voter is removed while a wiped voter's old reply is in flight", () => {
+  test('when a healthy voter is removed while an old reply from a voter that lost its disk is still in flight', () => {
     expect(explore({ ...REMOVAL, delays: 1, batches: 4 })).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 

@@ -50,8 +50,8 @@ function changed(members: Members, { action, ip }: MemberChange): Members {
 }
 
 /**
- * Whether the process has been readmitted as a voter. `voter` is an entry in a member list, and must contain
- * the id of the process's store. The process's own log must also contain an entry with that store id.
+ * Whether the process has been readmitted as a voter. Both `voter` and a member list in the process's own log
+ * must identify the process by the id of its current store.
  */
 function isReadmitted({ origin, memberLists }: ProcessState, voter: StoredMember): boolean {
   const isBound = ({ ip, learner, readmit }: StoredMember): boolean =>

@@ -9,11 +9,11 @@ import { NODES } from './setting.js';
 
 const NONE = -1;
 
-// These constants are indexes into a state vector. The first four entries are the processes of nodes A, B and
-// C, and the old process that survives a wipe.
+// These constants are indexes into a state vector. The first four elements are the processes of nodes A, B
+// and C, and the old process that survives a wipe.
 const SURVIVOR = 3;
 const DELAYED = 4;
-/** If the delayed message is a reply, this entry holds the process that awaits the reply. */
+/** If the delayed message is a reply, the value at this index is the process that awaits the reply. */
 const DELAYED_FOR = 5;
 /** A bit mask of the terms that have had a winner. */
 const WON = 6;
@@ -21,14 +21,14 @@ const WON = 6;
 const COMMITTED = 7;
 /** The term in which the longest committed log was committed. */
 const COMMIT_TERM = 8;
-/** How much of each budget is spent. */
+/** The indexes of the counters for events that `MembershipBounds` limits, such as wipes and restarts. */
 const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, restarts: 13 } as const;
 /**
- * The nodes that founded the cluster and still have their stores, as a bit mask. The first election of an
- * empty cluster sets this entry.
+ * The index of a bit mask: the cluster's original members that still have their stores. The mask is set at
+ * the first election of an empty cluster.
  */
 const FOUNDERS = 14;
-/** This entry is 1 after a wipe has left fewer than a quorum of intact stores. */
+/** The value at this index is 1 after a wipe has left fewer than a quorum of intact stores. */
 const QUORUM_LOST = 15;
 const SIZE = 16;
 
@@ -46,7 +46,7 @@ interface Move {
 
 export interface MembershipOutcome extends Outcome {
   /**
-   * How many of the replacement stores gained a vote in some state. Tests check this to make sure that the
+   * How many of the wiped nodes became voters again in some state. Tests check this to make sure that the
    * search covered readmission.
    */
   readonly readmitted: number;
@@ -337,7 +337,7 @@ class MembershipSpace implements Space {
   }
 
   /**
-   * Records which nodes founded the cluster in its first election. A node with an empty store counts too,
+   * Records the cluster's original members at its first election. A node with an empty store counts too,
    * unless the node was wiped or `bootstrap` formed the cluster without it.
    */
   #recordFounders(): void {

@@ -11,7 +11,7 @@ import { NOW } from './setting.js';
 export function expireTimers(core: RaftCore): void {
   const { state, registry, self } = core;
   state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
-  Object.assign(state, { noCampaignBefore: NOW }); // Released versions use this name for the backoff.
+  Object.assign(state, { noCampaignBefore: NOW }); // The older name of `campaignBackoffUntil`.
   if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
   if (self.state !== 'LEADER') return;
   state.lease.state.sentAt.fill(NOW - 1);

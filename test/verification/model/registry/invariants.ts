@@ -9,7 +9,7 @@ export interface Committed extends Batch {
   readonly by: number;
 }
 
-/** The history that the invariants refer to. */
+/** The past commits, election wins and failed writes that the invariant checks need. */
 export interface History {
   readonly committed: readonly Committed[];
   /** The winner of each term, or -1 for a term without a winner. */

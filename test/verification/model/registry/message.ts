@@ -7,7 +7,10 @@ import type {
 } from '../../../../src/core/registry/messages.js';
 import type { Revision } from '../../../../src/core/revision.js';
 
-/** Rejections other than `gone` are not modeled, because any node may learn any saved term anyway. */
+/**
+ * The content of a message. The only rejection is `gone`, which means that the requested snapshot is no
+ * longer available. Other rejections only carry a term, and the model lets any node learn any saved term.
+ */
 export type Content =
   | { readonly kind: 'vote'; readonly term: number; readonly revision: Revision }
   | { readonly kind: 'grant'; readonly term: number }

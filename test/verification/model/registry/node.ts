@@ -57,8 +57,8 @@ export interface ModelCatchUp {
  * store have the same term and vote. Nodes are indexes, and membership is fixed.
  *
  * The model has no time, so it allows more than can happen in reality. At any moment, a follower may
- * campaign, a leader may step down, and a voter may break its promise to the leader. No lease is gained, so
- * there are no lease reads.
+ * campaign, a leader may step down, and a voter may vote for a rival right after acknowledging the leader. No
+ * lease is gained, so there are no lease reads.
  *
  * The model omits what does not affect safety: peer views, events, retransmission timers (any heartbeat may
  * resend), forwarded writes, and `sendBeatOnly` state.

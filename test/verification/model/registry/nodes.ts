@@ -27,7 +27,8 @@ export const FIELDS: {
 } = {
   registry: [
     ...(['ownSince', 'savedSeq', 'progress', 'waiting', 'pinned', 'catchUp', 'reusable'] as const),
-    // Releasing a pinned snapshot is a separate move, and reads never wait for a lease.
+    // The model needs no timers for these. It releases the snapshot that a leader keeps for lagging followers
+    // in a separate step, and it answers reads without waiting for a lease.
     ...(['pinnedAskedAt', 'reads'] as const),
     // This is only used with `sendBeatOnly`.
     'announcedCommitSeq',
@@ -67,7 +68,7 @@ export class RegistryNodes {
   }
 
   /**
-   * Builds a real core from `node`, with its timers due. The core has not promised its support to any leader.
+   * Builds a real core from `node`, with its timers due. No recent heartbeat prevents the core from voting.
    */
   core(node: RegistryNode): RaftCore {
     const { owner, term, voteFor, base, since, batches } = node;

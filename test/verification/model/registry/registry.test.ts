@@ -44,11 +44,11 @@ describe('when three nodes with a registry are model-checked', () => {
     expect(states).toBeGreaterThan(3_000);
   });
 
-  test('the first 3,000 states are safe despite a crash and an outdated stored snapshot', () => {
+  test('the first 3,000 states satisfy every invariant even if a node crashes and restarts from an outdated snapshot', () => {
     expect(whole({ crashes: 1, lag: true, states: 3_000 })).toMatchObject({ violation: null });
   });
 
-  test('the first 3,000 states are safe even if lagging followers must fetch a snapshot', () => {
+  test('the first 3,000 states satisfy every invariant even if lagging followers must fetch a snapshot', () => {
     expect(whole({ terms: 1, history: 0, states: 3_000 })).toMatchObject({ violation: null });
   });
 });

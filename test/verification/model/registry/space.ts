@@ -54,8 +54,8 @@ const moveOf = (peer: number, input: number, crashAt: number): number =>
   (input * (SAVES + 1) + crashAt) * 8 + peer;
 
 /**
- * The registry state space. A state vector has two entries per node (its state and sent messages), one for
- * the history, and one for the remaining budgets.
+ * The registry state space. A state vector has two elements per node (its state and sent messages), one for
+ * the history, and one that counts how many more of each limited event, such as a crash, may happen.
  */
 export class RegistrySpace implements Space {
   readonly size: number;
@@ -99,7 +99,10 @@ export class RegistrySpace implements Space {
     }));
   }
 
-  /** All nodes start together, with initialized stores that hold no data. */
+  /**
+   * Returns the initial state, in which all nodes have just started with initialized stores that hold no
+   * data.
+   */
   initial(): Int32Array {
     const { bounds, nodes } = this.#model;
     const vector = new Int32Array(this.size);
@@ -167,7 +170,7 @@ export class RegistrySpace implements Space {
     });
   }
 
-  /** Returns the inputs that need no message. */
+  /** Returns the inputs other than message arrivals, such as timeouts and crashes. */
   #ownInputs(vector: Int32Array, peer: number): readonly number[] {
     const { bounds } = this.#model;
     const inputs: number[] = [];

@@ -156,7 +156,7 @@ class Run {
     if (reply !== undefined && message !== null && !this.hasCrashed) this.#emit(message.from, reply);
   }
 
-  /** Answers reads at once, because no lease is ever gained here. */
+  /** Answers reads without waiting for a lease, because leaders never gain one in this model. */
   #answerReads(): void {
     const registry = registryOf(this.#core);
     registry.answerReads(Number.POSITIVE_INFINITY);
@@ -165,7 +165,8 @@ class Run {
 
   /**
    * Sends a heartbeat. If `isBusy`, earlier batches count as still in flight, so the heartbeat carries no
-   * batches. Releasing the pinned snapshot is a separate move.
+   * batches. The leader keeps its snapshot for lagging followers, because releasing it is a separate input
+   * (`RELEASE`).
    */
   beat(isBusy: boolean): void {
     const { state } = registryOf(this.#core);
