@@ -76,9 +76,9 @@ export interface VoteReply extends PeerSnapshot, StoreIdentity {
   /** The request's pre-vote round. */
   readonly round?: number;
   /**
-   * For a denied vote, how many more milliseconds the voter must deny it. The voter may have promised a
-   * leader not to elect another node, may hold a lease itself, or may be waiting for the other voters of a
-   * new cluster.
+   * If the vote was denied, the time in ms until the voter can grant one. A voter must wait if it has
+   * promised a leader not to elect another node, holds a lease itself, or is waiting for the other voters of
+   * a new cluster.
    */
   readonly promiseMs?: number;
 }
