@@ -33,7 +33,7 @@ test('if RAFTBEAT_MEMBERS is misspelled, the node runs alone and warns about the
   expect(codes).toEqual(expect.arrayContaining(['UNKNOWN_OPTION', 'NO_MEMBERS']));
 });
 
-test('the error for a missing variable also names the misspelled variable that was set instead', () => {
+test('if a required variable is misspelled, the error shows the misspelled name', () => {
   vi.stubEnv('NODE_ENV', 'production').stubEnv('RAFTBEAT_MEMBRES', 'a:1');
   expect(() => fromEnv()).toThrow(/RAFTBEAT_MEMBERS.*RAFTBEAT_MEMBRES/);
 });

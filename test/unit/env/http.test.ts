@@ -38,7 +38,7 @@ test('nodes whose ids are names reach each other through `http.address`, using s
   await expect.poll(problem).toBe('UNAUTHORIZED');
 });
 
-test('a node listens on the `http.bind` host and the RAFTBEAT_BIND port, whatever `http.address` returns', async () => {
+test('a node takes its listening host from `http.bind` and its port from RAFTBEAT_BIND', async () => {
   const [address = ''] = await freeAddresses(1);
   const env = { MEMBERS: 'a', ADDRESS: 'a', BIND: `127.0.0.2:${address.split(':')[1]}` };
   const http = { address: () => '127.0.0.3:1', bind: { host: '127.0.0.1' } };

@@ -30,7 +30,7 @@ describe('a byte order mark', () => {
     expect(ignoredVariables(env)).toEqual([]);
   });
 
-  test('before a variable name causes that variable to be ignored if the name is also set without the mark', () => {
+  test('causes a variable to be ignored if the same name is also set normally', () => {
     const env = {
       '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
       '\uFEFFRAFTBEAT_BIND': '2',

@@ -89,7 +89,7 @@ describe('the Kubernetes Lease', () => {
     expect(readValue(sample)).toBe(value);
   });
 
-  test('increments leaseTransitions for each new holder, and has an empty holder only after a release', () => {
+  test('increments `leaseTransitions` for each new holder', () => {
     let lease = newLease('billing');
     const steps = [{ state: 'vacant' }, {}, { state: 'released' }, { writer: 'another' }, {}] as const;
     const specs = steps.map((step) => {
@@ -123,14 +123,14 @@ describe('the Kubernetes Lease', () => {
     },
   );
 
-  test('counts as held if a non-raftbeat client acquired the Lease before any replica wrote a value', () => {
+  test('counts as held if its first holder is not a raftbeat replica', () => {
     expect(decodeEntry(readValue(heldBy(newLease('billing'), {}))!)).toMatchObject({
       state: 'held',
       term: 0,
     });
   });
 
-  test('keeps unrelated annotations, and gets no holder, when it stores a value other than a leader lease', () => {
+  test('has no `holderIdentity` when it stores other data, such as schedules', () => {
     const lease = withValue({ metadata: { name: 'billing', annotations: { team: 'a' } } }, '{"version":1}');
     expect(lease).toEqual({
       metadata: { name: 'billing', annotations: { team: 'a', 'raftbeat/record': '{"version":1}' } },
@@ -152,7 +152,7 @@ describe('the Kubernetes Lease', () => {
 
 describe('inKubernetes', () => {
   test.each([false, true])(
-    'the contract test for deletion fails only if an update can recreate a deleted Lease (can recreate: %s)',
+    'the contract tests detect a server that recreates a deleted Lease on update (recreates: %s)',
     async (ignoresUid) => {
       const server = fakeServer({ ignoresUid });
       const remove = () => Object.assign(server, { lease: null });

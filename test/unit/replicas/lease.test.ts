@@ -99,7 +99,7 @@ describe('a lease', () => {
 });
 
 describe('when a job has failed', () => {
-  test('the leader offers the lease to other replicas, and removes the offer when releasing the lease', async () => {
+  test('the leader offers the lease to other replicas', async () => {
     const { lease, state, hold, stored } = setUp();
     await hold();
     state.hasFailedJob = true;
@@ -112,16 +112,13 @@ describe('when a job has failed', () => {
   test.each([
     [false, 'requested'],
     [true, 'offered'],
-  ])(
-    "a follower accepts the leader's offer of the lease only if the follower's job is healthy (job failed: %s)",
-    async (failed, turn) => {
-      const { lease, state, see, stored } = setUp();
-      state.hasFailedJob = failed;
-      await see({ turn: 'offered' });
-      await lease.requestTurn();
-      expect(stored()).toEqual({ ...OTHER, turn });
-    },
-  );
+  ])('only a healthy follower asks to take over the lease (follower unhealthy: %s)', async (failed, turn) => {
+    const { lease, state, see, stored } = setUp();
+    state.hasFailedJob = failed;
+    await see({ turn: 'offered' });
+    await lease.requestTurn();
+    expect(stored()).toEqual({ ...OTHER, turn });
+  });
 
   test('a request to take over the lease expires when the term changes', async () => {
     const { lease, state, see, hold, stored } = setUp();
@@ -147,10 +144,14 @@ describe('the warning about a rolled-back lease record', () => {
   test.each<[string, (Partial<LeaseEntry> | null)[], string[]]>([
     ['is not emitted for a record that never existed', [null], []],
     ['reports a deleted record', [{}, null], ['was deleted after term 5']],
-    ['names no term if the deleted record never had a leader', [{ candidate: true }, null], ['was deleted']],
+    [
+      'omits the term if the record was deleted before any leader was elected',
+      [{ candidate: true }, null],
+      ['was deleted'],
+    ],
     ['reports a lower term', [{}, { term: 3 }], ['went back to term 3 after term 5']],
     [
-      'is not repeated for the lower terms that follow a deletion',
+      'is emitted only once if the record is deleted and then recreated',
       [{}, null, { term: 3, candidate: true }, { term: 3 }],
       ['was deleted after term 5'],
     ],

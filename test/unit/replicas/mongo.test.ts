@@ -58,7 +58,7 @@ test('read() rejects a MongoDB document whose value is not a string', async () =
   await expect(record.read(call)).rejects.toThrow('"billing" holds other data');
 });
 
-test("read() rejects a MongoDB document whose `_id` matches the name only under the collection's collation", async () => {
+test('read() rejects a MongoDB document whose `_id` differs in case from the requested name', async () => {
   const { record, findOne } = fake();
   findOne.mockResolvedValue({ _id: 'Billing', value: 'a' });
   await expect(record.read(call)).rejects.toThrow(/"billing" has the same _id as "Billing"/);

@@ -64,7 +64,7 @@ describe('a replica that cannot reach the database', () => {
     expect(replica.leader).toBeNull();
   });
 
-  test('retries only once per heartbeat interval, even after a lease written by a candidate has expired', async () => {
+  test("retries only once per heartbeat interval, even after a candidate's lease expires", async () => {
     const { world, process } = await follow({ candidate: true, timeoutMs: 20 });
     process.link = () => ({ fails: 'before' });
     await world.run(TIMEOUT / 2);
@@ -128,7 +128,7 @@ describe('a following replica', () => {
     expect(replica.leader?.ip).toBe('scheduler');
   });
 
-  test("that loses an election switches from its proposed term to the winner's term", async () => {
+  test("adopts the winner's term after losing an election", async () => {
     const { world, process, replica } = await follow({ timeoutMs: 100 });
     const changes: [string, number][] = [];
     replica.on('stateChange', ({ to, term }) => changes.push([to, term]));
@@ -153,7 +153,7 @@ describe('a following replica', () => {
 });
 
 describe("a replica's metrics", () => {
-  test('show whether the replica is stopped, is waiting for a leader or knows the leader, and when the leader changed', async () => {
+  test('show the current leadership status', async () => {
     const { world, replica } = await follow({ timeoutMs: TIMEOUT });
     const quorum = { failuresTolerated: null, missing: [], nonVoting: [] };
     const { health, leaderSinceMs, changes } = replica.metrics();

@@ -78,7 +78,7 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     await expect(pooled(pool).read(call)).rejects.toMatchObject({ code: 'ECONNRESET' });
   });
 
-  test('opens a separate connection if the borrowed connection breaks during a query by a pool listener', async () => {
+  test("bypasses the pool if a connection breaks during an `acquire` listener's query", async () => {
     const pool = new LendingPool();
     pool.on('acquire', (client: FakeClient) => {
       client.readyForQuery = false;
@@ -133,7 +133,7 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
 describe('a connection outside the pool', () => {
   type Done = (error?: unknown) => void;
 
-  test("runs the pool's hooks in order before the first query, and emits `remove` once on closing", async () => {
+  test("runs the pool's hooks in order before the first query", async () => {
     const steps: string[] = [];
     const pool = new FakePool({
       onConnect: (client: FakeClient) => client.query('onConnect'),
@@ -170,7 +170,7 @@ describe('a connection outside the pool', () => {
   describe.each<[string, (client: FakeClient, onError: Done) => void]>([
     ['a promise', (client, onError) => void client.query('SELECT 1 / 0').catch(onError)],
     ['a callback', (client, onError) => client.query('SELECT 1 / 0', onError)],
-  ])("when the pool's connect listener runs a query with %s,", (_, listener) => {
+  ])("when a `connect` listener's query fails (using %s),", (_, listener) => {
     async function readWhileListenerFails(code: string) {
       const onError = vi.fn();
       const pool = new FakePool().on('connect', (client) => listener(client, onError));
@@ -252,7 +252,7 @@ describe('PostgreSQL errors', () => {
   });
 });
 
-describe('after one lease has found the PostgreSQL table in a schema,', () => {
+describe('once a lease has found the PostgreSQL schema,', () => {
   /**
    * Lets a lease find the table in the schema `public`, and then changes the search path. Then calls `open`
    * to get a PostgreSQL adapter, and returns the schema in which that adapter runs its queries.
@@ -270,19 +270,19 @@ describe('after one lease has found the PostgreSQL table in a schema,', () => {
   }
 
   test.each([
-    ['an adapter that uses pooled connections', pooled],
+    ['a pooled adapter', pooled],
     ['another lease', (pool: FakePool) => dedicated(pool, 'another')],
   ])('%s uses the same schema, even if the search path has changed', async (_, open) => {
     const pool = new LendingPool();
     expect(await schemaOf(pool, () => open(pool))).toBe('public');
   });
 
-  test('an adapter that uses pooled connections looks up the schema again if the pool has an `acquire` listener', async () => {
+  test('a pooled adapter repeats the lookup if the pool has an `acquire` listener', async () => {
     const pool = new LendingPool().on('acquire', () => {});
     expect(await schemaOf(pool, () => pooled(pool))).toBe('tenant');
   });
 
-  test('another lease looks up the schema again if the pool has a `verify` hook', async () => {
+  test('another lease repeats the lookup if the pool has a `verify` hook', async () => {
     const pool = new LendingPool({ verify: (_: FakeClient, done: () => void) => done() });
     expect(await schemaOf(pool, () => dedicated(pool, 'another'))).toBe('tenant');
   });

@@ -137,7 +137,7 @@ describe('replica monitoring', () => {
   );
 
   test.each([
-    ['there is no rollback warning if the restore lost only writes by candidates', 1, []],
+    ["there is no rollback warning if only candidates' writes were lost", 1, []],
     [
       'the rollback warning names the last term that had a leader',
       0,
@@ -166,7 +166,7 @@ describe('replica monitoring', () => {
     expect(warnings.map(({ message }) => message.replace(led, 'LED'))).toEqual(expected);
   });
 
-  test('a follower that sees an election in progress learns the result before the next regular poll', async () => {
+  test('a follower learns the result of an ongoing election before its next regular poll', async () => {
     const world = new ReplicaCluster();
     const candidate = world.start();
     candidate.link = () => ({ requestMs: 20 });

@@ -56,21 +56,18 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
   test.each([
     ['gives up on', 1, [10, 20], ['JOB_FAILED']],
     ['retries', 3, [10, 10, 20], []],
-  ])(
-    '%s a run after the leader crashes during that run (maxAttempts: %d)',
-    async (_, maxAttempts, ticks, errors) => {
-      const { cluster, record } = setUp();
-      void cluster.add({ record, maxAttempts }, (_, { host }) => {
-        if (cluster.attempts.length > 1) return;
-        host.stall();
-        return hang();
-      });
-      await cluster.runTo(21);
-      expect(cluster.ticks()).toEqual(ticks);
-      expect(cluster.errorCodes).toEqual(errors);
-      expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
-    },
-  );
+  ])('%s a run interrupted by a leader crash (maxAttempts: %d)', async (_, maxAttempts, ticks, errors) => {
+    const { cluster, record } = setUp();
+    void cluster.add({ record, maxAttempts }, (_, { host }) => {
+      if (cluster.attempts.length > 1) return;
+      host.stall();
+      return hang();
+    });
+    await cluster.runTo(21);
+    expect(cluster.ticks()).toEqual(ticks);
+    expect(cluster.errorCodes).toEqual(errors);
+    expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
+  });
 
   test('repeats a run once if the job blocks the event loop past the leader lease', async () => {
     const { cluster, record } = setUp();

@@ -67,7 +67,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
-    'a time added by a new cron expression is reported as skipped only if it precedes the last run (expression: %s)',
+    'if a new cron expression adds a time before the last run, that time is reported as skipped (expression: %s)',
     async (cron, expected) => {
       const service = await elected(kind);
       const { leader, followers } = service;
@@ -125,12 +125,8 @@ describe('a schedule whose cron expression changes', () => {
   });
 
   test.each([
-    [
-      'catches up on the missed runs of the old expression if the deploy is rolled back right away',
-      20_000,
-      [10, 20, 30],
-    ],
-    ['treats the old expression as new if the deploy is rolled back a day later', DAY, [10]],
+    ['catches up on missed runs if the change is reverted right away', 20_000, [10, 20, 30]],
+    ['does not catch up if the change is reverted a day later', DAY, [10]],
   ])('%s', async (_, awayMs, ticks) => {
     const cluster = new ScheduleCluster();
     void cluster.add({ catchUp: 500 });
@@ -162,8 +158,8 @@ describe('when a node replaces the stored cron expression,', () => {
   const other = { id: '5/10 * * * * * UTC', firstSeenAtMs: wallMs(-100), replacedAtMs: null };
 
   test.each([
-    ['and a health fault', undefined, 1],
-    ['but no health fault if the schedule is paused', wallMs(-20), 0],
+    ['and make the node unhealthy', undefined, 1],
+    ['but a paused schedule stays healthy', wallMs(-20), 0],
   ])("the old expression's missed runs cause a warning %s", async (_, pausedAtMs, faults) => {
     const record = new ScheduleRecord().edit({ definitions: [other], cursorMs: wallMs(-15), pausedAtMs });
     const { cluster } = singleNode({}, undefined, record);
@@ -174,7 +170,7 @@ describe('when a node replaces the stored cron expression,', () => {
     expect(cluster.faults()).toHaveLength(faults);
   });
 
-  test('a rollback reports only the runs missed since the restored expression was last used', async () => {
+  test('changing the expression back reports only the runs missed in between', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));
     record.edit({ definitions: [other, ...own], cursorMs: wallMs(25) });

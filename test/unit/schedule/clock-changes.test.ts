@@ -95,26 +95,23 @@ describe('a schedule', () => {
   test.each([
     ['the registry', undefined],
     ['a record', new MemoryRecord()],
-  ])(
-    'keeps warning while the time stored in %s is in the future, and resumes after the state is deleted',
-    async (_, record) => {
-      const cluster = new ScheduleCluster();
-      const { host, node } = cluster.peer(A);
-      void cluster.add({ cron: '* * * * *', record });
-      await cluster.runTo(2);
-      host.stepWall(365 * DAY);
-      await cluster.runTo(5);
-      host.stepWall(-365 * DAY);
-      await cluster.runTo(70);
-      expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
-      if (record) record.value = null;
-      else await cluster.finish(node.remove('raftbeat/schedules/report'));
-      await cluster.runTo(161);
-      expect(cluster.ticks().at(-1)).toBe(160);
-      expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
-      expect(cluster.errorCodes).toEqual([]);
-    },
-  );
+  ])('keeps warning while %s contains a time in the future', async (_, record) => {
+    const cluster = new ScheduleCluster();
+    const { host, node } = cluster.peer(A);
+    void cluster.add({ cron: '* * * * *', record });
+    await cluster.runTo(2);
+    host.stepWall(365 * DAY);
+    await cluster.runTo(5);
+    host.stepWall(-365 * DAY);
+    await cluster.runTo(70);
+    expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+    if (record) record.value = null;
+    else await cluster.finish(node.remove('raftbeat/schedules/report'));
+    await cluster.runTo(161);
+    expect(cluster.ticks().at(-1)).toBe(160);
+    expect(cluster.warned('SCHEDULE_CLOCK_SKEW')).toHaveLength(2);
+    expect(cluster.errorCodes).toEqual([]);
+  });
 
   test.each([-3, 3])(
     'executes each run once when the next leader has a clock offset of %d s',
@@ -131,7 +128,7 @@ describe('a schedule', () => {
   );
 });
 
-test('a schedule whose stored time is in the future is reported as unhealthy until `failoverMs` before that time', async () => {
+test('a schedule is unhealthy while its stored time is more than `failoverMs` in the future', async () => {
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(10) }));
   await cluster.runTo(4.9);
   expect(cluster.faults()).toMatchObject(fault('retrying', iso(10)));

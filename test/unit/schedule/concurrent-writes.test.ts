@@ -52,7 +52,7 @@ describe.each(['the registry', 'a record', 'a record that two processes share'])
     expect(await cluster.finish(second.read())).toEqual(writtenBy('first'));
   });
 
-  test('after one writer deletes the state and another recreates the state, a write by the first is rejected', async () => {
+  test('a stale write is rejected after the state is deleted and recreated', async () => {
     const { cluster, first, second } = await twoWriters();
     await cluster.finish(first.write(undefined));
     await cluster.finish(second.read().then(() => second.write(writtenBy('second'))));

@@ -79,7 +79,7 @@ test('a timed-out job counts as hung one election timeout after timing out, even
   expect(cluster.faults()).toMatchObject(fault('hung', `${iso(10)} has not ended`));
 });
 
-test('when a job hangs on its last attempt, the health report lists the hang and not the failed run', async () => {
+test('when a job hangs on its last attempt, the run is reported as hung, not as failed', async () => {
   const { cluster } = singleNode({ timeoutMs: 500, maxAttempts: 1 }, hang);
   await cluster.runTo(12);
   expect(cluster.faults()).toMatchObject([{ state: 'hung' }]);

@@ -10,7 +10,7 @@ describe('when daylight saving time skips the hour before midnight,', () => {
     ['0 0,23 29,30 3 *', ['03-29T02:00', '03-30T01:00', '03-31T00:00']],
     ['30 22-23 29 3 *', ['03-30T00:30', '03-30T01:00']],
     ['*/30 23 29 3 *', []],
-  ])('only a fixed-time run moves from the skipped hour to midnight (expression: %j)', (cron, times) => {
+  ])('a fixed-time run in that hour moves to midnight (expression: %j)', (cron, times) => {
     const calendar = new Calendar(cron, 'America/Nuuk');
     const [from, until] = [Date.parse('2025-03-29T00:00Z'), Date.parse('2025-03-31T00:40Z')];
     const expected = times.map((time) => Date.parse(`2025-${time}Z`));

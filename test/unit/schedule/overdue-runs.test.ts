@@ -48,7 +48,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
   });
 
-  test('that cannot read the shared record warns that the overdue run may have started', async () => {
+  test('warns that an overdue run may have started if the record is unreadable', async () => {
     const { cluster, record } = await onFollower();
     vi.spyOn(record, 'read').mockRejectedValue(new Error('ECONNREFUSED'));
     await cluster.runTo(17);
@@ -69,7 +69,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
   });
 
   test.each(['attempt', 'leader'])(
-    'restarts the countdown to its warning about an overdue retry when it sees a new %s',
+    'postpones the "overdue" warning after seeing a new %s',
     async (change) => {
       const { cluster, record, leader, other } = await onFollower(change === 'leader' ? [A, B, C] : [A, B]);
       const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(-2) });

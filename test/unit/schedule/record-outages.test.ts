@@ -127,7 +127,7 @@ describe('a node that shuts down', () => {
   });
 
   test.each(['is slow', 'is lost'])(
-    'while marking a run as started resets the run to pending and starts no job (the reply to that write %s)',
+    'resets a run to pending if its job has not started yet (the database reply %s)',
     async (reply) => {
       const { cluster, record } = singleNode(
         {},

@@ -94,7 +94,7 @@ test.each([
   },
 );
 
-test('schedules stored in one shared record use the same timers, reads and writes', async () => {
+test('schedules in the same record share timers and database calls', async () => {
   const { cluster, record, swap } = await setUp();
   const { timers } = cluster.peer(A).host;
   const emitWarning = vi.spyOn(process, 'emitWarning');

@@ -11,7 +11,7 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 forbidUnhandledRejections();
 
 describe.each(KINDS)('for schedules on %s,', (kind) => {
-  test('a schedule name can be registered again, but only once, while the node or group is still stopping', async () => {
+  test('a schedule name can be reused while the node or group is still stopping', async () => {
     const service = await elected(kind);
     const { leader } = service;
     const { process } = leader;
@@ -50,7 +50,7 @@ describe('when a schedule is aborted,', () => {
     expect(cluster.status?.cron).toBe('*/4 * * * * *');
   });
 
-  test('an unfinished job blocks every later schedule of the same name, not just the next schedule', async () => {
+  test('its unfinished job blocks all later schedules with the same name', async () => {
     const [first, second] = [new AbortController(), new AbortController()];
     const { cluster, record } = singleNode({ signal: first.signal }, hang);
     await cluster.runTo(10.5);

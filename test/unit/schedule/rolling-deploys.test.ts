@@ -78,7 +78,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);
     });
 
-    test('a handover that interrupts a run counts as a failed attempt once the following run is due', async () => {
+    test('a handover counts as a failed attempt if the next run is already due', async () => {
       const { service, attempts } = await deploy(17);
       expect(attempts).toHaveLength(16);
       expect(service.messages('JOB_FAILED')).toEqual([
@@ -141,9 +141,9 @@ describe('for schedules on a single node,', () => {
   });
 
   test.each([
-    ['retries an interrupted run after a handover if the next run is not yet due', 0, [0], []],
+    ['retries an interrupted run if the next run is not yet due', 0, [0], []],
     [
-      'gives up on an interrupted run after a handover if the next run is already due',
+      'gives up on an interrupted run if the next run is already due',
       -10,
       [0],
       [/gave up.*has no recorded result/],

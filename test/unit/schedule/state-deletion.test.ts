@@ -45,7 +45,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('an aborted schedule does not retry a run that was in progress and fails after the deletion', async () => {
+    test('an aborted schedule does not retry its last run if that run fails', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -109,7 +109,7 @@ describe('when the schedule state was deleted before the election, the new leade
   test.each([
     ['reports nothing if no run was due', {}, 5, null],
     ['reports the unfinished run as skipped', running, 5, `run for ${iso(0)}`],
-    ['skips a due run that another leader may have started in the meantime', {}, 10, `run for ${iso(10)}`],
+    ['skips a due run that another leader may have started', {}, 10, `run for ${iso(10)}`],
     [
       'reports the unfinished run and all later due runs as skipped',
       running,
@@ -197,9 +197,9 @@ describe('the leader of a single-node cluster', () => {
   });
 
   test.each([
-    ['reports giving up on a run that fails', fail, [expect.stringMatching(/gave up.*state was deleted/)]],
-    ['reports no error for a run that succeeds', () => {}, []],
-  ])('%s after the schedule was aborted and deleteState() was called', async (_, end, errors) => {
+    ['gives up on a failed run', fail, [expect.stringMatching(/gave up.*state was deleted/)]],
+    ['reports no error for a successful run', () => {}, []],
+  ])('%s of an aborted and deleted schedule', async (_, end, errors) => {
     const aborter = new AbortController();
     const { cluster, done } = singleNode({ signal: aborter.signal }, (_, peer) => delay(peer, 900).then(end));
     await cluster.runTo(10.5);

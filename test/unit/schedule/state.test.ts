@@ -69,7 +69,7 @@ test.each([
   [3_599_999, 10],
   [3_600_000, 99],
 ])(
-  'a replaced cron expression keeps its `firstSeenAtMs` only if restored within an hour (after %d ms: %d)',
+  'if a cron expression is changed and then changed back within an hour, it keeps its `firstSeenAtMs` (elapsed: %d ms, expected: %d)',
   (ms, firstSeenAtMs) => {
     const replaced = withDefinition(STATE, 'new', 50, 2_000);
     expect(withDefinition(replaced, 'old', 99, 2_000 + ms).definitions).toEqual([
@@ -95,7 +95,7 @@ test.each([
 
 describe('the outcome of an attempt', () => {
   test.each<[string, Partial<Run>, Partial<Run>, boolean]>([
-    ['is stored while the attempt is running', {}, { result: 'failed' }, true],
+    ['replaces the stored result "running"', {}, { result: 'failed' }, true],
     [
       'is stored even after a handover has interrupted the attempt',
       { term: null },
