@@ -56,7 +56,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
     await expect(transport.start('a', answerPeer)).resolves.toBeUndefined();
   });
 
-  test('starts even if the event loop is blocked while the transport waits for its own test message', async () => {
+  test('starts even if the event loop is blocked during the startup check', async () => {
     const { address } = await serverOf(REDIS);
     const client = clientOf(address);
     vi.spyOn(client, 'publish').mockImplementationOnce(async () => {

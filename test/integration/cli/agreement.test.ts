@@ -41,7 +41,7 @@ describe('agreementOf(), which compares the status of all nodes,', () => {
   test.each([
     ['no node claims', false],
     ['several nodes claim', true],
-  ])('uses the health report of the most up-to-date node when %s to be the leader', (_name, leads) => {
+  ])('uses the most up-to-date health report when %s leadership', (_name, leads) => {
     const holding = (ip: string, seq: number) => {
       const { url, view } = answer(ip, leads ? ip : null);
       return { url, view: { ...view, revision: { term: 1, seq }, health: { text: ip } } } as Finding;
@@ -51,7 +51,7 @@ describe('agreementOf(), which compares the status of all nodes,', () => {
     });
   });
 
-  test('reports a node that knows no leader, but still returns the leader', () => {
+  test('returns the leader even if one node reports no leader', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);
   });

@@ -47,7 +47,7 @@ test.each<[string, number, Partial<Step>]>([
   expect(judge({ ...GOOD, steps }).faults).toEqual([fault]);
 });
 
-test("the demo's final check fails if the old leader still claims leadership after resuming from a pause", () => {
+test("the demo's final check fails if a replaced leader still claims leadership", () => {
   expect(judge({ ...GOOD, wokeAsLeader: true }).faults).toEqual([expect.stringContaining('SIGCONT')]);
 });
 

@@ -28,7 +28,7 @@ test.each([
   ['released', 'current'],
   ['current', 'released'],
 ])(
-  'after a voter loses its store, `raftbeat state` fails only with --voters (leader version: %s, voter version: %s)',
+  '`raftbeat state --voters` detects a voter that lost its store (leader version: %s, voter version: %s)',
   async (ofLeader, ofWiped) => {
     using previous = new Previous();
     const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
@@ -59,7 +59,7 @@ test.each([
   },
 );
 
-test('`raftbeat state --voters` fails while a voter is down or too recently restarted to vote, but ignores observers', async () => {
+test('`raftbeat state --voters` fails while a voter is down or has just restarted', async () => {
   const [a = '', b = '', c = '', d = ''] = await freeAddresses(4);
   const members = [a, b, { ip: c, priority: 0 }, { ip: d, observer: true }];
   const store = new MemoryStore();

@@ -200,7 +200,7 @@ function expectPoint(read: Stored | null, { points }: Recorder, noted: Noted, wh
 }
 
 describe('FileStore with registry data, after a crash', () => {
-  it('contains either the old or the new data, wherever the crash interrupted a save', async () => {
+  it('contains either all or none of an interrupted save', async () => {
     const recorder = await record();
     let count = 0;
     for (const [image, noted, what] of crashes(recorder.steps)) {
@@ -234,7 +234,7 @@ describe('FileStore with registry data, after a crash', () => {
     expect(count).toBeGreaterThan(300);
   });
 
-  it('keeps acknowledged saves, whichever disk sectors of the interrupted write reached the disk', async () => {
+  it('keeps acknowledged saves even if only some sectors were written', async () => {
     const recorder = await record('v'.repeat(2 * SECTOR));
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {

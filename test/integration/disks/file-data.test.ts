@@ -103,7 +103,7 @@ describe("FileStore's data files", () => {
     );
   });
 
-  it('are the only files written by a save that changes only registry data', async () => {
+  it('are updated without rewriting the state file', async () => {
     const store = await saved({ append: [batch(1)] });
     await store.open(IP);
     await rm(path);
@@ -130,7 +130,7 @@ describe("FileStore's data files", () => {
     await store.close();
   });
 
-  it('are recreated by open(), so that the previous lock owner cannot modify the data', async () => {
+  it('are recreated by open(), so stale file handles cannot modify them', async () => {
     const store = await saved({ append: [batch(1)] });
     const former = await open(`${path}.tail.1`, 'r+');
     await store.open(IP);
@@ -280,7 +280,7 @@ describe("FileStore's log compaction", () => {
     expect((await files()).filter((name) => name.endsWith('.tmp'))).toEqual([]);
   });
 
-  it('counts data from before the store was reopened toward `compactAfterBytes`', async () => {
+  it('starts when a reopened log already exceeds `compactAfterBytes`', async () => {
     await saved({ append: [batch(1, 'k', `"${'v'.repeat(2_000)}"`)] });
     const store = new FileStore(path, { compactAfterBytes: 1_000 });
     await store.open(IP);
@@ -399,7 +399,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a log file is copied to the name of the next log file or of a snapshot', async () => {
+  it('when a log file is copied under another data file name', async () => {
     await saved(...saves);
     const tail = await readFile(`${path}.tail.2`);
     await writeFile(`${path}.tail.3`, tail);
@@ -428,7 +428,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when an older log file is truncated although a newer log file contains changes', async () => {
+  it('when an older log file is truncated and the next contains changes', async () => {
     await saved({ append: [batch(1), batch(2)] });
     const tail = await readFile(`${path}.tail.1`);
     const header = (generation: number): string =>

@@ -150,7 +150,7 @@ describe('FileGroupStore after a crash', () => {
     expect(count).toBeGreaterThan(300);
   });
 
-  it('keeps acknowledged saves, whichever disk sectors of the interrupted write reached the disk', async () => {
+  it('keeps acknowledged saves even if only some sectors were written', async () => {
     const recorder = await record('n'.repeat(200));
     let count = 0;
     for (const { model, noted, write } of appends(recorder.steps)) {
@@ -331,7 +331,7 @@ describe('a FileGroupStore save', () => {
     await store.close();
   });
 
-  it('restores data that has disappeared from the log file, if the save triggers a compaction', async () => {
+  it('repairs a truncated log if the save triggers a compaction', async () => {
     const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
     await store.open(IP);
     const { length } = readFileSync(store.path);

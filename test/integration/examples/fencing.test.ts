@@ -137,7 +137,7 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
     expect(Number(stored?.value.match(/^line (\d+)/)?.[1])).toBeGreaterThanOrEqual(Number(line));
   });
 
-  test('the store rejects a write from an old leader that resumes after a failover', async () => {
+  test('when a paused leader resumes after a failover, its write is rejected', async () => {
     const ips = await freeAddresses(3);
     runs.push(...ips.map((ip) => runExample('fencing.ts', [ip, ips.join(), store.url])));
     const writer = (others: readonly Run[]): Promise<Run> =>

@@ -98,7 +98,7 @@ describe('in the playground', () => {
     expect(live.cluster.sim.state.violations).toEqual([]);
   });
 
-  test('while a leader holds a lease, a quorum is shown as refusing to vote for other nodes', async () => {
+  test('a quorum supports the leader until its lease expires', async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     for (let looks = 0; looks < 300; looks++) {
@@ -143,7 +143,7 @@ describe('in the playground', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test('after the leader resigns, nodes in the new term are no longer shown as supporting the old leader', async () => {
+  test('after the leader resigns, nodes in the new term do not support the old leader', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');
@@ -205,7 +205,7 @@ describe('in the playground', () => {
     expect(carried.every(({ lostAt }) => Number.isFinite(lostAt))).toBe(true);
   });
 
-  test('a link with two latency faults stays slow when only one fault is cleared', async () => {
+  test('a network link stays slow until both injected delays are removed', async () => {
     const { live, leader } = await led();
     const [one = '', other = ''] = ['a', 'b', 'c'].filter((ip) => ip !== leader);
     await live.act('slow', leader);

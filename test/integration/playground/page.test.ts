@@ -152,7 +152,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => candidate.allTextContents(), PATIENT).toContain('candidate, 1 of 3 votes');
   });
 
-  test('opens a shared link with playback paused at the saved time and the last affected node selected', async () => {
+  test('opens a shared link paused at the saved time', async () => {
     const { page } = await open('#seed=1&actions=900:stop:b,950:cut:a-c&until=60000');
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe('60.000 s');
     expect(await page.locator('#play-text').innerText()).toBe('Play');

@@ -54,14 +54,14 @@ test.each([
   ['sends it again at once', 'before', 'SIGUSR2'],
   ['signal-exit', 'after', 'SIGUSR2'],
 ])(
-  'an application signal handler finishes its cleanup before the process exits (handler: "%s", registered %s start())',
+  'the process waits for the app\'s signal handler to clean up (variant: "%s", added %s start())',
   async (other, when, end) => {
     expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
   },
 );
 
 test.each(['process 1', 'signal-exit that waits for another version'])(
-  'if re-raising a shutdown signal does not end the process, raftbeat exits with 128 + the signal number (%s)',
+  'if a re-raised signal is ignored, the process exits with 128 + the signal number (scenario: "%s")',
   async (other) => {
     expect(await endOf(other)).toEqual({ end: 128 + 12, lines: STOPPED });
   },

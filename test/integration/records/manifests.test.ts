@@ -45,7 +45,7 @@ describeOnKubernetes('in a namespace that enforces the restricted Pod Security l
       expect(pod.metadata.labels).toMatchObject(budget.spec.selector.matchLabels);
   });
 
-  test("the Role in kubernetes-lease.yaml lets the manual's program use its own Lease, but no other Lease", async () => {
+  test('the Role in kubernetes-lease.yaml grants access to only one Lease', async () => {
     const namespace = await apply('kubernetes-lease.yaml');
     const path = '{.spec.template.spec.serviceAccountName}';
     const name = await cluster().kubectl(`get deployment billing -n ${namespace} -o jsonpath=${path}`);

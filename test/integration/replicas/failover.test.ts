@@ -14,7 +14,7 @@ async function started(server: Promise<Postgres>): Promise<Postgres> {
 const leadersOf = (replicas: readonly WatchedReplica[]) => replicas.filter((replica) => replica.isLeader());
 
 describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
-  test('when the database address moves to the promoted standby, the leader reconnects even if the old primary stays writable', async () => {
+  test('when the database address moves to the promoted standby, the leader reconnects', async () => {
     const primary = await started(startPostgres());
     const address = await proxyTo(primary.port);
     const first = newReplica(poolOn(address.port, { maxLifetimeSeconds: 1 }), 'lease', TIMEOUT);
@@ -52,7 +52,7 @@ describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
     expect(replicas.flatMap((replica) => messages(replica, 'RECORD_ROLLED_BACK'))).toEqual([]);
   });
 
-  test('with synchronous replication, a standby outage followed by a promotion does not roll back the lease', async () => {
+  test('if a synchronous standby crashes and is later promoted, the lease is not rolled back', async () => {
     const primary = await started(startPostgres());
     const standby = await started(primary.standby());
     const admin = poolOn(primary.port);

@@ -44,7 +44,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     expect(pool.totalCount).toBe(1);
   });
 
-  test("rejects a schedule that would store its state in the same row as the replica's lease", async () => {
+  test("a schedule cannot store its state in the lease's row", async () => {
     const pool = newPool();
     const options = {
       name: 'report',
@@ -123,7 +123,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
   });
 
   test.each(['listener', 'option'])(
-    "the pool's connect hook (set as a pool %s) also runs on the connection that raftbeat opens outside the pool",
+    "the pool's connect %s also applies to raftbeat's dedicated connection",
     async (schema) => {
       const onConnect = async (client: pg.ClientBase) =>
         void (await client.query(`SET search_path = ${schema}`));

@@ -196,7 +196,7 @@ describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', 
     });
 
     test.for([{ wallOffsetMs: -25_000 }, { leaderTimeoutMs: TIMEOUT / 3 }])(
-      'a replica with different settings (%o) still waits for the old lease to expire before taking over',
+      'a new leader waits for the old lease to expire (new settings: %o)',
       async (settings, { expect }) => {
         using proxy = await FaultyProxy.start(postgres.port);
         await using fleet = new Fleet(postgres.url, expect);

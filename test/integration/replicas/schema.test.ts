@@ -18,7 +18,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
     test.skipIf(!hasPooler).each([
       ['while the table exists', '', 'a'],
       ['when the table is dropped', 'DROP TABLE public.raftbeat_records', null],
-    ])('%s, a `search_path` leaked by another PgBouncer client is ignored', async (_when, change, value) => {
+    ])('the `search_path` of another PgBouncer client is ignored %s', async (_when, change, value) => {
       const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
       const record = open(pool, 'row');
       await record.swap(null, 'a', call());
@@ -83,7 +83,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
   });
 
   test.each(['an acquire listener', 'a verify hook'])(
-    'when %s selects another schema, schedule state is stored there, but an existing lease stays in place',
+    'when %s switches schemas, an existing lease stays in the original schema',
     async (hook) => {
       await newPool().query('CREATE SCHEMA tenant');
       await dedicated(newPool(), 'lease').swap(null, 'a', call());

@@ -5,6 +5,6 @@ import { FaultyRun } from '../../support/schedules/faulty-run.js';
 forbidUnhandledRejections();
 
 test.each(Array.from({ length: 120 }, (_, at) => 3 + at))(
-  'under random faults, a schedule loses no run and repeats no run recorded as successful (seed %d)',
+  'under random faults, a schedule neither loses runs nor repeats successful runs (seed %d)',
   (seed) => new FaultyRun(seed).check(),
 );
