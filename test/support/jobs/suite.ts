@@ -67,7 +67,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
     });
 
-    test('waits for a job even when called from an event listener that the job triggered', async () => {
+    test('waits for a job even if the job triggered the call through an event listener', async () => {
       const { leader, slowJob, untilFailover } = await startCluster(create(3));
       leader.raft.on('error', () => void handOver(leader));
       const job = slowJob(L, () => leader.raft.emit('error', new RaftError('JOB_FAILED', 'a step failed')));
@@ -75,7 +75,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(job.hasEnded).toBe(true);
     });
 
-    test('when called from a job during a pending stop(), still waits for the other jobs', async () => {
+    test('waits for the other jobs if one job calls it while the node is stopping', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
@@ -118,7 +118,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await untilFailover(0.6 * L);
     });
 
-    test('does not restart the wait for a slow job when a later stop() call arrives', async () => {
+    test('keeps its original deadline for a slow job if stop() is called later', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       slowJob(100 * L);
       await settle();
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('reports a failed job that was created with bind() until the same method is registered again', async () => {
+    test('clears the failure of a bound method only when that method is registered again', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -239,7 +239,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
 
   describe(`${name}: a failing job`, () => {
     test.each([0, 1])(
-      'moves between nodes until it reaches the only working node (follower %i)',
+      'moves between nodes until it reaches the only working node (follower index: %i)',
       async (index) => {
         const { members, others, until } = await startCluster(create(3));
         let works = false;
@@ -261,7 +261,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
     });
 
-    test('nested in an outer job causes a failover only after the outer job has ended', async () => {
+    test('causes no failover until its enclosing job has ended', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
       await untilFailover();
@@ -288,7 +288,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     );
   });
 
-  describe(`${name}: a job that fails everywhere`, () => {
+  describe(`${name}: after a job has failed on every node`, () => {
     /**
      * Runs a job until it has failed on every node. Each run fails after `failsAfterMs`. The test can then
      * add a member to the returned set `healthy`, so that the job works on that member.
@@ -318,7 +318,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     }
 
     test.each([0, 25])(
-      'stops causing failovers once it has failed on every node (run time: %i election timeouts)',
+      'there are no further failovers (job run time: %i election timeouts)',
       async (timeouts) => {
         const { world, leader, seen } = await failEverywhere(timeouts * L);
         await world.advance(220 * L);
@@ -326,20 +326,23 @@ export function jobSuite(name: string, create: CreateCluster): void {
       },
     );
 
-    test.each([0, 1])('moves to a node that was fixed and restarted (follower %i)', async (index) => {
-      const { world, others, healthy, seen, register, until } = await failEverywhere();
-      const repaired = others[index] as JobMember;
-      healthy.add(repaired);
-      void repaired.service.stop();
-      void repaired.service.start();
-      register(repaired);
-      await until(() => seen.worker === repaired, 70 * L);
-      await world.advance(5 * L);
-      expect(repaired.raft.isLeader()).toBe(true);
-    });
+    test.each([0, 1])(
+      'the job moves to a node that is fixed and restarted (follower index: %i)',
+      async (index) => {
+        const { world, others, healthy, seen, register, until } = await failEverywhere();
+        const repaired = others[index] as JobMember;
+        healthy.add(repaired);
+        void repaired.service.stop();
+        void repaired.service.start();
+        register(repaired);
+        await until(() => seen.worker === repaired, 70 * L);
+        await world.advance(5 * L);
+        expect(repaired.raft.isLeader()).toBe(true);
+      },
+    );
 
     test.each([0, 1])(
-      'is tried on the other nodes again after recovering and then failing again (follower %i)',
+      'if it succeeds and later fails, the other nodes retry it (follower index: %i)',
       async (index) => {
         const { world, leader, others, healthy, seen, until } = await failEverywhere();
         healthy.add(leader);

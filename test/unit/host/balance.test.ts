@@ -119,7 +119,7 @@ describe('the leadership balancer', () => {
     expect(transfersOf([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
-  test('skips a group while a save is pending or the target host has not acknowledged the leader', () => {
+  test('skips groups with a pending save or an unacknowledged leader', () => {
     const steady = [new RemoteFollower(B)];
     const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupDriver);
     steady[0]!.unconfirmed.add(led[1]!);

@@ -28,7 +28,7 @@ describe('when one heartbeat covers many groups', () => {
     expect(gap).toMatchObject({ version: 7, refused: [] });
   });
 
-  describe('and takes several event loop iterations', () => {
+  describe('if processing takes several event loop iterations', () => {
     const led = [
       ...namesOf(2_100).map((name) => ({ group: `x-${name}`, term: 1 })),
       { group: 'g0', term: 1 },
@@ -55,7 +55,7 @@ describe('when one heartbeat covers many groups', () => {
       expect(hosts.group(A, 'g0').leader).toMatchObject({ ip: B, term: 1 });
     });
 
-    test('the receiver skips groups that a newer heartbeat removed', async () => {
+    test('groups that were removed in the meantime are skipped', async () => {
       const hosts = new HostCluster();
       const answer = await sent(hosts);
       void hosts.network.receive(A, beats({ since: 1, version: 2, led: [], unled: ['g0'] }));

@@ -22,7 +22,7 @@ describe('when a follower host replies to a heartbeat', () => {
     return host;
   }
 
-  test('the reply counts as an acknowledgement only if it is in order and has the expected group list version', () => {
+  test('a reply that is out of order or has the wrong version is not an acknowledgement', () => {
     expect(acknowledged().onReply(answer({ sentAt: 11 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 10 }), 5, 21)).toBe(true);
     expect(acknowledged().onReply(answer({ sentAt: 11, version: 4 }), 5, 21)).toBe(false);
@@ -37,7 +37,7 @@ describe('when a follower host replies to a heartbeat', () => {
     expect(host.version).toBe(3);
   });
 
-  test('a restarted follower can reset the group list version even with an out-of-order reply', () => {
+  test('if the follower has restarted, the leader records its group list version even from an out-of-order reply', () => {
     const host = acknowledged();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);

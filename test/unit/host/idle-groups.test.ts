@@ -39,7 +39,7 @@ test('as long as all hosts respond, idle groups keep their leases without any pe
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
-test('when a host that leads idle groups is partitioned, both that host and its followers emit `leaderLost` within one election timeout', async () => {
+test('when the leader of idle groups is partitioned, all hosts emit `leaderLost` within one election timeout', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);

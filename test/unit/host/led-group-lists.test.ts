@@ -91,7 +91,7 @@ describe('when a follower tracks which groups a host leads', () => {
     return { counts, left, terms, unconfirmed: [...host.unconfirmed], version: host.version };
   }
 
-  test('the follower does not immediately accept the host as the leader of newly announced groups', () => {
+  test('a newly announced group starts with its leader unconfirmed', () => {
     const host = new RemoteLeader(A);
     expect(apply(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
@@ -141,7 +141,7 @@ describe('when a follower tracks which groups a host leads', () => {
     });
   });
 
-  test('the follower ignores an update if the previous update is missing', () => {
+  test('an update is ignored if the previous update is missing', () => {
     expect(apply(confirmedCopy(), { since: 4, version: 5, led: led('c') })).toMatchObject({
       counts: false,
       left: [],
@@ -160,7 +160,7 @@ describe('when a follower tracks which groups a host leads', () => {
       });
   });
 
-  test('a newer heartbeat that lists all groups affects only the groups that changed', () => {
+  test('a full list of groups leaves the unchanged groups untouched', () => {
     expect(apply(confirmedCopy(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
       counts: true,
       left: ['a', 'c'],

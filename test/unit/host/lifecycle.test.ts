@@ -47,7 +47,7 @@ describe('RaftHost.stop()', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('rejects pending elect() calls, and aborts the signals of resolved calls', async () => {
+  test('rejects pending elect() calls, and aborts the signals that elect() returned', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     await hosts.spread();
     const { leader, others } = hosts.rolesOf('g0');
@@ -118,7 +118,7 @@ describe('RaftHost.stop()', () => {
 });
 
 describe('with leadership balancing', () => {
-  test('a restarted host regains its share of groups after responding for two election timeouts', async () => {
+  test('a restarted host regains its share of groups once it has been up for two election timeouts', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const site = hosts.site(A);

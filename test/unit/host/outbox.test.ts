@@ -83,7 +83,7 @@ describe('when two messages to a host are already in flight', () => {
     expect(groupDriver.pendingRequests).toBe(0);
   });
 
-  test('a queued request fails unsent if its deadline passes', async () => {
+  test('a queued request that times out is never sent', async () => {
     const { ask, receivedAt, later } = await busyOutbox();
     const groupDriver = await ask('x');
     await receivedAt(500);
@@ -161,7 +161,7 @@ test('a host still sends vote requests to a peer after two heartbeats to that pe
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
 
-test('while a large heartbeat is unanswered, a host postpones announcing the groups that it wins, and then announces them together', async () => {
+test('while a large heartbeat is unanswered, a host delays announcing newly won elections', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);

@@ -14,7 +14,7 @@ const handoverOf = (running: RunningJobs) =>
     { ip: 'a', clock: frozen, handoverMs: 60_000, timing: resolveTiming() },
   );
 
-test('when a job requests a handover, the node does not wait for that job while the request is pending', async () => {
+test('a handover does not wait for a job that is itself waiting for the handover', async () => {
   const running = new RunningJobs(frozen);
   await running.run(async () => {
     const call = running.exemptCaller(Promise.resolve());

@@ -17,7 +17,7 @@ test.each([
   { failedAfter: 30, needs: 60 },
   { failedAfter: 1_000, needs: 600 },
 ])(
-  'after a job ran for $failedAfter s and failed, the next run counts as successful only after $needs s',
+  'if a job fails after $failedAfter s, its next run must outlast $needs s to count as a success',
   ({ failedAfter, needs }) => {
     const results = [needs * L, needs * L + 1].map((ms) => isGoodRun(ms, failedAfter * L, timing));
     expect(results).toEqual([false, true]);
@@ -28,14 +28,9 @@ describe('when a failing job is tried on one node after another', () => {
   const takenIn = (turns: Turns) => [A, B, C].filter((ip) => turns.has(ip));
 
   test.each([
-    ['the list of nodes that have tried is kept after a peer has led only briefly', B, 20 * L, [A, B, C]],
-    ['the list of nodes that have tried is cleared after a peer has led for a long time', B, 21 * L, [C]],
-    [
-      'the list of nodes that have tried is kept even after the local node has led for a long time',
-      A,
-      21 * L,
-      [A, C],
-    ],
+    ['a peer that leads only briefly does not reset the record of attempts', B, 20 * L, [A, B, C]],
+    ['a peer that leads for a long time resets the record of attempts', B, 21 * L, [C]],
+    ['the local node keeps its record of attempts, even if it leads for a long time', A, 21 * L, [A, C]],
   ])('%s', (_, previous, ledMs, taken) => {
     const turns = new Turns(A, timing);
     turns.onFailure(0, true);
@@ -45,8 +40,8 @@ describe('when a failing job is tried on one node after another', () => {
   });
 
   test.each([
-    ['the first failure after a success clears the list of nodes that have tried', true, [A]],
-    ['a repeated failure does not clear the list of nodes that have tried', false, [A, B]],
+    ['if the job succeeds and later fails, the record of attempts is reset', true, [A]],
+    ['a repeated failure does not reset the record of attempts', false, [A, B]],
   ])('%s', (_, isFirst, taken) => {
     const turns = new Turns(A, timing);
     turns.onLeader(B, 0);
@@ -107,8 +102,8 @@ describe('after a job with `retry` has failed', () => {
   });
 });
 
-describe('when a node is re-elected after a job without `retry` has failed', () => {
-  test('the node retries the handover with exponential backoff', async () => {
+describe('when a node with a failed job (no `retry` option) is re-elected', () => {
+  test('the node hands over leadership again, with exponential backoff', async () => {
     const { owner, world, failover } = newFailover();
     failover.onLeader(A);
     const times: number[] = [];

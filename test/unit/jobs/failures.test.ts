@@ -63,7 +63,7 @@ describe('when a job throws on the leader', () => {
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('the node reports JOB_FAILED when re-elected without a replacement job', async () => {
+  test('the node reports JOB_FAILED if it is later re-elected and has no job to run', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
@@ -275,7 +275,7 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
     ['is late', L / 2],
     ['times out', 2 * L],
   ])(
-    'stays the leader after resigning and being re-elected, even if the reply to its earlier leadership transfer %s',
+    'keeps leading after re-election, even if the reply to its earlier transfer request %s',
     async (_, delayMs) => {
       const cluster = create(2);
       const { world, leader, others } = await startCluster(cluster);

@@ -34,7 +34,7 @@ describe('after a job without `retry` has failed', () => {
     expect(owner.faults).toEqual([]);
   });
 
-  test('registering the job again does not clear the failure of an identical second job', async () => {
+  test('if two identical jobs failed, registering one again clears only its own failure', async () => {
     const owner = loneLeader();
     const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
     await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
@@ -159,7 +159,7 @@ describe('a background task, such as a schedule', () => {
     return { hooks, end: () => Promise.all([done.open(), ended]) };
   }
 
-  test('can report that it ran late without making the node avoid leadership', async () => {
+  test('does not make the node avoid leadership by running late', async () => {
     const owner = loneLeader();
     const task = addTask(owner, { runFault: () => LATE });
     expect([owner.runner.faults(), owner.runner.shouldAvoidLeadership]).toEqual([[LATE], false]);
@@ -168,7 +168,7 @@ describe('a background task, such as a schedule', () => {
   });
 
   test.each(['fault', 'runFault'])(
-    'adds the result of %s() to the health status, which lists at most 100 problems',
+    'can report problems through %s(), up to a limit of 100 per node',
     (method) => {
       const owner = new FakeOwner();
       for (let count = 0; count < 101; count++) addTask(owner, { [method]: () => LATE });

@@ -67,7 +67,7 @@ describe('leadership', () => {
     expect((await waiting).ip).toBe(winner.ip);
   });
 
-  test('ends one lease duration after the leader sent the last heartbeat that a quorum acknowledged', async () => {
+  test('lasts for one lease duration, counted from when the last acknowledged heartbeat was sent', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(5 * H);
@@ -375,7 +375,7 @@ describe('resign()', () => {
     expect(cluster.sent(leader.ip, 'transfer')).toHaveLength(1);
   });
 
-  test('delays a later stop() until the pending transfer request times out', async () => {
+  test('makes stop() wait until an unanswered transfer request times out', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));

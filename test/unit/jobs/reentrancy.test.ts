@@ -8,7 +8,7 @@ import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
 
-test("when a job's publish() triggers a listener that calls resign(), the handover still waits for the job", async () => {
+test('if a job publishes a value and a listener then calls resign(), the handover waits for the job', async () => {
   const { leader, slowJob, untilFailover } = await startCluster(nodeCluster(3));
   leader.registry?.listen('progress', () => leader.raft.resign());
   const job = slowJob(L, () => leader.registry?.publish('progress', 1));
@@ -37,7 +37,7 @@ test('timers and messages do not inherit the async context of start() or publish
   expect([...contexts]).toEqual([undefined]);
 });
 
-test('the store is closed only once if an abort listener calls stop() while the node is already stopping', async () => {
+test('if an abort listener calls stop() during shutdown, the store is closed only once', async () => {
   const cluster = new NodeCluster([A]);
   const { node, store } = (await cluster.elect()).leader;
   (await node.elect()).signal.addEventListener('abort', () => void node.stop());

@@ -98,7 +98,7 @@ describe('during a handover', () => {
     },
   );
 
-  test('a job that overruns `handoverMs` and then calls stop() causes only the SLOW_JOB warning', async () => {
+  test('if a job calls stop() after `handoverMs` has passed, the only warning is SLOW_JOB', async () => {
     const owner = new FakeOwner();
     const step = gate();
     void owner.runner.whileLeader(async () => {
@@ -137,7 +137,7 @@ describe('when a node stops', () => {
     expect(runner.isHandingOver).toBe(true);
   });
 
-  test('or a host leaves a group, the `generation` counter of the job runner changes', () => {
+  test('the job runner changes its `generation` counter', () => {
     const { runner } = new FakeOwner();
     const generations = [runner.generation];
     for (const end of [() => runner.cancelPending(), () => runner.beginStop()]) {
@@ -158,7 +158,7 @@ describe('while start() is pending', () => {
     await settle();
   }
 
-  test('a new elect() call is not rejected when an earlier stop() completes', async () => {
+  test('the completion of an earlier stop() does not reject a new elect() call', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     const elected = owner.runner.elect();
@@ -227,7 +227,7 @@ describe('when the caller aborts the signal passed to whileLeader()', () => {
   });
 });
 
-test('when a job awaits resign() and stop() together, no JOB_NOT_AWAITED warning is emitted while stop() is pending', async () => {
+test('a job that awaits both resign() and stop() causes no JOB_NOT_AWAITED warning', async () => {
   const owner = new FakeOwner();
   const { runner } = owner;
   void runner.whileLeader(() =>

@@ -40,7 +40,7 @@ describe("a leader's abort signal", () => {
   // therefore tested on a new cluster, so that an earlier read cannot affect the result.
   describe.each(Object.entries(SOURCES))('provided by %s', (_, contextOf) => {
     test.each(Object.entries(READS))(
-      'reports through `%s` that it is aborted, immediately after a process pause longer than the lease',
+      'is aborted as soon as a process pause outlasts the lease (checked with `%s`)',
       async (_, read) => {
         const cluster = new NodeCluster();
         const { leader } = await cluster.elect();
