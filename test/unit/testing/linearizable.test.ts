@@ -71,7 +71,7 @@ const BROKEN: Record<string, readonly RegistryOperation[]> = {
     remove([3, 4], 'CONFLICT', 5),
     publish([5, 6], 'b', 6),
   ],
-  'a write at timestamp 2, although a CONFLICT showed that the key was not at timestamp 1': [
+  'a write at timestamp 2 after a CONFLICT ruled out timestamp 1': [
     ...unseen,
     remove([3, 4], 'CONFLICT', 1),
     publish([5, 6], 'b', 2),

@@ -281,7 +281,7 @@ describe('message validation', () => {
     { revisions: ['0/2'], fits: false },
     { revisions: ['2/2', '1/3'], fits: false },
   ])(
-    'requires consecutive batches whose terms never decrease (term/sequence after 1/1: $revisions)',
+    'requires batches to be in order, without gaps (revisions after 1/1: $revisions)',
     ({ revisions, fits }) => {
       const batches = revisions.map((text) => {
         const [term, seq] = text.split('/').map(Number);

@@ -481,7 +481,7 @@ describe.each([
     );
   });
 
-  test('keeps its error code if peers are allowed to send that code', () => {
+  test('keeps its error code if the protocol allows that code', () => {
     for (const code of [
       'BAD_REQUEST',
       'BUSY',
@@ -525,7 +525,7 @@ describe.each([
   });
 
   test.each(['TEAPOT', '', 'toString', '__proto__', 'TIMEOUT', 'UNREACHABLE', 'BAD_REPLY', 'ABORTED'])(
-    'becomes a BAD_REPLY error without a term if its code is unknown (code: %j)',
+    'becomes BAD_REPLY if its error code is unknown (code: %j)',
     (code) => {
       const error = refusal(decode, { ...REFUSAL, code });
       expect([error.code, error.term]).toEqual(['BAD_REPLY', undefined]);

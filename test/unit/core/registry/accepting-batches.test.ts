@@ -115,7 +115,7 @@ describe('when a follower appends batches', () => {
     expect(thrownBy(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
-  test('truncating a key removal from the log also undoes its effect on the timestamps of new keys', () => {
+  test('a truncated removal no longer affects the timestamps of new keys', () => {
     const fixture = new RegistryFixture({
       stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
     });
@@ -189,7 +189,7 @@ describe('a follower that receives batches', () => {
     expect(seen.map(({ type }) => type)).toEqual(['fold']);
   });
 
-  test("applies batches only up to the last revision that is known to match the leader's log", () => {
+  test("applies only batches that are known to match the leader's log", () => {
     const fixture = follower();
     fixture.beat(1, '1/2', '1/3', { committed: '1/9' });
     expect(fixture.base).toBe('1/3');
@@ -222,7 +222,7 @@ describe('a follower that receives batches', () => {
 });
 
 describe('a restarted follower', () => {
-  test('recovers acknowledged batches that the store had not compacted', () => {
+  test('recovers acknowledged batches from the stored log', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(1, '0/0', [batch('1/1', put('k', 'v', 1)), batch('1/2')], { committed: '1/1' });
     fixture.cluster.restart(A);

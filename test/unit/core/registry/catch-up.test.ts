@@ -346,7 +346,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(formatReply(fixture.beat(2, '1/3'))).toBe('ok 1/3, base 1/2, last 1/3');
   });
 
-  test("still campaigns with the last revision in its log, not with the snapshot's revision", () => {
+  test("sends its log's last revision in vote requests, not the snapshot's revision", () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);
@@ -382,27 +382,24 @@ describe('a follower that downloads a snapshot', () => {
   test.each([
     { what: 'GONE', starts: 1 },
     { what: 'TIMEOUT', starts: 0 },
-  ] as const)(
-    'starts over after GONE, but only repeats the request after other errors (error: $what)',
-    ({ what, starts }) => {
-      const fixture = follower();
-      behind(fixture);
-      list(fixture);
-      const [question] = fixture.requests('datums');
-      fixture.input(() =>
-        fixture.node.core.requestFailed(
-          B,
-          question as RaftRequest,
-          new RaftError(what, 'failed'),
-          fixture.cluster.now,
-        ),
-      );
-      fixture.clearSent();
-      behind(fixture);
-      expect(fixture.requests('keys')).toHaveLength(starts);
-      expect(fixture.requests('datums')).toHaveLength(1 - starts);
-    },
-  );
+  ] as const)('starts over only if a request fails with GONE (error: $what)', ({ what, starts }) => {
+    const fixture = follower();
+    behind(fixture);
+    list(fixture);
+    const [question] = fixture.requests('datums');
+    fixture.input(() =>
+      fixture.node.core.requestFailed(
+        B,
+        question as RaftRequest,
+        new RaftError(what, 'failed'),
+        fixture.cluster.now,
+      ),
+    );
+    fixture.clearSent();
+    behind(fixture);
+    expect(fixture.requests('keys')).toHaveLength(starts);
+    expect(fixture.requests('datums')).toHaveLength(1 - starts);
+  });
 
   test('reuses fetched values when the download starts over', () => {
     const fixture = follower();
@@ -436,19 +433,16 @@ describe('a follower that downloads a snapshot', () => {
   test.each([
     { what: 'keys', isListed: false },
     { what: 'values', isListed: true },
-  ])(
-    'ignores a late reply with $what after a term change, even before the new leader is known',
-    ({ isListed }) => {
-      const fixture = follower();
-      behind(fixture);
-      if (isListed) list(fixture);
-      const higher = { ...peer(C, { term: 3 }), granted: false };
-      fixture.input(() => fixture.node.core.receivedVoteReply(C, higher, fixture.cluster.now));
-      if (isListed) values(fixture, datum('new', 'n', 1, '2/8'));
-      else list(fixture, { keys: [OLD], total: 1 });
-      expect(fixture.base).toBe('1/2');
-    },
-  );
+  ])('ignores $what from the old leader as soon as the term changes', ({ isListed }) => {
+    const fixture = follower();
+    behind(fixture);
+    if (isListed) list(fixture);
+    const higher = { ...peer(C, { term: 3 }), granted: false };
+    fixture.input(() => fixture.node.core.receivedVoteReply(C, higher, fixture.cluster.now));
+    if (isListed) values(fixture, datum('new', 'n', 1, '2/8'));
+    else list(fixture, { keys: [OLD], total: 1 });
+    expect(fixture.base).toBe('1/2');
+  });
 
   test('ignores a late error reply from the former leader', () => {
     const fixture = follower();
@@ -533,21 +527,18 @@ describe('installing a downloaded snapshot', () => {
   });
 
   test.each([
-    { history: 'reaches', maxHistorySize: LIMITS.maxHistorySize },
-    { history: 'no longer reaches', maxHistorySize: 1 },
-  ])(
-    'is skipped if the follower has meanwhile committed a later revision (the log $history back to the snapshot)',
-    ({ maxHistorySize }) => {
-      const fixture = follower({ ...LIMITS, maxHistorySize });
-      behind(fixture);
-      list(fixture, { at: rev('2/4') });
-      fixture.beat(2, '1/3', [batch('2/4', drop('gone', 1)), batch('2/5')], { committed: '2/5' });
-      const asked = fixture.requests('datums').at(-1)?.keys ?? [];
-      const reply = { at: rev('2/4'), datums: [datum('new', 'n', 1, '2/8')] };
-      fixture.input(() => fixture.node.core.receivedDatums(B, asked, reply, fixture.cluster.now));
-      expect([fixture.base, contents(fixture.node)]).toEqual(['2/5', { old: 'a@1', x: 'c@1' }]);
-    },
-  );
+    { history: 'untrimmed', maxHistorySize: LIMITS.maxHistorySize },
+    { history: 'trimmed', maxHistorySize: 1 },
+  ])('is skipped if the follower has already committed newer data (log: $history)', ({ maxHistorySize }) => {
+    const fixture = follower({ ...LIMITS, maxHistorySize });
+    behind(fixture);
+    list(fixture, { at: rev('2/4') });
+    fixture.beat(2, '1/3', [batch('2/4', drop('gone', 1)), batch('2/5')], { committed: '2/5' });
+    const asked = fixture.requests('datums').at(-1)?.keys ?? [];
+    const reply = { at: rev('2/4'), datums: [datum('new', 'n', 1, '2/8')] };
+    fixture.input(() => fixture.node.core.receivedDatums(B, asked, reply, fixture.cluster.now));
+    expect([fixture.base, contents(fixture.node)]).toEqual(['2/5', { old: 'a@1', x: 'c@1' }]);
+  });
 
   test("keeps the later batches if the follower's log already contains the snapshot's revision", () => {
     const fixture = follower();

@@ -60,7 +60,7 @@ describe('the leader', () => {
     expect([fixture.base, contents(fixture.node)]).toEqual(['2/2', { k: 'v@1' }]);
   });
 
-  test('sends one early heartbeat after a commit, a tenth of the heartbeat interval later', () => {
+  test('sends the next heartbeat early after a commit', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     const due = fixture.node.core.nextDeadline();
@@ -97,7 +97,7 @@ describe('the leader', () => {
     expect(fixture.base).toBe('2/2');
   });
 
-  test('does not treat a new batch as saved just because a discarded batch at that position was saved', () => {
+  test('must save a new batch even if it reuses the log position of a discarded batch', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
     fixture.beat(2, '0/0', '', { catchUp: '2/4' });
     fixture.input(() =>
@@ -167,7 +167,7 @@ describe('when the log is full', () => {
 });
 
 describe('a five-node cluster', () => {
-  test('can replace an uncommitted batch from an older term even if a quorum holds it', () => {
+  test('can overwrite an uncommitted batch from an older term, even if a quorum has stored it', () => {
     // This test follows Figure 8 of the Raft paper. In that figure, server S1 leads term 2, S5 leads term 3,
     // and S1 leads term 4. Finally, S5 wins again.
     const data = (term: number, tail: string) => disk(term, tail);

@@ -51,7 +51,7 @@ describe('takeChanges()', () => {
 });
 
 describe('batches in the log', () => {
-  test('are never overwritten if they are at or before the revision that a message names as `prev`', () => {
+  test("are never overwritten at or before a message's `prev` revision", () => {
     const datums = holding('1/1 1/2 1/3');
     expect(accept(datums, { prev: rev('1/2'), batches: empties('2/2') })).toEqual(rev('1/2'));
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');
@@ -113,7 +113,7 @@ describe('truncating the log', () => {
     expect([datums.tailSize, datums.stampFloor]).toEqual([before.tailSize, 7]);
   });
 
-  test('does not count committed batches as uncommitted data (`tailSize`)', () => {
+  test('resets the uncommitted size to 0 if only committed batches remain', () => {
     const datums = holding([batch('1/1', put('a', 1, 1)), batch('1/2', put('a', 2, 2)), batch('1/3')]);
     datums.fold(2);
     datums.cut(3);

@@ -35,7 +35,7 @@ test('the write deduplicator leaves the result of a local (not forwarded) write 
   expect(answers).toEqual(['3 ok 3']);
 });
 
-test('every duplicate of a forwarded write gets exactly one answer, even while the original is still pending', () => {
+test('every duplicate of a forwarded write gets exactly one answer', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(7));
   expect(forwards.isRepeated(2, forward(7))).toBe(true);
@@ -52,7 +52,7 @@ test.each([
   { term: 4, outcome: 'may be a duplicate' },
   { term: 5, outcome: 'is new' },
   { term: 6, outcome: 'may be a duplicate' },
-])('when the leader is in term 5, a forwarded write that names term $term $outcome', ({ term, outcome }) => {
+])('when the leader is in term 5, a write forwarded in term $term $outcome', ({ term, outcome }) => {
   const { forwards, answers } = leader();
   expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
   expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
@@ -75,7 +75,7 @@ test('after a leader is re-elected, a forwarded write from its earlier term gets
   expect(answers).toEqual(['1 ok 1', '2 OUTCOME_UNKNOWN', '3 OUTCOME_UNKNOWN']);
 });
 
-test('after a leader is re-elected, a late result from its earlier term is not sent to waiting duplicates', () => {
+test('a re-elected leader does not answer duplicate writes left over from its earlier term', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(1));
   forwards.isRepeated(2, forward(1));
@@ -104,7 +104,7 @@ test('evicting a write from the deduplication cache does not affect writes from 
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('after out-of-order writes leave the deduplication cache, every write up to the highest evicted number gets OUTCOME_UNKNOWN', () => {
+test('after the deduplication cache evicts write 9 and then write 4, writes up to 9 get OUTCOME_UNKNOWN', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);

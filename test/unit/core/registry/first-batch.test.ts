@@ -28,7 +28,7 @@ function elected(stampFloor: number, members: string | null) {
 }
 
 test.each([0, 7])(
-  'the first batch of a new cluster stores the member list with the next unused timestamp (highest used: %i)',
+  'a new cluster stores its member list in the first batch (highest timestamp so far: %i)',
   (stampFloor) => {
     const { core, appended, answers } = elected(stampFloor, null);
     const op = {
@@ -46,7 +46,7 @@ test("a new leader's first batch is empty if a member list is already stored", (
   expect(elected(0, encodeMembers(MEMBERS)).appended).toEqual([{ revision: rev('1/1'), ops: [] }]);
 });
 
-test('a read that needs leadership confirmation waits until a quorum acknowledges a heartbeat sent after the read', () => {
+test('to confirm leadership for a read, the leader waits until a quorum acknowledges a new heartbeat', () => {
   const { registry } = elected(0, null).core;
   registry?.read(7, 'k', 100);
   registry?.answerReads(100);

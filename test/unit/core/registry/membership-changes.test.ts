@@ -75,7 +75,7 @@ describe('a forwarded membership change', () => {
     expect(forwarded(fixture, 3, ADD_D)).toBe('ok 2');
   });
 
-  test('that was rejected is rejected again when resent, even if the change would now be valid', () => {
+  test('stays rejected when it is resent, even if it would now be valid', () => {
     const fixture = leader();
     change(fixture, ADD_D);
     expect(forwarded(fixture, 1, { action: 'remove', ip: C })).toBe('BUSY');
@@ -83,7 +83,7 @@ describe('a forwarded membership change', () => {
     expect([forwarded(fixture, 2, { action: 'remove', ip: C }), fixture.tail]).toEqual(['BUSY', '']);
   });
 
-  test('gets OUTCOME_UNKNOWN unless the receiver is the leader in the term that the request names', () => {
+  test("gets OUTCOME_UNKNOWN unless it reaches the leader of the request's term", () => {
     const fixture = leader();
     expect(forwarded(fixture, 1, ADD_D, { process: 7, number: 1, term: 1 })).toBe('OUTCOME_UNKNOWN');
     expect(forwarded(fixture, 2, ADD_D)).toBe('open');
@@ -134,7 +134,7 @@ describe('changeMembers', () => {
 });
 
 describe('a membership change', () => {
-  test('is allowed by mayChangeMembers() only on the leader, for a valid target, with no other change pending', () => {
+  test('passes mayChangeMembers() only if the node can start the change now', () => {
     const fixture = leader();
     const may = (what: MemberChange) => fixture.node.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -178,7 +178,7 @@ describe('a membership change', () => {
     expect(fixture.node.core.peers.ips).toEqual(ABC);
   });
 
-  test('is rejected with NOT_LEADER unless the node is the leader in the term that the caller names', () => {
+  test('fails with NOT_LEADER unless the node is the leader of the given term', () => {
     expect(thrownBy(() => change(new RegistryFixture(), ADD_D)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 1)).code).toBe('NOT_LEADER');
     expect(thrownBy(() => change(leader(), ADD_D, 3)).code).toBe('NOT_LEADER');
@@ -386,7 +386,7 @@ describe('an observer', () => {
     { known: '2/1', granted: false },
     { known: undefined, granted: false },
   ])(
-    'votes only if the candidate has a newer member list, which may promote the observer (list revision: $known, granted: $granted)',
+    'votes only if the candidate has a newer member list (list revision: $known, granted: $granted)',
     ({ known, granted }) => {
       const news = known === undefined ? {} : { membersRevision: rev(known) };
       const vote = { peer: candidate(B, 3), revision: rev('2/2'), ...news };
@@ -508,7 +508,7 @@ describe("while a member's removal is uncommitted", () => {
     expect(thrownBy(() => without(B, '2/1').beat(3, '0/0', '3/1')).code).toBe('UNKNOWN_PEER');
   });
 
-  test('a node that appears only in an uncommitted member list is accepted as the leader', () => {
+  test('a newly added node is also accepted as the leader', () => {
     const fixture = without(B);
     const back = listed([voter(A), voter(C), voter(D)]);
     const gone = { ...listed([voter(A), voter(C)]), revision: rev('2/3') };
@@ -519,7 +519,7 @@ describe("while a member's removal is uncommitted", () => {
 });
 
 describe('a leader whose removal is committed', () => {
-  test('has its vote requests rejected with NOT_A_VOTER', () => {
+  test('gets NOT_A_VOTER when it requests a vote', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.beat(2, '0/0', [listed([voter(A), voter(C)])], { committed: '2/1' });
     fixture.cluster.run(2 * L);
@@ -543,7 +543,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('can still report its state after a leader change if it was the previous leader', () => {
+  test('can still report its state if it is the previous leader', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));
@@ -559,7 +559,7 @@ describe('an unknown peer', () => {
   });
 
   test.each(['0/0', undefined])(
-    'has its vote request rejected unless its member list is newer (list revision: %s)',
+    'is denied a vote unless it has a newer member list (list revision: %s)',
     (known) => {
       const fixture = new RegistryFixture({ stored: disk(1) });
       const vote = { peer: candidate(D, 2), ...(known === undefined ? {} : { membersRevision: rev(known) }) };
@@ -570,7 +570,7 @@ describe('an unknown peer', () => {
     },
   );
 
-  test('cannot transfer leadership, because transfers carry no member list revision', () => {
+  test('cannot transfer leadership', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const order = { peer: leaderOf(D, 1) };
     const refused = thrownBy(() =>

@@ -34,7 +34,7 @@ describe('a pinned snapshot', () => {
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('is released before its idle timeout once the batches that follow it have been discarded', () => {
+  test('is released early if the batches after it are discarded', () => {
     const tail = empties('1/1 1/2 1/3 1/4 1/5 1/6');
     const datums = holding(tail, sizeOf(batch('1/1')));
     datums.fold(2);

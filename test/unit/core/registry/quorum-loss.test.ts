@@ -186,7 +186,7 @@ test("recovery from a quorum loss preserves the node's priority", () => {
   expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([members[1]]);
 });
 
-test('after recovery from a quorum loss, another survivor that rejoins replaces its newer data with the recovered data', () => {
+test('after recovery from a quorum loss, a rejoining node adopts the recovered data, even if its own is newer', () => {
   const cluster = without(ABCDE, [C, D, E], (it) => {
     write(it, 'k', 'old');
     it.run(L);

@@ -3,7 +3,7 @@ import { Replication } from '../../../../src/core/registry/replication.js';
 import { A, B, CoreCluster, L } from '../../../support/core/cluster.js';
 import { batch, holding, LIMITS, rev, seqs, show } from '../../../support/core/registry.js';
 
-describe('replication progress', () => {
+describe('when the leader tracks replication progress', () => {
   const answer = (match: string, fields = {}) => ({
     ok: true,
     match: rev(match),
@@ -33,13 +33,13 @@ describe('replication progress', () => {
       .messages(followers, isBeat, now)
       .map(({ to, data }) => `${to} ${show(data.prev)}: ${seqs(data.batches)}`);
 
-  test('is empty for a follower that has not replied', () => {
+  test('a follower has no progress until it replies', () => {
     const { replication } = leader();
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
     expect(replication.majorityMatch(['a', 'b', 'c'], 'a', 5)).toBe(0);
   });
 
-  test('is available only on the leader', () => {
+  test('progressOf() returns null on other nodes', () => {
     const cluster = new CoreCluster([A, B], { registry: LIMITS });
     const leader = cluster.elect();
     cluster.run(L);
@@ -48,14 +48,14 @@ describe('replication progress', () => {
     expect(cluster.core(follower).progressOf(leader)).toBeNull();
   });
 
-  test('is reset when the node becomes the leader', () => {
+  test('each new leader starts with no recorded progress', () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), true);
     replication.begin();
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test("advances even if the acknowledged batch has already been trimmed from the leader's log", () => {
+  test('an acknowledgement counts even if its batch has been trimmed from the log', () => {
     const { datums, replication } = leader(1);
     expect(datums.at(2)).toBeUndefined();
     replication.answered('b', answer('1/2'), false);
@@ -63,7 +63,7 @@ describe('replication progress', () => {
     expect(['b', 'c'].map((ip) => replication.match(ip))).toEqual([2, 3]);
   });
 
-  test('of a follower is reset when that follower becomes a learner or stops being a learner', () => {
+  test("a follower's progress is reset if its learner status changes", () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), false);
     replication.answered('b', answer('1/1'), true);
@@ -73,7 +73,7 @@ describe('replication progress', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test('tracking resends a batch only after a round-trip time, a failure or a rejection', () => {
+  test('a batch is resent only after a round-trip time, a failure or a rejection', () => {
     const sender = leader();
     expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
     expect(sent(sender, ['b'], false, 99)).toEqual([]);
@@ -85,7 +85,7 @@ describe('replication progress', () => {
     expect(sent(sender, ['b'], false, 102)).toEqual(['b 1/3: 4,5']);
   });
 
-  test('tracking does not resend in-flight batches after a reply that acknowledges nothing new', () => {
+  test('a repeated acknowledgement does not cause batches to be resent', () => {
     const sender = leader();
     sender.replication.answered('b', answer('1/4'), false);
     expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
@@ -97,7 +97,7 @@ describe('replication progress', () => {
     expect(sent(sender, ['b'], false, 2)).toEqual(['b 1/5: 6']);
   });
 
-  test('tracking builds one shared message for all followers at the same log position', () => {
+  test('followers at the same log position share one message', () => {
     const sender = leader(1);
     sender.replication.answered('b', answer('1/4'), false);
     sender.replication.answered('c', answer('1/4'), false);

@@ -160,7 +160,7 @@ describe('replication on the leader', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('1/1: 1/2');
   });
 
-  test('a new write makes the leader resend batches whose delivery failed, but not batches still in flight', () => {
+  test('after a failed delivery, the next write makes the leader resend the lost batches', () => {
     const fixture = leader();
     fixture.pass(H);
     const [beat] = fixture.requests('beat', B).slice(-1);

@@ -50,7 +50,7 @@ describe('sendBeatOnly', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('2/1: 2/2');
   });
 
-  test("delays a follower's missed write until the next write is sent", () => {
+  test('makes a follower that missed a write catch up only on the next write', () => {
     const cluster = quiet();
     const first = cluster.elect();
     const [missing, other] = cluster.ips.filter((ip) => ip !== first) as [string, string];

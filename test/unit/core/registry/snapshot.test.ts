@@ -29,7 +29,7 @@ const CHANGES: readonly (readonly [string, readonly Op[]])[] = [
   ['was removed', [remove('b', 1)]],
   ['was removed and set again', [remove('b', 1), put('b', 2)]],
   [
-    'and a second key were both removed and set again',
+    'was removed and set again, along with a second key',
     [remove('b', 1), remove('c', 1), put('b', 2), put('c', 2)],
   ],
   ['was added while another key was removed and set again', [remove('c', 1), put('d', 1), put('c', 2)]],

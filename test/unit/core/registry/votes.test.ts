@@ -22,12 +22,9 @@ describe.each([
     { last: '3/1', granted: true, why: 'is shorter but ends in a higher term' },
     { last: '2/1', granted: false, why: 'is shorter' },
     { last: '1/9', granted: false, why: 'is longer but ends in a lower term' },
-  ])(
-    "is granted only to an up-to-date candidate (compared with the voter's log, the candidate's log $why; granted: $granted)",
-    ({ last, granted }) => {
-      expect(asked(last, preVote)).toBe(granted);
-    },
-  );
+  ])("requires an up-to-date log (the candidate's log $why; granted: $granted)", ({ last, granted }) => {
+    expect(asked(last, preVote)).toBe(granted);
+  });
 
   test("is denied to a candidate whose log lacks the voter's uncommitted batches", () => {
     expect(asked('1/1', preVote)).toBe(false);

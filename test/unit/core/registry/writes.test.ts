@@ -50,7 +50,7 @@ describe('the timestamp of a key', () => {
     expect(contents(fixture.node)).toEqual({ k: '1@4', other: '1@4' });
   });
 
-  test("keeps increasing when the key is recreated after a former leader's uncommitted removal", () => {
+  test('keeps increasing if one leader removes the key and the next leader recreates it', () => {
     const stored = disk(1, [batch('1/1', put('k', 'old', 41)), batch('1/2', drop('k', 41))]);
     const fixture = new RegistryFixture({ stored });
     fixture.lead();
@@ -160,7 +160,7 @@ describe('compare-and-swap', () => {
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['CONFLICT', 'ok null']);
   });
 
-  test('on a new leader reports a conflict only after that leader has committed its first batch', () => {
+  test('reports a conflict only after a new leader has committed its first batch', () => {
     const stored = disk(1, [batch('1/1', put('k', 'v', 1))]);
     const fixture = new RegistryFixture({ stored });
     fixture.beat(1, '1/1', '', { committed: '1/1' });
@@ -343,7 +343,7 @@ describe('forwarded writes', () => {
     ]);
   });
 
-  test('a leader answers OUTCOME_UNKNOWN to a write that is addressed to the leader of another term', () => {
+  test('the leader answers OUTCOME_UNKNOWN if the write is for another term', () => {
     const fixture = leader();
     const id = fixture.forward(1, 3, { key: 'k', value: '1' });
     expect([fixture.outcome(id), fixture.tail]).toEqual(['OUTCOME_UNKNOWN', '']);
