@@ -181,7 +181,7 @@ describe.each([
   });
 
   it.each(steps.map((step, index) => ({ step, index })))(
-    'that fails at the step $step rejects and leaves the state file intact',
+    'leaves the state file intact if the step $step fails',
     async ({ step, index }) => {
       const store = await openedWithOld();
       failAt(index);
@@ -262,7 +262,7 @@ describe('when FileStore saves registry data', () => {
       [...LINUX_SAVE, ...LINUX_CLEANUP, ...APPEND],
     ],
     [
-      'a new snapshot is written only after its new log file has been created',
+      'a new log file is created before a new snapshot is written',
       OLD,
       { base },
       [...SAVE.slice(0, 1), ...SWAP],
@@ -282,7 +282,7 @@ describe('when FileStore saves registry data', () => {
       next: { tail: [batch(1), batch(2)] },
     })),
     ...SWAP.map((step, index) => ({ step, index, changes: { base }, next: { base } })),
-  ])('a failure at the step $step makes all saves reject until the store is reopened', async (each) => {
+  ])('if the step $step fails, later saves fail until the store is reopened', async (each) => {
     const store = await openedWithData();
     failAt(each.index + 1);
     await expect(store.save(OLD, each.changes)).rejects.toMatchObject({
@@ -354,7 +354,7 @@ describe('when FileStore saves registry data', () => {
     }
   });
 
-  it('a failed background compaction makes a later save reject', async () => {
+  it('if background compaction fails, a later save() fails too', async () => {
     const store = new FileStore(path, { compactAfterBytes: 0 });
     await store.open(IP);
     await store.save(OLD, { append: former });

@@ -71,9 +71,9 @@ describe('FileGroupStore', () => {
   });
 
   it.each([
-    ['by more than compactAfterBytes', 1, 20_000],
-    ['by more than its compacted size', 200, 100],
-  ])('compacts the log only after the log has grown %s', async (_, groups, compactAfterBytes) => {
+    ['grown by more than compactAfterBytes', 1, 20_000],
+    ['doubled in size', 200, 100],
+  ])('compacts the log only after it has %s', async (_, groups, compactAfterBytes) => {
     const store = new FileGroupStore(directory, { compactAfterBytes });
     await store.open(IP);
     await store.save(new Map(Array.from({ length: groups }, (_, at) => [`g${at}`, STATE])));

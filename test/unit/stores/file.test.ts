@@ -98,7 +98,7 @@ describe("FileStore's state file", () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('cannot be opened by another node, and the STORE_MISMATCH error names both node ids', async () => {
+  it('is rejected with STORE_MISMATCH if another node opens it', async () => {
     await saved();
     const error = await failure(read('b:1'));
     expect(error).toMatchObject({ code: 'STORE_MISMATCH', ip: IP });
@@ -368,7 +368,7 @@ describe("FileStore's lock file", () => {
     });
   });
 
-  it("keeps out a second store in the same process, and the error names the owner's pid", async () => {
+  it('prevents a second store in the same process from opening', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     const error = await failure(read());
@@ -377,18 +377,15 @@ describe("FileStore's lock file", () => {
     await store.close();
   });
 
-  it('is not taken over if another thread of the same process may hold the lock', async () => {
+  it('is not taken over from another thread of the same process', async () => {
     await leaveLock({ ...(await ownLock()), token: 'of another thread' });
     expect(await codeOf(read())).toBe('STORE_IN_USE');
   });
 
-  linuxOnly(
-    'is taken over if its owner was an earlier process with the same pid as this process',
-    async () => {
-      await leaveLock({ ...(await ownLock()), start: '1' });
-      expect(await read()).toBe(null);
-    },
-  );
+  linuxOnly("is taken over if this process has reused the dead owner's pid", async () => {
+    await leaveLock({ ...(await ownLock()), start: '1' });
+    expect(await read()).toBe(null);
+  });
 
   describe.each([
     ['from another boot or another host', { boot: 'another' }],
@@ -418,7 +415,7 @@ describe("FileStore's lock file", () => {
       expect(error.message).toContain(`held by process ${process.ppid}:`);
     });
 
-    it('is taken over from an older raftbeat version, unless the owner is known to be running', async () => {
+    it('in the old format is taken over unless its owner is known to be alive', async () => {
       await leaveLock(await lockOf());
       const outcome = await read().catch(({ code }) => code);
       expect(outcome).toBe('start' in elsewhere ? 'STORE_IN_USE' : null);
@@ -448,7 +445,7 @@ describe("FileStore's lock file", () => {
     expect(await read()).toBe(null);
   });
 
-  it('stays with the new owner after a takeover, and the old owner can no longer save', async () => {
+  it('stops the previous owner from saving after a takeover', async () => {
     await saved();
     const robbed = new FileStore(path);
     await robbed.open(IP);
@@ -464,7 +461,7 @@ describe("FileStore's lock file", () => {
     expect(await read()).toEqual(STATE);
   });
 
-  it('is reported as lost when deleted, even while the store is idle', async () => {
+  it('is monitored for deletion even while the store is idle', async () => {
     const store = new FileStore(path);
     const lost = new Promise<RaftError>((resolve) => void store.open(IP, resolve));
     while (!existsSync(`${path}.lock`)) await tick();
@@ -473,7 +470,7 @@ describe("FileStore's lock file", () => {
     await store.close();
   });
 
-  it('is required for saving, so save() fails after the file is deleted', async () => {
+  it('must still exist for save() to succeed', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     await rm(`${path}.lock`);
@@ -500,7 +497,7 @@ describe("FileStore's lock file", () => {
   });
 
   it.each([-11, 3600])(
-    'is taken over even if an interrupted takeover left a `.takeover` directory (mtime: %i s from now)',
+    'is taken over despite a leftover `.takeover` directory (mtime offset: %i s)',
     async (seconds) => {
       await writeFile(`${path}.lock`, '');
       await mkdir(`${path}.lock.takeover`);

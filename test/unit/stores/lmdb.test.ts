@@ -58,7 +58,7 @@ describe('LmdbStore.save()', () => {
     ['appends to the log', { append: [batch(4)] }],
     ['truncates and extends the log', { cutFrom: 3, append: [batch(3), batch(4)] }],
     ['replaces the snapshot', anew],
-  ])('rolls back and rejects later saves if a write fails while the store %s', async (_, changes) => {
+  ])('rolls back if a write fails while the store %s', async (_, changes) => {
     const store = await saved(three);
     store.fold(1);
     const put = vi.spyOn(opened.root as RootDatabase, 'putSync').mockImplementation(() => {

@@ -115,7 +115,7 @@ describe('a node with the nacosDatums option', () => {
     await node.stop();
   });
 
-  test('cannot be created outside Nacos mode, or if the option is not a valid store', () => {
+  test('requires Nacos mode and a valid store', () => {
     const nacosDatums = new NacosDatumFiles(folder);
     expect(() => new RaftNode({ ip: 'a', nacosDatums })).toThrow('nacosDatums: expected');
     expect(() => new RaftNode({ ip: 'a', rules: 'nacos', nacosDatums: {} as never })).toThrow(

@@ -19,7 +19,7 @@ test.each([
   ['linux', '127.0.0.1:7001'],
   ['darwin', '127.0.0.1:7001'],
 ] as const)(
-  'on %s, a store whose path ends in the node id 127.0.0.1:7001 uses the name %s',
+  'colons in a store path are escaped only on Windows (platform: %s, file name: %s)',
   (platform, name) => {
     vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
     const path = './data/127.0.0.1:7001';

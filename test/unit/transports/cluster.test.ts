@@ -110,7 +110,7 @@ test('when a peer process exits, ClusterTransport immediately ends the pending r
   expect(signals[0]?.aborted).toBe(true);
 });
 
-test('after a peer process has been replaced, the exit of the old process does not fail requests to the new process', async () => {
+test('when a peer process exits, requests to its replacement are unaffected', async () => {
   const { hub, ports } = hubOf(2);
   const [former, next] = ports as [Port, Port];
   const a = await peer(hub, 'a');
@@ -154,7 +154,7 @@ test("nodes in child processes elect a new leader when the leader's process is k
   await expect.poll(() => known().has(first) || known().size > 1).toBe(false);
 });
 
-test('when a process has not read for one second, ClusterHub drops messages to that process until reading resumes', () => {
+test('ClusterHub drops messages to a process that has stopped reading for one second', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   cleanups.push(() => vi.useRealTimers());
   const { ports } = hubOf(2);

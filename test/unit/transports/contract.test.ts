@@ -385,7 +385,7 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
     [GONE, NOTHING, SECOND],
   ],
   ['hangs on stop', (network) => new NeverStops(network), [IDEMPOTENT, GONE, AGAIN, NO_WAIT]],
-  ['waits for all answers when it stops', (network) => new DrainsForever(network), [NO_WAIT]],
+  ['waits for all replies when it stops', (network) => new DrainsForever(network), [NO_WAIT]],
   ['cannot be stopped twice', (network) => new StopsOnce(network), [IDEMPOTENT]],
   ['cannot be started again', (network) => new StartsOnce(network), [AGAIN]],
   ['keeps receiving after stop', (network) => new StopsHalf(network, 'sending'), [GONE, NOTHING]],
@@ -418,7 +418,7 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
     [ALL],
   ],
   ['broadcasts twice', broadcasting((to, send) => [...to, ...to].map((ip) => send(ip, ip))), [ALL]],
-  ['rejects with a string', (network) => new RejectsWithText(network), [GONE]],
+  ['throws a string instead of an Error', (network) => new RejectsWithText(network), [GONE]],
 ];
 
 describe('In strict mode, the transport contract rejects a transport that', () => {

@@ -18,7 +18,7 @@ describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) 
     ['127.0.0.2', 'nothing', 0, {}],
     ['::1', 'nothing', 0, {}],
   ])(
-    'for a server on %s that is protected by %s is emitted %i time(s), even across restarts',
+    'is emitted only for an exposed server (address: %s, protection: %s, warnings: %i)',
     async (address, _, count, options) => {
       const { warnings, restart } = await start(options);
       vi.spyOn(Server.prototype, 'address').mockReturnValue({ address, family: '', port: 7001 });
@@ -29,7 +29,7 @@ describe.each(HTTP_BASED)('The NO_AUTHENTICATION warning of %s', (_, Transport) 
   );
 
   test.each(['before', 'after'])(
-    "is emitted when the application's server starts listening %s the transport starts",
+    'is also emitted for a shared server (listening begins %s transport.start())',
     async (when) => {
       const server = http.createServer();
       vi.spyOn(server, 'address').mockReturnValue({ address: '::', family: 'IPv6', port: 7001 });

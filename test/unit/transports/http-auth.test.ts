@@ -83,7 +83,7 @@ describe('When HttpTransport has a secret', () => {
     expect(await ask(await client({ secret: SECRET }), ip)).toEqual(SNAPSHOT);
   });
 
-  test('a request is accepted if its signature covers the method, path, recipient, time, nonce and body', async () => {
+  test('a correctly signed request is accepted', async () => {
     const { ip } = await serve({ secret: SECRET });
     expect(await post(ip, 'peer', PEER, sign(ip))).toMatchObject({ status: 200, body: SNAPSHOT });
   });
@@ -114,7 +114,7 @@ describe('When HttpTransport has a secret', () => {
     ['signed for another method', (ip) => sign(ip, { method: 'GET' })],
     ['signed for another path', (ip) => sign(ip, { path: '/raft/leader' })],
     ['signed for another member', (ip) => sign(ip, { to: '127.0.0.1:1' })],
-    ['signed with another body', (ip) => sign(ip, { body: '{"type":"peer","id":6}' })],
+    ['signed for another body', (ip) => sign(ip, { body: '{"type":"peer","id":6}' })],
     [
       'with two signatures',
       (ip) => ({ 'x-raftbeat-auth': [sign(ip), sign(ip)].map((h) => String(h['x-raftbeat-auth'])) }),
@@ -221,7 +221,7 @@ describe('When HttpTransport has a secret', () => {
     });
   });
 
-  test('the signature of a reply also covers the signature of the request', async () => {
+  test('the signature of a reply is bound to its request', async () => {
     const { ip } = await serve({ secret: SECRET });
     const request = sign(ip);
     const answer = await post(ip, 'peer', PEER, request);
@@ -234,7 +234,7 @@ describe('When HttpTransport has a secret', () => {
     ['signed with another secret', (header, text) => signReply(header, 200, text, 'some other secret')],
     ['signed for another status', (header, text) => signReply(header, 503, text)],
     ['signed for another request', (_, text) => signReply(sign('b')['x-raftbeat-auth'], 200, text)],
-    ['signed with another body', (header) => signReply(header, 200, '{}')],
+    ['signed for another body', (header) => signReply(header, 200, '{}')],
     ['with the signature of the request', (header) => `s=${digestOf(header)}`],
   ])('a reply %s is rejected', async (_, make) => {
     const ip = await impostor((req, res) => {
@@ -273,7 +273,7 @@ describe('When HttpTransport has a secret', () => {
 });
 
 describe('When HttpTransport has two secrets', () => {
-  test('a replayed request is rejected even after a request signed with the other secret', async () => {
+  test('replayed requests are rejected, whichever secret signed them', async () => {
     const { ip } = await serve({ secret: [NEW_SECRET, SECRET] });
     const requests = [sign(ip), sign(ip, { secret: NEW_SECRET })];
     for (const headers of requests) expect((await post(ip, 'peer', PEER, headers)).status).toBe(200);

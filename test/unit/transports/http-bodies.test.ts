@@ -37,7 +37,7 @@ test('BodyReader aborts a body that arrives in too many tiny chunks', async () =
   expect(one.destroyed).toBe(true);
 });
 
-test('when incomplete request bodies together exceed eight times the size limit, BodyReader drops the oldest body', async () => {
+test('when incomplete request bodies use too much memory, BodyReader drops the oldest body', async () => {
   const bodies = new BodyReader(LIMIT);
   const slow = Array.from({ length: 8 }, message);
   const reads = slow.map((each) => bodies.read(each));

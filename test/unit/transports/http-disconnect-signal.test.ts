@@ -81,7 +81,7 @@ describe("Over HTTP, the request handler's disconnect signal", () => {
   });
 });
 
-test("With releaseOnDisconnect, followers elect a new leader before the election timeout when the leader's connections close", async () => {
+test('With releaseOnDisconnect, if the leader disconnects, failover happens before the election timeout', async () => {
   const leaderTimeoutMs = 1_000;
   const clock = new PatientClock();
   const members = await freeAddresses(3);

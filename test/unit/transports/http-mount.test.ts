@@ -70,7 +70,7 @@ describe('transport.handler', () => {
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
   });
 
-  test('returns an error that explains the middleware order if a body parser has already read the request', async () => {
+  test('reports the wrong middleware order if a body parser ran first', async () => {
     const receive = vi.fn(answerPeer);
     const transport = new HttpTransport({ listen: false });
     cleanups.push(() => transport.stop());
@@ -174,7 +174,7 @@ describe("When HttpTransport shares the application's server", () => {
     expect((await send(ip, '/raft/peer')).text).toBe('theirs');
   });
 
-  test("the application's listeners get all non-Raft requests, even if the listeners are added later", async () => {
+  test('listeners added after start() also receive non-Raft requests', async () => {
     const first = vi.fn((req: http.IncomingMessage) => void req.resume());
     const server = http.createServer(first);
     const ip = await listening(server);
@@ -185,7 +185,7 @@ describe("When HttpTransport shares the application's server", () => {
     expect(first).toHaveBeenCalledTimes(1);
   });
 
-  test('listeners added with on() keep their `this`, and listeners added with once() run only once', async () => {
+  test('on() and once() still work normally for request listeners', async () => {
     const seen: unknown[] = [];
     const server = http.createServer();
     await serve({ server });

@@ -108,7 +108,7 @@ describe('When HttpTransport runs its own server', () => {
     await stopped;
   });
 
-  test('stop() answers with 503 any request that outlasts the grace period', async () => {
+  test('a request gets 503 if it outlasts the grace period of stop()', async () => {
     const events = new EventEmitter();
     const { transport, ip } = await serve({}, () => {
       events.emit('arrival');

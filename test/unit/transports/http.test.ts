@@ -407,7 +407,7 @@ describe('The HTTP server', () => {
     expect(await received(socket)).toMatch(/^HTTP\/1.1 404 /);
   });
 
-  test('rejects GET requests beyond 100 at a time, but still serves peers', async () => {
+  test('limits concurrent GET requests to 100 without blocking peers', async () => {
     const held: (() => void)[] = [];
     const { ip } = await serve({}, async (request) => {
       if ((request as RaftRequest).type === 'state') await new Promise<void>((resolve) => held.push(resolve));
@@ -422,7 +422,7 @@ describe('The HTTP server', () => {
     expect((await send(ip, '/raft/peer')).status).toBe(200);
   });
 
-  test('rejects a request with an Origin header if the method is POST, but not if it is GET', async () => {
+  test('allows an Origin header on GET but rejects it on POST', async () => {
     const receive = vi.fn(answerPeer);
     const { ip } = await serve({}, receive);
     const origin = `http://${ip}`;

@@ -153,7 +153,7 @@ describe('a Nacos response', () => {
     expect(thrown?.message.startsWith(message)).toBe(true);
   });
 
-  test('with an error is decoded without the Java exception name that Nacos 1.2.1 prepends', () => {
+  test('with an error is decoded without its Java exception prefix', () => {
     const body = 'java.lang.IllegalStateException: can not find peer: b:1';
     const answer = { status: 500, type: 'text/plain', body };
     expect(readReply({ type: 'peer' }, answer)).toEqual({
@@ -172,7 +172,7 @@ describe('a Nacos response', () => {
     expect(thrown).toMatchObject({ code: 'BAD_REPLY' });
   });
 
-  test('to a vote request counts as a granted vote only if the terms of request and response match', () => {
+  test('grants a vote only if its term matches the term of the request', () => {
     const peer = {
       ip: 'a:1',
       voteFor: 'a:1',
@@ -191,7 +191,7 @@ describe('a Nacos response', () => {
   });
 
   test.each(['vote', 'beat', 'peer'] as const)(
-    'to a `%s` request is decoded with `voteFor: null` if `voteFor` is an empty string',
+    'yields `voteFor: null` if `voteFor` is empty (request: %s)',
     (type) => {
       const peer = { ip: 'a:1', voteFor: 'a:1', term: 1, leaderDueMs: 1, heartbeatDueMs: 1, state: 'LEADER' };
       const request = { type, peer, datums: [] } as unknown as RaftRequest;
@@ -396,19 +396,19 @@ describe('a request from Nacos', () => {
     ['beat', Buffer.from('{}')],
     ['beat', Buffer.from([0x1f, 0x8b, 1, 2])],
     ['beat', gzipSync('{"beat":"{"}')],
-  ])('to /%s with an unparsable body gets status 500, as Nacos itself would answer', async (path, body) => {
+  ])('gets status 500 if its body cannot be parsed (path: /%s)', async (path, body) => {
     const error = await readRequest('POST', path, { ...gzipBomb, body }).catch((thrown: RaftError) => thrown);
     expect(writeRefusal(error as RaftError).status).toBe(500);
   });
 
-  test('may have a key that is URL-encoded up to three times', async () => {
+  test('is decoded even if its key was URL-encoded three times', async () => {
     for (const key of ['a#b', 'a%23b', 'a%2523b', 'a%252523b']) {
       const incoming = { ...gzipBomb, query: new URLSearchParams({ keys: key }) };
       expect(await readRequest('GET', 'datum', incoming)).toEqual({ type: 'nacosGet', keys: ['a#b'] });
     }
   });
 
-  test('for a vote is also accepted with form-encoded parameters in the body', async () => {
+  test('to the vote endpoint may have a form-encoded body', async () => {
     const vote = { ip: 'b:1', term: 1 };
     const body = Buffer.from(`vote=${encodeURIComponent(JSON.stringify(vote))}`);
     const incoming = { ...gzipBomb, query: new URLSearchParams(), isForm: true, body };

@@ -144,7 +144,7 @@ describe('a node that uses NacosTransport', () => {
     return { ip, node };
   }
 
-  test('answers a recorded vote request and a recorded stale heartbeat as Nacos does', async () => {
+  test('gives the same replies as Nacos to a vote request and a stale heartbeat', async () => {
     const { ip, node } = await place();
     const vote = await sendAgain(ip, recorded('post-vote-ok-1'));
     const beat = await sendAgain(ip, recorded('post-beat-ok-0'));
@@ -159,7 +159,7 @@ describe('a node that uses NacosTransport', () => {
     expect(beat.text).toBe('out of date beat, beat-from-term: 1, beat-to-term: 502');
   });
 
-  test('follows the leader and stores the data when requests recorded from Nacos are replayed', async () => {
+  test('accepts a heartbeat and writes recorded from a Nacos leader', async () => {
     const { ip, node } = await place();
     const told: string[] = [];
     node.on('makeLeader', ({ leader }) => told.push(leader.ip));
@@ -237,8 +237,8 @@ describe('a node that uses NacosTransport', () => {
   });
 });
 
-describe('when a Nacos write is forwarded to a node that is not the leader', () => {
-  test('the node rejects the write instead of forwarding it again', async () => {
+describe('when a follower receives a forwarded Nacos write', () => {
+  test('the follower rejects the write instead of forwarding it again', async () => {
     const ip = await freeAddress();
     const members = [ip, 'b:1'];
     await start({ ip, members, preset: 'nacos', random: () => 0.99, transport: new NacosTransport() });

@@ -11,18 +11,15 @@ describe.each(HTTP_BASED)('With a list of secrets, %s', (_, Transport) => {
     ['old', 'old,new'],
     ['old,new', 'new,old'],
     ['new,old', 'new'],
-  ])(
-    'lets a node with the secrets [%s] and a node with [%s] connect in either direction',
-    async (one, other) => {
-      for (const [from, to] of [
-        [one, other],
-        [other, one],
-      ] as const) {
-        const [a, b] = [await start({ secret: secrets(from) }), await start({ secret: secrets(to) })];
-        expect([await ask(a.transport, b.ip), await ask(b.transport, a.ip)]).toEqual([SNAPSHOT, SNAPSHOT]);
-      }
-    },
-  );
+  ])('connects two nodes that share a secret (node A: [%s], node B: [%s])', async (one, other) => {
+    for (const [from, to] of [
+      [one, other],
+      [other, one],
+    ] as const) {
+      const [a, b] = [await start({ secret: secrets(from) }), await start({ secret: secrets(to) })];
+      expect([await ask(a.transport, b.ip), await ask(b.transport, a.ip)]).toEqual([SNAPSHOT, SNAPSHOT]);
+    }
+  });
 
   test('signs with the first secret only', async () => {
     const [a, b] = [await start({ secret: secrets('old,new') }), await start({ secret: secrets('new') })];

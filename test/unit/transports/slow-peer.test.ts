@@ -62,7 +62,7 @@ describe('After several HTTP requests to a peer have timed out', () => {
     expect(sockets.map(({ destroyed }) => destroyed)).toEqual(Array(THROTTLE_AT).fill(false));
   });
 
-  test('the transport opens a new connection, and later closes the silent connections', async () => {
+  test('the transport replaces the unresponsive connections', async () => {
     const { ip, transport, sockets, allClosed } = await throttled();
     const replies = Promise.all([ask(transport, ip), ask(transport, ip)]);
     vi.advanceTimersByTime(PROBE_MS);

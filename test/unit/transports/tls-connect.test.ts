@@ -7,7 +7,7 @@ import { HTTP_BASED, publishSpies, starter } from '../../support/transports/http
 describe.each(HTTP_BASED)('%s with TLS', (_, Transport) => {
   const start = starter(Transport);
 
-  test('does not start connecting before tls.connect has returned the socket', async () => {
+  test('connects only after tls.connect() has returned the socket', async () => {
     const [a, b] = [await start({ tls: member() }), await start({ tls: member() })];
     const connect = vi.spyOn(tls, 'connect');
     publishSpies();

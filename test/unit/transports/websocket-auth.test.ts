@@ -110,7 +110,7 @@ describe('When WebSocketTransport has a secret', () => {
     expect(await statusAt(2_500, used), 'the replay').toBe(401);
   });
 
-  test('a restarted node sends no requests over a connection opened by a replayed handshake', async () => {
+  test('if a replayed handshake opens a connection, the node sends no requests over it', async () => {
     const b = await peer({ secret: SECRET });
     const { a, proxy } = await peerViaProxy(b.ip, { secret: SECRET });
     let call = Buffer.alloc(0);
@@ -132,7 +132,7 @@ describe('When WebSocketTransport has a secret', () => {
     expect(await b.ask(a.ip)).toEqual(SNAPSHOT);
   });
 
-  test('a new connection is authenticated even if the request that opened the connection was aborted', async () => {
+  test('the handshake completes even if the first request is aborted', async () => {
     const a = await peer({ secret: SECRET });
     const b = await peer({ secret: SECRET, address: (ip) => (ip === a.ip ? 'nowhere' : ip) });
     const abort = new AbortController();

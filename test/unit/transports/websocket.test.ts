@@ -230,7 +230,7 @@ describe('A WebSocket request', () => {
   });
 });
 
-test('A stopping node still delivers a pending reply over a WebSocket connection that the node itself opened', async () => {
+test('During shutdown, a node still sends pending replies over its outbound WebSocket', async () => {
   const answers: ((reply: RaftReply) => void)[] = [];
   const a = await peer({}, () => new Promise((resolve) => answers.push(resolve)));
   const b = await peer();
@@ -244,7 +244,7 @@ test('A stopping node still delivers a pending reply over a WebSocket connection
   await stopped;
 });
 
-test('A node closes a WebSocket connection to itself after one reply, but keeps connections to peers open', async () => {
+test('When a node opens a WebSocket to itself, the connection closes after one reply', async () => {
   const { server, ip, ask, upgrades } = await mounted(async () => {
     for (let turns = 0; turns < 50; turns++) await turn();
     return SNAPSHOT;
@@ -448,7 +448,7 @@ test.each([
   ['before', { path: '/chat' }],
   ['after', { path: '/chat' }],
 ])(
-  'WebSocketTransport can share a server with a WebSocketServer attached %s the transport starts (WebSocketServer options: %j)',
+  'WebSocketTransport coexists with a WebSocketServer (attached %s start(), options: %j)',
   async (when, options) => {
     const server = http.createServer();
     const ip = await listening(server);

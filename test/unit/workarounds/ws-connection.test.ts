@@ -15,7 +15,7 @@ test('a WebSocket still connects when a library such as global-agent has patched
   expect(http.request).toBe(patched);
 });
 
-test('if the WebSocket library ignores the supplied TCP connection, overConnection() closes the WebSocket and the connection', () => {
+test('overConnection() cleans up if the WebSocket library ignores the supplied TCP socket', () => {
   const connection = new PassThrough();
   const socket = { on: () => socket, terminate: vi.fn() };
   expect(overConnection(connection, () => socket as unknown as WebSocket)).toBeNull();
