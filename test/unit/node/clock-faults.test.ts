@@ -78,7 +78,7 @@ describe('wall clock changes:', () => {
     expect(leader.node.term).toBe(1);
   });
 
-  test('a forward jump does not shorten the time for which a follower refuses to vote after a heartbeat', async () => {
+  test('a forward jump does not make a follower grant a vote early', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     await cluster.advance(H + 4 * LATENCY);
@@ -100,7 +100,7 @@ describe('wall clock changes:', () => {
     await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
-  test('a forward jump does not shorten the time that a newly started node waits before it campaigns', async () => {
+  test('a forward jump does not make a newly started node campaign early', async () => {
     const cluster = new NodeCluster();
     await cluster.start();
     await cluster.advance(L / 2);

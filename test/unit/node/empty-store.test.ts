@@ -8,7 +8,7 @@ import { beat, vote } from '../../support/virtual/requests.js';
 forbidUnhandledRejections();
 
 describe('a node with an empty store', () => {
-  test('retries a failed request quickly, but waits four election timeouts to retry an unanswered request', async () => {
+  test('retries a failed request sooner than an unanswered request', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     cluster.network.treat((_, to) =>
       to === B ? LOSE : { does: 'reject', cause: new Error('not there yet') },

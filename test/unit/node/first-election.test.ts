@@ -85,7 +85,7 @@ describe.each([
     expect([A, B]).toContain(await cluster.leader());
   });
 
-  test('elects no leader while a member that stopped before saving any state stays down', async () => {
+  test('waits for a member to return if that member stopped before its first save', async () => {
     const cluster = deployment();
     await cluster.start([A, B]);
     await cluster.world.advance(2 * L);
@@ -107,21 +107,16 @@ describe.each([
   test.each([
     ['refuses connections', false],
     ['drops packets', true],
-  ])(
-    "warns about a missing node after about one election timeout if the node's address %s",
-    async (_name, isSilent) => {
-      const cluster = deployment();
-      cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
-      await cluster.start([A, B]);
-      await cluster.world.advance(1.3 * L);
-      expect(cluster.messages(A, 'NO_LEADER')).toEqual([
-        expect.stringContaining(`${A} is waiting for ${C}.`),
-      ]);
-      await cluster.world.advance(30 * L);
-      expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(2);
-      expect(cluster.messages(A, 'NO_LEADER').join()).not.toContain('recover');
-    },
-  );
+  ])('warns about a missing node whose address %s', async (_name, isSilent) => {
+    const cluster = deployment();
+    cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
+    await cluster.start([A, B]);
+    await cluster.world.advance(1.3 * L);
+    expect(cluster.messages(A, 'NO_LEADER')).toEqual([expect.stringContaining(`${A} is waiting for ${C}.`)]);
+    await cluster.world.advance(30 * L);
+    expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(2);
+    expect(cluster.messages(A, 'NO_LEADER').join()).not.toContain('recover');
+  });
 
   test('does not warn if the nodes start within one election timeout', async () => {
     const cluster = deployment();
@@ -153,7 +148,7 @@ describe.each([
       expect([A, B]).toContain(await firstLeader(cluster));
     });
 
-    test('waits for a late node before the first election, and so survives the loss of the first leader', async () => {
+    test('waits for a late node before the first election', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(0.9 * L);
@@ -163,7 +158,7 @@ describe.each([
     });
 
     test.each([0.5, 1.2, 4])(
-      'on only one node, survives losing the first leader (the last node starts %f election timeouts late)',
+      'survives losing the first leader if only one node has the option (start delay: %f election timeouts)',
       async (delay) => {
         for (const first of THREE) {
           const cluster = deployment();
@@ -178,7 +173,7 @@ describe.each([
       },
     );
 
-    test('on only one node, reports which member is missing, and does not suggest recovery', async () => {
+    test('reports a missing member if only one node has the option', async () => {
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
@@ -189,7 +184,7 @@ describe.each([
       }
     });
 
-    test('delays the first election for a node that starts while another node is restarting', async () => {
+    test('waits for a late node even if another node has just restarted', async () => {
       const cluster = deployment({ bootstrap: true });
       await cluster.start([A, B]);
       await cluster.world.advance(1.05 * L);
@@ -200,7 +195,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test('on at most two of five nodes, survives losing the first leader and one follower', async () => {
+    test('survives two crashes if at most two of five nodes have the option', async () => {
       for (let seed = 1; seed <= 40; seed++) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);
@@ -250,7 +245,7 @@ describe.each([
 describe('in a cluster with a registry, before the first election,', () => {
   const deployment = () => new Deployment({ members: THREE, registry: true }).keepStores();
 
-  test('a node that version 0.3.0 stored as a learner counts as a voter after the upgrade', async () => {
+  test('a learner upgraded from version 0.3.0 becomes a voter', async () => {
     const cluster = deployment();
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: L });
     for (const ip of [B, C])
@@ -278,7 +273,7 @@ describe('in a cluster with a registry, before the first election,', () => {
     expect(cluster.node(leader).fencingToken).toBeGreaterThan(9);
   });
 
-  test('a node with an empty store may not vote merely because a quorum reports having no data', async () => {
+  test('a node with an empty store keeps waiting even if a quorum reports having no data', async () => {
     const cluster = new Deployment({ members: FIVE, registry: true }).keepStores();
     for (const ip of [B, C, 'd:1']) await cluster.store(ip).save({ term: 1, voteFor: 'e:1', promisedMs: L });
     cluster.network.treat((_from, _to, { type }) => (type === 'vote' ? LOSE : null));

@@ -50,7 +50,7 @@ describe('writes that a follower forwards to the leader', () => {
     expect(sentBy(cluster, follower)).toEqual([['a'], ['b'], ['c', 'd']]);
   });
 
-  test('keep sharing requests when several callers each write in a loop', async () => {
+  test('are still batched when several callers each write in a loop', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const writer = async (key: string): Promise<void> => {

@@ -381,7 +381,7 @@ describe('when start() is queued behind a pending stop()', () => {
     expect([lifecycle.start(async () => {}) === starting, listens()]).toEqual([true, true]);
   });
 
-  test('two further stop() calls share one shutdown, even if the pending stop() finishes between them', async () => {
+  test('two later stop() calls return the same promise', async () => {
     const { lifecycle, stop, stopping } = restarting();
     const later = lifecycle.stop(() => new Promise(() => {}));
     stop.open();

@@ -84,7 +84,7 @@ describe.each(BAD_LISTENERS)('when a listener %s', (_, fail) => {
     },
   );
 
-  test('during an error event, the failure is ignored', async () => {
+  test('while handling an `error` event, no further error is emitted', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     followers[0].node.on('error', () => fail(followers[0].node) as undefined);
@@ -96,7 +96,7 @@ describe.each(BAD_LISTENERS)('when a listener %s', (_, fail) => {
 });
 
 describe('an event listener', () => {
-  test("that throws causes a LISTENER_FAILED error with the cause and the event's name", async () => {
+  test("that throws causes a LISTENER_FAILED error with the event's name", async () => {
     const cluster = new NodeCluster([A]);
     const { node, errors } = cluster.peer(A);
     const cause = new Error('a listener');
@@ -122,7 +122,7 @@ describe('an event listener', () => {
     expect(calls).toBe(1);
   });
 
-  test('that returns a promise that never settles does not block the node', async () => {
+  test('does not block the node by returning a promise that never settles', async () => {
     const cluster = new NodeCluster();
     for (const { node } of cluster.peers)
       for (const name of NAMES) node.on(name, () => new Promise<void>(() => {}) as unknown as undefined);
@@ -131,7 +131,7 @@ describe('an event listener', () => {
     expect(cluster.leaders).toEqual([leader.ip]);
   });
 
-  test('that blocks the event loop until the lease has expired sees isLeader() return false', async () => {
+  test('gets false from isLeader() after blocking the event loop past the lease expiry', async () => {
     const cluster = new NodeCluster();
     const answers: boolean[] = [];
     for (const { node } of cluster.peers) {
@@ -226,7 +226,7 @@ describe('an event listener', () => {
     expect(order).toEqual(['first 5', 'second 5', 'first 6', 'second 6']);
   });
 
-  test('that throws does not block waitForLeader or whileLeader in a single-node cluster', async () => {
+  test('cannot block waitForLeader() or whileLeader() by throwing', async () => {
     const cluster = new NodeCluster([A]);
     const { node } = cluster.peer(A);
     node.on('makeLeader', () => {

@@ -134,7 +134,7 @@ describe('when removePeer() targets the leader', () => {
     },
   );
 
-  test("and fails after aborting the leader's job, the leader still transfers leadership", async () => {
+  test("leadership is transferred even if the removal fails after the leader's job is aborted", async () => {
     const cluster = await ledByA();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
@@ -143,7 +143,7 @@ describe('when removePeer() targets the leader', () => {
     expect([signal.aborted, cluster.leaders, votersOf(cluster)]).toEqual([true, [B], [A, B, C]]);
   });
 
-  test("the removal waits for the leader's job to finish, even after waiting for a missing voter", async () => {
+  test("the removal waits for the leader's job to finish", async () => {
     const cluster = await ledByA();
     let finish = () => {};
     void cluster.node(A).whileLeader(() => new Promise<void>((resolve) => (finish = resolve)));
@@ -158,7 +158,7 @@ describe('when removePeer() targets the leader', () => {
     expect(votersOf(cluster)).toEqual([B, C]);
   });
 
-  test('and is rejected, a duplicate of the request is rejected too', async () => {
+  test('a duplicate of a rejected request is also rejected', async () => {
     const cluster = await ledByA();
     await cluster.stop(C);
     await cluster.world.advance(2 * H);
@@ -217,7 +217,7 @@ describe('during removePeer()', () => {
   );
 
   test.each([60, 200])(
-    'a departing leader delays the removal by one election timeout if its only successor is %i batches behind',
+    'a departing leader waits one election timeout for a lagging successor (lag: %i batches)',
     async (lag) => {
       const cluster = await withLaggingSuccessor(lag, H / 2);
       const removed = cluster.node(A).removePeer(A);
@@ -255,7 +255,7 @@ describe('during removePeer()', () => {
     expect(outcome).not.toBe('NO_LEADER');
   });
 
-  test('a departing leader keeps leading, but rejects writes, until its only successor has received the removal', async () => {
+  test('a departing leader rejects writes until its only successor learns of the removal', async () => {
     const cluster = await ledByA(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,

@@ -113,9 +113,9 @@ describe('with the Nacos rules,', () => {
   });
 
   test.each([
-    ['with an acknowledgement, the leader resets its election timer', { done: true }, LATENCY],
-    ['with a malformed reply, the leader does not reset its election timer', { done: false }, 0],
-  ])('when a peer answers a key removal %s', async (_what, reply, laterMs) => {
+    ['the leader resets its election timer when a peer acknowledges a key removal', { done: true }, LATENCY],
+    ['a malformed reply to a key removal does not reset the election timer', { done: false }, 0],
+  ])('%s', async (_what, reply, laterMs) => {
     let draws = 0;
     let isElecting = true;
     const { cluster, leader } = await newCluster({ random: () => (isElecting ? (++draws % 7) / 7 : 0) });
@@ -214,7 +214,7 @@ describe('with the Nacos rules,', () => {
     ['requests time out', LOSE],
     ['peers reject its requests', { does: 'answer', reply: { code: 'NOT_LEADER', message: 'deposed' } }],
   ] as const)(
-    "failed publishes on a partitioned leader do not raise its term enough to overwrite the new leader's writes (%s)",
+    "a partitioned leader does not overwrite the new leader's writes (failure: %s)",
     async (_, fault) => {
       const { cluster, leader, followers } = await newCluster();
       await ask(cluster, leader.ip, publish);

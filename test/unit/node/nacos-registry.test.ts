@@ -113,17 +113,17 @@ describe('a Nacos publish', () => {
 
   test.each([
     [
-      'because no peer responded also fails the queued writes',
+      'fails together with the queued writes if no peer responds',
       new RaftError('TIMEOUT', 'no peer responded'),
       'rejected',
     ],
     [
-      'because peers are unreachable also fails the queued writes',
+      'fails together with the queued writes if the peers are unreachable',
       new RaftError('TIMEOUT', '', { cause: new RaftError('UNREACHABLE', '') }),
       'rejected',
     ],
-    ['because peers rejected the write lets the next queued write run', refused, 'pending'],
-  ])('that fails to reach a quorum %s', async (_what, error, next) => {
+    ['fails without affecting the next write if the peers reject it', refused, 'pending'],
+  ])('%s', async (_what, error, next) => {
     const { nacos } = registry(A);
     const first = nacos.publish({ key, value });
     const second = nacos.publish({ key, value });
@@ -139,7 +139,7 @@ describe('a Nacos publish', () => {
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code: 'BUSY' });
   });
 
-  test('fails with UNSUPPORTED under the raftbeat rules, as does a removal', async () => {
+  test('fails with UNSUPPORTED under the raftbeat rules', async () => {
     const { nacos } = registry(null, 'raftbeat');
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code: 'UNSUPPORTED' });
     await expect(nacos.remove({ key })).rejects.toMatchObject({ code: 'UNSUPPORTED' });

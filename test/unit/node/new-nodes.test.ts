@@ -23,7 +23,7 @@ describe.each(['node', 'group'] as const)('when each %s starts with an empty sto
     }
   });
 
-  test('fencing tokens keep increasing if the leader stops just after the followers restart with `bootstrap: true`', async () => {
+  test('fencing tokens keep increasing during a rolling restart with `bootstrap: true`', async () => {
     const cluster = new Deployment({ members, bootstrap: true }, kind);
     await cluster.start(members);
     const leader = await cluster.leader();
@@ -40,7 +40,7 @@ describe.each(['node', 'group'] as const)('when each %s starts with an empty sto
     ['does not list them as members', [A], false],
     ['does not list them as members, even with `bootstrap: true`', [A], true],
     ['lists them as observers', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],
-  ])('the new nodes do not form a second cluster if a running node %s', async (_name, running, bootstrap) => {
+  ])('new nodes form no second cluster if an existing node %s', async (_name, running, bootstrap) => {
     const cluster = new Deployment({ members, bootstrap }, kind);
     await cluster.start([A], { members: running });
     const token = cluster.peer(await cluster.leader()).term;

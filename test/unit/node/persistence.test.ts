@@ -17,7 +17,7 @@ async function voter(): Promise<{ readonly cluster: NodeCluster; readonly own: P
 }
 
 describe('while a node waits for its store to finish a save,', () => {
-  test('it neither requests votes nor counts its own vote as a candidate', async () => {
+  test('a candidate neither requests votes nor counts its own vote', async () => {
     const cluster = new NodeCluster();
     for (const { store } of cluster.peers) store.hangs = true;
     await cluster.start();
@@ -176,7 +176,7 @@ describe('when a save to the store fails', () => {
     expect(own.errors[0]).toBe(cause);
   });
 
-  test('with an unprintable value, the node still emits STORE_FAILED', async () => {
+  test('the node emits STORE_FAILED even if the thrown value is unprintable', async () => {
     const { cluster, own } = await voter();
     own.store.saveFault = { how: 'reject', cause: Object.create(null) };
     expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ code: 'STORE_FAILED' });
@@ -200,7 +200,7 @@ describe('when a save to the store fails', () => {
     expect(candidate.transport.isServing).toBe(false);
   });
 
-  test("during a new leader's first heartbeat, the follower never reports that leader", async () => {
+  test('a follower does not announce the new leader whose term it failed to save', async () => {
     const { cluster, own } = await voter();
     const waiting = own.node.waitForLeader();
     waiting.catch(() => {});
@@ -331,7 +331,7 @@ describe('when a save to the store hangs', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('and completes after stop(), the node emits no events', async () => {
+  test('a stopped node emits no events when the save finally completes', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, beat(B, 4));
@@ -342,7 +342,7 @@ describe('when a save to the store hangs', () => {
     expect([own.node.leader, own.events, own.errors]).toEqual([null, [], []]);
   });
 
-  test('and completes after stop(), the node does not become the leader', async () => {
+  test('a stopped node does not become the leader when the save finally completes', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store, events } = cluster.peer(A);
     store.hangs = true;
@@ -354,7 +354,7 @@ describe('when a save to the store hangs', () => {
     expect([node.isLeader(), node.leader, events]).toEqual([false, null, []]);
   });
 
-  test('and fails after stop(), the node emits no error', async () => {
+  test('a stopped node emits no error when the save finally fails', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     const reply = cluster.network.receive(A, beat(B, 4));
@@ -369,7 +369,7 @@ describe('when a save to the store hangs', () => {
   test.each([
     ['completes', (own: Peer) => own.store.release()],
     ['fails', (own: Peer) => own.store.fail(new Error('closed'))],
-  ])('and %s after a restart, the restarted node is unaffected', async (_, end) => {
+  ])('a restarted node is unaffected if the old save later %s', async (_, end) => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
     void cluster.network.receive(A, beat(B, 4));

@@ -101,7 +101,7 @@ test('resign() does not choose a wiped node as the successor, and the new leader
 });
 
 test.each([A, B])(
-  'a wiped node that is removed during its readmission votes again only after addPeer() and promote() (called on node %s)',
+  'if a wiped node is removed during readmission, it needs addPeer() and promote() to vote again (called on node %s)',
   async (ip) => {
     const cluster = await duringReadmission();
     await cluster.settle(cluster.node(ip).removePeer(C));
@@ -123,7 +123,7 @@ test('removePeer(), addPeer() and promote() still work on a node that was readmi
   expect([B, C]).toContain(await cluster.leader());
 });
 
-test('when the leader loses leadership while readmitting a wiped node, a queued membership change fails with NO_LEADER', async () => {
+test('a queued membership change fails with NO_LEADER if leadership is lost while a wiped node is being readmitted', async () => {
   const cluster = await running();
   await cluster.start([C]);
   cluster.network.treat(() => (suspended(cluster).length > 0 ? HOLD : null));
@@ -167,7 +167,7 @@ test('when a node switches from a new store back to its old store, it cannot vot
   await cluster.until(() => votes(cluster, C));
 });
 
-test('a readmitted node saves the new member list first, and clears its learner status in a separate save', async () => {
+test('a readmitted node saves the new member list before clearing its learner status', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   const save = vi.spyOn(store, 'save');

@@ -57,7 +57,7 @@ async function publishVia(cluster: Deployment, ip: string) {
   await cluster.world.advance(L);
 }
 
-test("after quorum loss, a removed node's health text advises recovering the cluster from a member with newer data", async () => {
+test("after quorum loss, a removed node's health text names the member with newer data", async () => {
   const cluster = await withData([A, B, C]);
   await cluster.settle(cluster.node(B).removePeer(A));
   await publishVia(cluster, B);
@@ -181,7 +181,7 @@ test.each([A, B])(
   },
 );
 
-test('the health text advises recovery if no voter has a priority above 0, even while a quorum is down', async () => {
+test('the health text advises recovery if no voter has a priority above 0', async () => {
   const cluster = await withData(ONE_ELECTABLE);
   await cluster.settle(cluster.node(A).removePeer(A));
   for (const ip of [A, C]) await cluster.stop(ip);

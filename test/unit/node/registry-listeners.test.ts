@@ -200,7 +200,7 @@ describe('when a node restarts, a registry listener', () => {
     expect(calls).toEqual(['old=1@1', 'gone=1@1', 'new=1@1', 'gone gone']);
   });
 
-  test("receives no change twice, even if the node's store lags behind the changes already delivered", async () => {
+  test('receives no change twice, even if the stored data is out of date', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [follower] = followers;
     follower.store.fold = () => {};
@@ -283,33 +283,30 @@ describe('when a node restarts, a registry listener', () => {
   test.each([
     ['succeeded', (store: TestStore) => store.release()],
     ['failed', (store: TestStore) => store.fail(new Error('gone'))],
-  ])(
-    "receives a snapshot's changes exactly once, even if the snapshot's save %s only after stop()",
-    async (_, end) => {
-      const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
-      const [follower] = followers;
-      const calls = listen(follower.node);
-      await cluster.settle(leader.node.publish('gone', 1));
-      await cluster.advance(H);
-      await cluster.settle(follower.node.stop());
-      await cluster.settle(leader.node.remove('gone'));
-      for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
-      await cluster.settle(follower.node.start());
-      await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
-      follower.store.hangs = true;
-      await cluster.until(() => follower.node.getDatum('k') !== null);
-      expect(calls).toEqual(['gone=1@1']);
-      await cluster.settle(follower.node.stop());
-      end(follower.store);
-      await cluster.settle(follower.node.start());
-      await cluster.advance(2 * L);
-      await cluster.settle(leader.node.publish('k', 20));
-      await cluster.advance(H);
-      expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
-    },
-  );
+  ])("receives a snapshot's changes exactly once (the save %s after stop())", async (_, end) => {
+    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
+    const [follower] = followers;
+    const calls = listen(follower.node);
+    await cluster.settle(leader.node.publish('gone', 1));
+    await cluster.advance(H);
+    await cluster.settle(follower.node.stop());
+    await cluster.settle(leader.node.remove('gone'));
+    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
+    await cluster.settle(follower.node.start());
+    await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
+    follower.store.hangs = true;
+    await cluster.until(() => follower.node.getDatum('k') !== null);
+    expect(calls).toEqual(['gone=1@1']);
+    await cluster.settle(follower.node.stop());
+    end(follower.store);
+    await cluster.settle(follower.node.start());
+    await cluster.advance(2 * L);
+    await cluster.settle(leader.node.publish('k', 20));
+    await cluster.advance(H);
+    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
+  });
 
-  test('receives each change exactly once, even if a save failed after getDatum() had shown the change', async () => {
+  test('receives each change exactly once, even after a failed save', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [{ ip, node, store }] = followers;
     const calls = listen(node);

@@ -21,7 +21,7 @@ async function newCluster(options: { releaseOnDisconnect?: boolean } = { release
 }
 
 describe("a follower's long poll for detecting disconnects", () => {
-  test('is kept open by the leader, whereas a probe is answered immediately', async () => {
+  test('is kept open by the leader', async () => {
     const { leader, follower, ask } = await newCluster();
     expect(await ask(leader.ip, hold(follower.ip, false))).toEqual({ held: true });
     expect(await outcome(ask(leader.ip, hold(follower.ip)))).toBe('pending');
@@ -67,7 +67,7 @@ describe("a follower's long poll for detecting disconnects", () => {
     await stopped;
   });
 
-  test('lets the leader give up the lease as soon as all followers have disconnected', async () => {
+  test('lets the leader step down as soon as all followers disconnect', async () => {
     const { leader, follower, other, gone, ask } = await newCluster();
     for (const { ip } of [follower, other]) void ask(leader.ip, hold(ip));
     await outcome(Promise.resolve());

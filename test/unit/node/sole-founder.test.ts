@@ -94,7 +94,7 @@ describe("when a cluster's first node is wiped and restarts as a second cluster"
     expect(cluster.messages(A, 'SECOND_CLUSTER')).toHaveLength(2);
   });
 
-  test('the node can rejoin as a voter after another wipe and a restart with `members: []`', async () => {
+  test('the node can rejoin the original cluster after another wipe', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await startAlone(cluster);
@@ -107,7 +107,7 @@ describe("when a cluster's first node is wiped and restarts as a second cluster"
     expect(cluster.node(A).keys()).toEqual(['original']);
   });
 
-  test('the node steps down even if an older version created the original cluster', async () => {
+  test('the node steps down even if the original cluster dates from an older raftbeat version', async () => {
     const cluster = deployment();
     const op = {
       key: MEMBERS_KEY,
@@ -203,7 +203,7 @@ describe.each([
       return cluster;
     },
   ],
-])('when a wiped member restarts as a single-node cluster (the original cluster %s),', (_name, found) => {
+])('when a wiped node restarts as a second cluster (the original cluster %s),', (_name, found) => {
   async function ledByA() {
     const cluster = await found();
     const leader = await cluster.leader();
@@ -217,7 +217,7 @@ describe.each([
     return cluster;
   }
 
-  test('both clusters keep their own data, even after the wiped node calls addPeer()', async () => {
+  test('each cluster keeps its own data, even after addPeer()', async () => {
     const cluster = await ledByA();
     await cluster.settle(cluster.node(A).publish('second', 2));
     for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
@@ -275,7 +275,7 @@ describe('after the only voter in a cluster loses its store, an observer', () =>
     },
   );
 
-  test("keeps the old data and warns until the observer's store is wiped too", async () => {
+  test("keeps the old data until the observer's own store is wiped", async () => {
     const cluster = await observed();
     await cluster.wipe(A);
     await foundAgain(cluster);
@@ -319,7 +319,7 @@ describe('after the only voter in a cluster loses its store, an observer', () =>
   });
 });
 
-describe('when another cluster lists the leader of a single-node cluster as a member', () => {
+describe('when a single-node cluster is contacted by another cluster', () => {
   async function expectUndisturbed(cluster: Deployment, keys: readonly string[]) {
     await cluster.world.advance(3 * L);
     expect(cluster.node(A).isLeader()).toBe(true);
@@ -328,7 +328,7 @@ describe('when another cluster lists the leader of a single-node cluster as a me
     expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
   }
 
-  test('the leader warns but keeps leading if it was one of several initial members of the other cluster', async () => {
+  test('the node keeps leading if it was one of several initial members of the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([A, B, C], { members: [A, B, C] });
     await cluster.leader();
@@ -338,7 +338,7 @@ describe('when another cluster lists the leader of a single-node cluster as a me
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('the leader warns but keeps leading if a different node created the other cluster', async () => {
+  test('the node keeps leading if it did not create the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -346,7 +346,7 @@ describe('when another cluster lists the leader of a single-node cluster as a me
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('the leader warns but keeps leading if it is listed as an observer, even in a cluster that it created', async () => {
+  test('the node keeps leading if the other cluster lists it as an observer', async () => {
     const cluster = await grown();
     const leader = cluster.node(cluster.leaders[0]!);
     await cluster.settle(leader.removePeer(A));
@@ -356,14 +356,14 @@ describe('when another cluster lists the leader of a single-node cluster as a me
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('the leader warns but keeps leading if recoverCluster() created the single-node cluster', async () => {
+  test('the node keeps leading if it was restored with recoverCluster()', async () => {
     const cluster = await grown();
     await recoverCluster(cluster.store(A), A);
     await startAlone(cluster);
     await expectUndisturbed(cluster, ['original']);
   });
 
-  test('the leader warns but keeps leading if it was restored with recoverCluster() after stepping down', async () => {
+  test('if the node steps down and is then restored with recoverCluster(), it stays the leader', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     (await writeInIsolation(cluster))();
@@ -375,7 +375,7 @@ describe('when another cluster lists the leader of a single-node cluster as a me
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('the leader warns but keeps leading if recoverCluster() was run on a store without data', async () => {
+  test('the node keeps leading if recoverCluster() was run on its wiped store', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: 0 });
@@ -384,7 +384,7 @@ describe('when another cluster lists the leader of a single-node cluster as a me
     await expectUndisturbed(cluster, []);
   });
 
-  test("a heartbeat from the other cluster during startup does not prevent the leader's re-election", async () => {
+  test('the node still elects itself if the contact happens during startup', async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
