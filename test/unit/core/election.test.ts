@@ -72,7 +72,7 @@ describe('vote counting', () => {
     expect(self.state).toBe('LEADER');
   });
 
-  test('a node never concludes that a peer is the leader by counting the votes for that peer', () => {
+  test('a node does not infer the leader from votes cast for other nodes', () => {
     const { core } = candidateOfFive();
     for (const ip of [B, C, D, E]) core.receivedVoteReply(ip, { ...grant(ip, 6, D), granted: false }, 2_000);
     expect(core.peers.leader).toBeNull();
@@ -90,7 +90,7 @@ describe('one vote and one leader per term', () => {
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test("a follower that has not voted treats a heartbeat's sender as the candidate it voted for", () => {
+  test('if a follower has not voted, a heartbeat sets its vote to the leader', () => {
     const { core, self } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self.voteFor).toBe(B);

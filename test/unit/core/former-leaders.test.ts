@@ -47,7 +47,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('the node assumes that peer is a follower if the request fails', () => {
+  test('the former leader is recorded as a follower if the request fails', () => {
     const node = changedLeader();
     fetches(node);
     const error = thrownBy(() => node.core.peers.makeLeader(leaderOf('x:1', 1)));

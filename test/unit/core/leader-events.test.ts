@@ -5,7 +5,7 @@ import { leaderOf, startNode } from '../../support/core/helpers.js';
 
 // These tests cover rule D8 of the protocol specification.
 describe('the makeLeader event', () => {
-  test("fires on an election's winner only after the winner has gained a lease", () => {
+  test('is not emitted by a new leader until that leader has a lease', () => {
     const cluster = new CoreCluster([A, B, C]);
     cluster.drops = (_from, _to, request) => request.type === 'beat';
     cluster.runUntil(() => cluster.ips.some((ip) => cluster.node(ip).self.state === 'LEADER'));

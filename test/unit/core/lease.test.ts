@@ -112,7 +112,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L)).toBe(false);
   });
 
-  test("a peer's acknowledgements and disconnects count only from the time the peer becomes a member", () => {
+  test('acknowledgements and disconnects are ignored until the peer becomes a member', () => {
     const lease = new Lease(resolveTiming(TIMING));
     lease.begin(0, [B], [B], 1);
     lease.acknowledged(C, 5, 5);
@@ -200,7 +200,7 @@ describe('leases', () => {
     expect(timely.events).toEqual(['leaderElectFinished 6', 'makeLeader a:1 6']);
   });
 
-  test('a leader that steps down without ever gaining a lease waits two election timeouts before campaigning', () => {
+  test('if a leader never gains a lease, it waits two election timeouts before campaigning again', () => {
     const heard = winner(2 * L);
     heard.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     heard.core.tick(3 * L);

@@ -45,7 +45,7 @@ describe('when a node id is written in a different letter case,', () => {
     expect(granted).toEqual([false, true]);
   });
 
-  test('a request to promote that observer still succeeds', () => {
+  test('an observer can still be promoted', () => {
     const fixture = new RegistryFixture({ members: [A, B, C] });
     const { core } = fixture.node;
     fixture.lead();

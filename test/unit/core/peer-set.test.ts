@@ -171,7 +171,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test("a node that loses leadership does not send itself a request for the former leader's state", () => {
+  test('a deposed leader does not request its own state', () => {
     const peers = new RaftPeerSet({ local: A, members: [A] });
     peers.campaign();
     peers.decideLeader(peers.self);
@@ -298,7 +298,7 @@ describe('RaftPeerSet', () => {
     expect(peers.local().equals(peer(B))).toBe(false);
   });
 
-  test("after a leader's second heartbeat, noteLeaderTerm() updates `leader.term` but not the term that get() returns", () => {
+  test("after a leader's second heartbeat, noteLeaderTerm() changes only `leader.term`", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     expect([peers.noteLeaderTerm(5), peers.freshLeader]).toEqual([false, null]);
     peers.makeLeader(leaderOf(B, 1));

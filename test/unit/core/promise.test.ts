@@ -23,7 +23,7 @@ import {
 } from '../../support/core/helpers.js';
 
 describe('the period in which a node withholds votes', () => {
-  test('lasts one election timeout after a heartbeat, and does not block votes for the leader', () => {
+  test('lasts one election timeout after a heartbeat', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L - 1)).toMatchObject({
@@ -65,7 +65,7 @@ describe('the period in which a node withholds votes', () => {
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('protects the new leader instead of the old one after a leader change', () => {
+  test('allows a vote for the current leader, but not for the previous leader', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
@@ -137,7 +137,7 @@ describe('the period in which a node withholds votes', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
-  test('blocks votes for every candidate just after startup, even for the previous leader', () => {
+  test('applies to every candidate just after startup', () => {
     const { core } = startNode();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])
@@ -152,7 +152,7 @@ describe('the period in which a node withholds votes', () => {
     expect(node.core.receivedVote({ peer: candidate(B, 6) }, 1e9 + L).granted).toBe(true);
   });
 
-  test('is saved to disk as `promisedMs` whenever a heartbeat asks for a longer period than the saved one', () => {
+  test('is saved to disk whenever its length reaches a new maximum', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 4 * L }), 1);
     expect(node.core.takeOutputs()).toEqual([

@@ -80,7 +80,7 @@ describe('the order in which nodes campaign', () => {
     expect([placeWith(9, 1), placeWith(1, 9)]).toEqual([0, 2]);
   });
 
-  test('includes a retry backoff that grows exponentially and resets once there is a leader', () => {
+  test('includes an exponential backoff after failed elections', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming({ ...TIMING, randomMs: 150 }), () => 1);
     const lasts = Array.from({ length: 8 }, () => timeouts.retryAfter(0));

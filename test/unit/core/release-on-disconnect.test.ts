@@ -214,7 +214,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(fixture.outcome(id)).toBe('read null');
   });
 
-  test('is confirmed by the same heartbeat as the other waiting reads', () => {
+  test('shares one confirming heartbeat with other waiting reads', () => {
     const fixture = leading();
     fixture.clearSent();
     const first = fixture.read('k');

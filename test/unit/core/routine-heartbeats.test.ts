@@ -19,7 +19,7 @@ test("a heartbeat from the current leader resets the follower's timers without c
   expect(core.takeOutputs()).toEqual([]);
 });
 
-test("a follower's next deadline is one election timeout after a heartbeat, even if its campaign is due after that deadline", () => {
+test("after a heartbeat, a follower's next deadline is exactly one election timeout away", () => {
   const dues = [5, 6, 7, 8].map((term) => {
     const { core } = startNode();
     const { leaderDueMs } = core.receivedBeat(beat(B, term), 2 * L);

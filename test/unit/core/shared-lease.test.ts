@@ -55,7 +55,7 @@ test.each([
   [-1, true],
   [0, false],
 ])(
-  'only acknowledgements that arrive before expiry extend a shared lease (offset from expiry: %d ms, extended: %s)',
+  'an acknowledgement extends a shared lease only before the lease expires (arrival relative to expiry: %d ms, extended: %s)',
   (offsetMs, isExtended) => {
     const { core, shared, quorumAt } = elected();
     quorumAt(shared.expiresAt + offsetMs);

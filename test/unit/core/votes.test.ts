@@ -45,7 +45,7 @@ describe('pre-vote', () => {
     expect(requests(node)).toEqual([expect.not.objectContaining({ transfer: true })]);
   });
 
-  test('a quorum counts neither denials nor grants that answer a different pre-vote request', () => {
+  test('denials and replies to other requests do not count toward a quorum', () => {
     const { node, round, now } = asking();
     node.core.receivedVoteReply(B, { ...granted(B, round), granted: false }, now);
     node.core.receivedVoteReply(C, granted(C, round - 1), now);
@@ -153,7 +153,7 @@ describe('voting', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true, peer: { term: 6 } }]);
   });
 
-  test('when a voter denies a pre-vote with a short `promiseMs`, the node retries after that delay', () => {
+  test('a denied pre-vote is retried early if the voter reports a short wait (`promiseMs`)', () => {
     const node = startNode();
     const now = L + 3 * TIMING.staggerMs;
     node.core.tick(now);
@@ -168,7 +168,7 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBe(now + 7);
   });
 
-  test("a denied candidate retries after the voter's `promiseMs`, unless the candidate has since voted for another node", () => {
+  test('a denied candidate retries after the wait that the voter reports (`promiseMs`)', () => {
     const node = startNode();
     const refused = { ...peer(B, { term: 6 }), granted: false, promiseMs: 7 };
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, L);

@@ -42,7 +42,7 @@ describe('when a node starts with an empty store,', () => {
   }
   const five = [A, B, C, D, E];
 
-  test('recovery finishes once every possible quorum includes a peer that has reported a non-empty store', () => {
+  test('recovery in a five-node cluster finishes once three peers report non-empty stores', () => {
     const node = startNode({}, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B, { term: 7 }), id, empty: false }, L);
@@ -69,7 +69,7 @@ describe('when a node starts with an empty store,', () => {
     expect(node.core.takeOutputs()).toEqual([B, C].map((from) => ({ ...asked, from })));
   });
 
-  test('it ignores replies from observers and replies to queries from before its restart', () => {
+  test('it ignores stale replies and replies from observers', () => {
     const node = startNode({}, null, [...five, { ip: 'f:1', observer: true }]);
     const id = idOf(node);
     for (const ip of [B, C]) node.core.receivedPeer(ip, { ...peer(ip), id, empty: false }, L);
@@ -126,7 +126,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('peers that report empty stores during the `bootstrap` grace period count as having formed the cluster together with this node', () => {
+  test('it treats empty peers as cluster co-founders if they reply during the `bootstrap` grace period', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
@@ -147,7 +147,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test('until the first election, it keeps reporting an empty store to the peers that it formed the cluster with', () => {
+  test('before the first election, it keeps reporting an empty store to the cluster co-founders', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
@@ -173,7 +173,7 @@ describe('when a node starts with an empty store,', () => {
     expect([A, B, C].map((ip) => cluster.core(ip).rejoining)).toEqual([false, false, false]);
   });
 
-  test('`bootstrap` does not let it form a second quorum with a peer that missed the election', () => {
+  test('it keeps recovering if its only reachable peer missed the election, even with `bootstrap`', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
     cluster.cut(B, C);
     cluster.cut(C, B);
@@ -186,7 +186,7 @@ describe('when a node starts with an empty store,', () => {
     expect(cluster.core(A).rejoining).toBe(true);
   });
 
-  test('it waits for all peers before forming a cluster, or only for a quorum with `bootstrap`', () => {
+  test('forming a cluster requires all nodes, unless `bootstrap` is set', () => {
     const waiting = new CoreCluster(five, {}, null);
     for (const ip of [D, E]) waiting.kill(ip);
     waiting.run(10 * L);
@@ -269,7 +269,7 @@ describe('when a node starts with an empty store,', () => {
       false,
     ],
   ])(
-    'it stops querying a peer if either of two replies reports a non-empty store (replies: %s)',
+    'it queries a peer until any reply reports a non-empty store (two replies: %s)',
     (_name, first, second, again) => {
       const node = startNode({}, null, five);
       const id = idOf(node);

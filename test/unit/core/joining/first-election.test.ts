@@ -132,7 +132,7 @@ describe("when a node's store is empty,", () => {
       'learner',
     ],
   ])(
-    'and the registry is enabled, a reply from a peer that %s (%j) results in the join phase `%s`',
+    'its join phase depends on the reply of a peer (the peer %s, reply: %j, expected phase: `%s`)',
     (_name, fields, phase) => {
       const { core, reply } = start({ stored: null, registry });
       reply(B, L, fields);
@@ -140,7 +140,7 @@ describe("when a node's store is empty,", () => {
     },
   );
 
-  test('the node joins once enough peers report that they formed the cluster together with it', () => {
+  test('the node joins once enough peers confirm that it co-founded the cluster', () => {
     const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
     for (const ip of [B, C, D]) reply(ip, L, { term: 1, founder: true });
     expect(joinPhase(core)).toBe('member');
@@ -154,7 +154,7 @@ test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
   ['a recovering node', { stored: null, registry }, {}],
   ['a founding member with the registry disabled', { stored: FOUNDER }, {}],
 ])(
-  'a node without data tells a recovering peer whether it never had data (`blank`) and whether they formed the cluster together (`founder`) (the node is %s)',
+  'a node without data reports its history to a recovering peer in the `blank` and `founder` flags (the node is %s)',
   (_name, options, expected) => {
     const { core } = start(options);
     const { blank, founder } = core.getPeer(0, 9, B);

@@ -48,8 +48,8 @@ function learner(): RaftCore {
 const saved = (core: RaftCore): readonly StoredState[] =>
   core.takeOutputs().flatMap((output) => (output.type === 'save' ? [output.state] : []));
 
-describe('when the registry is enabled, a node with an empty store', () => {
-  test('queries the sender of a heartbeat, which may be its only live peer', () => {
+describe('a node with an empty store', () => {
+  test('queries the sender of a heartbeat if the registry is enabled', () => {
     const core = start();
     expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([{ type: 'fetchPeer', from: C, id: ID }]);
@@ -57,13 +57,13 @@ describe('when the registry is enabled, a node with an empty store', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test("queries a heartbeat's sender during the startup wait, unlike a node without the registry", () => {
+  test("does not query a heartbeat's sender if the registry is disabled", () => {
     const core = start(null, false);
     expect(thrownBy(() => core.receivedBeat(beat(C, 7, { data: data() }), 5)).code).toBe('REJOINING');
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('becomes a learner as soon as a peer reports a non-empty store', () => {
+  test('becomes a learner when a peer reports a non-empty store (registry enabled)', () => {
     const core = learner();
     expect([core.rejoining, core.isLearner]).toEqual([false, true]);
     expect(saved(core)).toEqual([{ term: 7, voteFor: A, promisedMs: 0, learner: ID }]);
@@ -75,7 +75,7 @@ describe('when the registry is enabled, a node with an empty store', () => {
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
   });
 
-  test('does not become a learner if a peer reports that it formed the cluster together with this node', () => {
+  test('does not become a learner if a peer says that the node co-founded the cluster', () => {
     const core = start();
     core.receivedPeer(B, { ...peer(B), id: ID, empty: false, founder: true }, 10);
     expect([core.rejoining, core.isLearner]).toEqual([true, false]);
@@ -88,7 +88,7 @@ describe('when the registry is enabled, a node with an empty store', () => {
     expect([core.peers.self.term, core.rejoining]).toEqual([0, true]);
   });
 
-  test('becomes a learner if it joins without a member list', () => {
+  test('becomes a learner if it joins without a member list (registry enabled)', () => {
     const joining = new RaftCore({
       peers: new RaftPeerSet({ local: A, members: [{ ip: A, observer: true }] }),
       random: () => 0.25,
@@ -115,7 +115,7 @@ describe('when the registry is enabled, a node with an empty store', () => {
     expect(saved(core)).toEqual([{ term: 0, voteFor: A, promisedMs: 0 }]);
   });
 
-  test('reports an empty store to the peers that it formed the cluster with, until the first election', () => {
+  test('keeps reporting an empty store to the cluster co-founders before the first election', () => {
     const core = start();
     for (const [ip, rejoinId] of [
       [B, 5],
@@ -184,7 +184,7 @@ describe('a learner', () => {
   });
 
   test.each([undefined, 3])(
-    'remains a learner if the member list has a different store id for it, or none (recorded id: %s)',
+    'is not promoted unless the member list records its store id (recorded id: %s)',
     (drawn) => {
       const core = learner();
       const added = [voter(B), voter(C), { ...voter(A), ...(drawn === undefined ? {} : { learner: drawn }) }];

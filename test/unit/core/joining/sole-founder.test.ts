@@ -72,7 +72,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
     ],
   ],
 )(
-  "node a:1 detects a sender from another cluster by the message's `founder` id (case: %s)",
+  'node a:1 uses the `founder` id in a message to recognize other clusters (case: %s)',
   (_name, members, id, ...expected) => {
     const { founder } = listing(members);
     const named = { ip: A, id };
@@ -84,7 +84,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
   },
 );
 
-test("heartbeats from the node that created the cluster are not attributed to another cluster while that node's removal is uncommitted", () => {
+test("while the removal of the cluster's creator is uncommitted, the creator still counts as part of this cluster", () => {
   const { datums, founder } = listing([voter(B, 7), voter(A), voter(C)]);
   datums.fold(datums.last.seq);
   datums.appendMembers([voter(A), voter(C)], 1);
@@ -93,7 +93,7 @@ test("heartbeats from the node that created the cluster are not attributed to an
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test("when the node that created a cluster steps down permanently for another cluster's leader, only that node is marked `supersededBy` in the member list", () => {
+test("when a cluster's creator yields to another cluster's leader, the member list records that leader in `supersededBy`", () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);

@@ -41,7 +41,7 @@ function heartbeatTo(core: RaftCore, membersRevision: Revision, data: Partial<Be
   return core.receivedBeat({ peer, datums: [], data: { ...steady, ...data } }, 1_000);
 }
 
-test("when a node's member list omits the node itself, the node accepts a leader that has a newer list", () => {
+test('a node that is missing from its own member list accepts a leader with a newer member list', () => {
   const core = unlistedNode();
   const batch = { revision: MIDWAY, ops: [{ key: 'k', value: '1', timestamp: 1 }] };
   expect(heartbeatTo(core, WITH_C, { batches: [batch] }).data).toMatchObject({ ok: true, match: MIDWAY });
@@ -52,7 +52,7 @@ test("when a node's member list omits the node itself, the node accepts a leader
   expect(core.peers.allPeers().map(({ ip }) => ip)).toEqual(['a', 'b', 'c']);
 });
 
-test("when a node's member list omits the node itself, the node rejects a leader that has the same list", () => {
+test('a node that is missing from its own member list rejects a leader with the same member list', () => {
   expect(() => heartbeatTo(unlistedNode(), WITHOUT_C)).toThrow(
     expect.objectContaining({ code: 'UNKNOWN_PEER' }),
   );

@@ -219,7 +219,7 @@ describe('a publish under the Nacos rules', () => {
     expect(datumsOf(node).get(key)?.value).toEqual(given);
   });
 
-  test('does not delay a later removal while waiting for a quorum', () => {
+  test('does not block the removal of a key, even while the publish is pending', () => {
     const node = leader();
     const datums = datumsOf(node);
     datums.publish(KEY, value, ELECTED);
@@ -351,7 +351,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
-  test("skips the last partial batch of keys if a heartbeat's final key has an unknown prefix", () => {
+  test('does not fetch the last, incomplete batch of keys if that batch ends with an unrecognized key', () => {
     const asked = (count: number, ...last: readonly string[]): number => {
       const node = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
@@ -532,7 +532,7 @@ describe('under the Nacos rules, a node that is missing data', () => {
         ),
     ],
   ])(
-    'postpones its campaign only if a member claiming leadership announces the data (%s; campaigns: %s)',
+    'delays its campaign only for data announced by a leader (situation: %s, campaigns: %s)',
     (_, may, happens) => {
       const node = startNode(
         { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
@@ -637,7 +637,7 @@ describe('when a failed Nacos publish is rolled back,', () => {
   });
 
   test.each(['before', 'after'])(
-    "the node still fetches the next leader's write (rollback %s stepping down)",
+    "the node still fetches the next leader's write (the rollback happens %s the node steps down)",
     (when) => {
       const { node, datums, rollBack } = publishTwice();
       if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);

@@ -80,7 +80,7 @@ describe('under the Nacos rules,', () => {
     expect(node.core.receivedVote({ peer: candidate(C, 6) }, 2).granted).toBe(true);
   });
 
-  test("a heartbeat never raises the receiver's term, but switches a candidate's vote to the heartbeat's sender", () => {
+  test("a heartbeat never raises the receiver's term", () => {
     const node = startNode(nacos);
     node.core.receivedBeat(beat(B, 9), 1);
     expect(node.self).toMatchObject({ term: 5, voteFor: null });

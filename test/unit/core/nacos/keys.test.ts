@@ -69,7 +69,7 @@ describe('a request that fetches Nacos keys', () => {
     },
   );
 
-  test('can only carry a key that fits into a URL after being URL-encoded twice', () => {
+  test('cannot carry a key that is too long after URL encoding', () => {
     expect(fitsUrl(META + 'a'.repeat(3_400))).toBe(true);
     expect(fitsUrl(META + '名'.repeat(400))).toBe(false);
   });
