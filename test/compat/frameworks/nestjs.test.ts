@@ -43,7 +43,7 @@ test("the Nest CLI's default unit tests still pass after RaftModule is added", a
   expect(await project.exec('npm', 'test')).toMatch(/Tests: +1 passed, 1 total/);
 });
 
-test("two copies of the Nest CLI's default e2e test pass in parallel and leave no data directory behind", async () => {
+test("two copies of the Nest CLI's default e2e test can run in parallel", async () => {
   project.write('test/copy.e2e-spec.ts', project.read('test/app.e2e-spec.ts'));
   const output = await project.exec('npm', 'run', 'test:e2e', '--', '--maxWorkers=2');
   expect(output).toMatch(/Tests: +2 passed, 2 total/);

@@ -31,21 +31,18 @@ test.each([
   ['next start', 'outlasts the job', NEXT_START, 3_000],
   ['the standalone server', 'outlasts the job', STANDALONE, 3_000],
   ['the standalone server', 'ends before the job', STANDALONE, 0],
-])(
-  'on SIGTERM, %s hands over leadership and completes an in-flight request that %s',
-  async (_, _when, command, requestMs) => {
-    const instances = await project.startCluster(command, { HOSTNAME: '127.0.0.1' });
-    const [leader, others] = await splitBy(instances, /job step/);
-    expect(await (await fetch(`${leader.url}/api/leader`)).json()).toMatchObject({ isLeader: true });
-    const response = fetch(`${leader.url}/api/slow`, { method: 'POST', body: `${requestMs}` });
-    await leader.run.says(/request started/);
-    leader.run.signal('SIGTERM');
-    expect(await (await response).text()).toBe('finished');
-    await leader.run.ends();
-    expect(leader.run.output).toMatch(/job finished.*is no longer the leader/s);
-    await splitBy(others, /job step/);
-  },
-);
+])('on SIGTERM, %s completes an in-flight request (the request %s)', async (_, _when, command, requestMs) => {
+  const instances = await project.startCluster(command, { HOSTNAME: '127.0.0.1' });
+  const [leader, others] = await splitBy(instances, /job step/);
+  expect(await (await fetch(`${leader.url}/api/leader`)).json()).toMatchObject({ isLeader: true });
+  const response = fetch(`${leader.url}/api/slow`, { method: 'POST', body: `${requestMs}` });
+  await leader.run.says(/request started/);
+  leader.run.signal('SIGTERM');
+  expect(await (await response).text()).toBe('finished');
+  await leader.run.ends();
+  expect(leader.run.output).toMatch(/job finished.*is no longer the leader/s);
+  await splitBy(others, /job step/);
+});
 
 test('if the node cannot start, the Next.js server prints the reason and exits', async () => {
   const [first] = await project.startCluster(NEXT_START, { RAFTBEAT_MEMBERS: '' });

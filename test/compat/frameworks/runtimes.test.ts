@@ -54,7 +54,7 @@ describe.each([
   });
 
   test.each(['SIGTERM', 'SIGKILL'] as const)(
-    "the job in the README's program moves to another node when the leader receives %s",
+    "when the leader receives %s, the README's example job fails over",
     async (signal) => {
       const [leader, others] = await splitBy(await project.startCluster([...runtime, 'leader.mjs']), JOB);
       leader.run.signal(signal);

@@ -13,7 +13,7 @@ const longNames = (count: number): readonly string[] =>
   Array.from({ length: count }, (_, at) => META + `${at}-`.padEnd(120, 'long.name.'));
 
 test.each<Kind>(['raftbeat', 'original'])(
-  'a cluster of raftbeat and Nacos nodes loses no acknowledged write when the leader is killed under load (leader implementation: %s)',
+  'when the leader of a mixed raftbeat/Nacos cluster is killed, no acknowledged write is lost (leader: %s)',
   async (kind) => {
     await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
     await cluster.start(...cluster.ips);
@@ -43,7 +43,7 @@ test('all nodes agree on the last value and the term after 60 concurrent writes 
   await expect.poll(() => cluster.termGap(), { timeout: 10_000 }).toBeLessThan(TERM_STEP);
 });
 
-test('a raftbeat node that starts without data fetches 1,000 datums with long keys, and can then become the leader', async () => {
+test('a new raftbeat node fetches 1,000 datums with long keys from a Nacos leader', async () => {
   await using cluster = await MixedCluster.of('raftbeat', 'original', 'original');
   const [joiner = '', ...others] = cluster.ips;
   await cluster.start(...others);

@@ -44,7 +44,7 @@ test('every shared chunk of the build is imported by another file', () => {
   expect(shared.filter((path) => !texts.some((text) => text.includes(`/${basename(path)}"`)))).toEqual([]);
 });
 
-test('no source file is bundled twice, which would duplicate its classes', () => {
+test('no source file is bundled twice', () => {
   const scripts = paths
     .filter((path) => path.endsWith('.js'))
     .map((path) => readFileSync(root + path, 'utf8'));

@@ -30,7 +30,7 @@ describe('replaying Nacos recordings', () => {
     expect(report.identical).toBeGreaterThan(report.explained);
   });
 
-  test('finds only documented deviations in all 1.2.1 recordings and an eighth of the 1.3.2 recordings', (context) => {
+  test('finds only documented deviations from Nacos 1.2.1 and 1.3.2', (context) => {
     needsRecordings(context);
     const read = (name: string) => readScenarios(recordingsOf(name));
     const share = [...read('v1.3.2/election.jsonl.gz'), ...read('v1.3.2/datums.jsonl.gz')];
@@ -78,7 +78,7 @@ describe('the comparison of raftbeat with Nacos recordings', () => {
   });
 
   test.each([...ALL_RULES].filter((rule) => rule !== 'version'))(
-    'reports mismatches if the documented deviation "%s" is omitted or altered',
+    'fails if the rule that allows deviation "%s" is removed or changed',
     (rule) => {
       const report = check(scenarios);
       const explained = rule === 'D4' ? report.saves : (report.byRule.get(rule) ?? 0);
@@ -142,7 +142,7 @@ describe('npm run traces', () => {
     expect(status).toBe(0);
   });
 
-  test('fails if raftbeat differs from a Nacos recording in an undocumented way, or if there is nothing to replay', () => {
+  test('fails on an undocumented difference from Nacos, and on an empty recording', () => {
     const line = JSON.stringify(readScenarios(data('1.2.1'))[0]).replaceAll('"term":1', '"term":3');
     const wrong = join(folder, 'wrong.jsonl.gz');
     writeFileSync(wrong, gzipSync(line));

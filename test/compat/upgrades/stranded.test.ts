@@ -183,8 +183,8 @@ async function expectWorking(cluster: VirtualCluster, { lists, registry, written
   await expectWrites();
 }
 
-describe('when a restart during bootstrap has left an old-version cluster without a leader', () => {
-  test('upgrading the nodes lets the cluster elect a leader', async () => {
+describe('when an old-version cluster is stuck without a leader after a restart', () => {
+  test('upgrading the nodes restores a leader', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     for (const ip of members) await start(ip);
     await expectWorking(cluster, stranded);
@@ -215,7 +215,7 @@ test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
     (cluster) => firstLeaderStopsEarly(cluster, true, [C]),
   ],
   [
-    'losing its first leader before that leader sent any registry data',
+    'losing the first leader before any registry data was replicated',
     (cluster) => firstLeaderStopsEarly(cluster, true, members),
   ],
 ])(

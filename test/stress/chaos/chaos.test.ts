@@ -19,7 +19,7 @@ test.runIf(await canRunChaos()).each(['http', 'websocket'] as const)(
 );
 
 test.runIf(await canRunChaos())(
-  'nodes that lose their disks become voters again without operator action, and no acknowledged write is lost',
+  'after losing their disks, nodes automatically become voters again',
   async () => {
     const faults = ['lost disk', 'lost disk', 'resign', 'full partition'];
     const seed = 1;

@@ -41,7 +41,7 @@ describe('the chaos checker', () => {
     expect(violationsIn([['a', { is: 'beats', term: 1 }], leads('b', 1, 90)])).toHaveLength(1);
   });
 
-  test("detects split brain, even when one node's leadership starts and ends during another node's leadership", () => {
+  test('detects split brain when two leadership periods overlap fully or partly', () => {
     expect(
       violationsIn([leads('a', 1, 0), leads('a', 1, 50), leads('b', 2, 20), leads('b', 2, 40)]),
     ).toHaveLength(1);
@@ -108,7 +108,7 @@ describe('the chaos checker', () => {
     );
   });
 
-  test('allows a node to repeat a vote, and to forget its term and vote after a disk wipe', () => {
+  test('allows a repeated vote, and a changed vote after a disk wipe', () => {
     expect(violationsIn([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
     const lines = [
       start('a'),
@@ -134,7 +134,7 @@ describe('the chaos checker', () => {
   });
 });
 
-test("when a chaos test kills a process, the process's event journal loses only the unfinished line", () => {
+test("the chaos test's journal skips a half-written line when it is read", () => {
   const path = join(mkdtempSync(join(tmpdir(), 'raftbeat-test-')), 'journal');
   new Journal(path).write({ at: 1, is: 'term', term: 1 });
   appendFileSync(path, '{"at":2,"is":"term"');

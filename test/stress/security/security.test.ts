@@ -53,7 +53,7 @@ async function startWithMember(setup: Setup) {
 const all = SETUPS.map((setup) => [setup.name, setup] as const);
 
 describe.each(all.filter(([, { credential }]) => credential !== null))('over %s', (_, setup) => {
-  test(`a client without ${setup.credential} cannot change the term, vote, leader or data, whichever node id it claims`, async () => {
+  test(`a client without ${setup.credential} cannot change a node's state`, async () => {
     const { ip, captureState, factory, expectServing } = await startWithMember(setup);
     const before = captureState();
     for (const outsider of await factory.newOutsiders()) {

@@ -58,7 +58,7 @@ test('follow() can promote an observer to a voter even after the observer has lo
   expect(voters('a')).toBe('a,b');
 });
 
-test('follow() removes a member that discovery has not found for `removeAfterMs`, unless the member is the leader', async () => {
+test('follow() removes a follower that has been missing from lookups for `removeAfterMs`', async () => {
   const { nodes, source, voters } = await cluster(['a', 'b', 'c', 'd'], 300);
   const leader = await vi.waitUntil(() => [...nodes.values()].find((node) => node.isLeader()), PATIENCE_MS);
   const away = [...nodes.keys()].find((ip) => ip !== leader.ip) as string;

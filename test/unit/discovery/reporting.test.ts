@@ -26,7 +26,7 @@ test('when lookups keep failing, Discovery prints the error and its cause only o
   expect(printed).toEqual([expect.stringMatching(/UNREACHABLE.*ECONNREFUSED/)]);
 });
 
-test('Discovery does not print lookup failures after close(), or when an `error` listener is registered', async () => {
+test('if Discovery is closed or has an `error` listener, lookup failures are not printed', async () => {
   const listener = vi.fn();
   discover(failing).on('error', listener);
   discover(failing).close();

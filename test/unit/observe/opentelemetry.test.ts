@@ -55,7 +55,7 @@ test("the OpenTelemetry exporter adds the `raftbeat.ip` attribute to a leader's 
   });
 });
 
-test('the OpenTelemetry exporter omits the metrics that do not apply to a follower, a single node or a host', async () => {
+test('the OpenTelemetry exporter omits inapplicable metrics, such as round-trip times on a follower', async () => {
   expect(points(await collected(FOLLOWER), 'round_trip') ?? []).toEqual([]);
   expect(points(await collected(ALONE), 'lease.left') ?? []).toEqual([]);
   expect(points(await collected(HOST), 'leader') ?? []).toEqual([]);

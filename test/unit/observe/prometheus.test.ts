@@ -85,7 +85,7 @@ test("a follower's Prometheus metrics include no per-peer series", async () => {
   expect(text.filter((line) => line.includes('peer='))).toEqual([]);
 });
 
-test('the leader of a single-node cluster exports no Prometheus metric for the remaining lease time', async () => {
+test('in a single-node cluster, the Prometheus exporter omits the remaining lease time', async () => {
   const text = await scraped(ALONE);
   expect(text).toContain('raftbeat_leader{ip="a:1"} 1');
   expect(text.filter((line) => line.includes('lease_left'))).toEqual([]);

@@ -46,21 +46,18 @@ describe('suspendAwareNow', () => {
   test.each([
     [0, []],
     [30, [30]],
-  ])(
-    'does not mistake a pause between reading the monotonic and wall clocks for a clock jump (actual wall clock jump: %d ms)',
-    (aheadMs, expected) => {
-      const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
-      const wallNow = () => {
-        shown.now += shown.pauseMs;
-        return 49_000 + shown.now + shown.aheadMs;
-      };
-      const jumps: number[] = [];
-      const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) => jumps.push(ms));
-      Object.assign(shown, { pauseMs: 20, aheadMs });
-      expect(time()).toBe(1_020);
-      expect(jumps).toEqual(expected);
-    },
-  );
+  ])('does not count a process pause as a wall clock jump (actual jump: %d ms)', (aheadMs, expected) => {
+    const shown = { now: 1_000, pauseMs: 0, aheadMs: 0 };
+    const wallNow = () => {
+      shown.now += shown.pauseMs;
+      return 49_000 + shown.now + shown.aheadMs;
+    };
+    const jumps: number[] = [];
+    const time = suspendAwareNow({ ...systemClock, now: () => shown.now, wallNow }, (ms) => jumps.push(ms));
+    Object.assign(shown, { pauseMs: 20, aheadMs });
+    expect(time()).toBe(1_020);
+    expect(jumps).toEqual(expected);
+  });
 
   test('still detects a forward jump after the wall clock has jumped backward', () => {
     const { readAt, jumps } = manualClock();
@@ -70,7 +67,7 @@ describe('suspendAwareNow', () => {
   });
 });
 
-test('suspendAwareNow never mistakes a pause between clock reads for a jump', () => {
+test('suspendAwareNow reports no clock jump, no matter when the process pauses', () => {
   const gains: number[] = [];
   for (let pauses = 0; pauses < 2 ** 8; pauses++) {
     let [ms, readings] = [0, 0];

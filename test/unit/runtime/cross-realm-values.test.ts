@@ -45,7 +45,7 @@ test('when an aborted job throws an AbortError from another `vm` context, no fai
   expect(errors).toEqual([]);
 });
 
-test('when a listener returns a rejected promise from another `vm` context, the node reports the error', async () => {
+test("a node reports a listener's rejection even if the promise comes from another `vm` context", async () => {
   const { raft, errors } = await singleNode();
   raft.listen('k', () => runInNewContext("Promise.reject(new Error('boom'))"));
   await raft.publish('k', 1);

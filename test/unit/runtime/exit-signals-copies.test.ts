@@ -2,7 +2,7 @@ import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { gate } from '../../support/promises.js';
 
-test('when several copies of the package are loaded, a signal ends the process only after all their nodes have stopped', async () => {
+test('when the package is loaded more than once, the process waits for every node to stop before exiting', async () => {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);
   const node = new RaftNode({ ip: 'a', stopOnSignals: ['SIGUSR2'] });
   await node.start();

@@ -114,7 +114,7 @@ test.each<[others: string, process: string, then: readonly string[], add: (fake:
   },
 );
 
-test("after SIGTERM has stopped the nodes, an application's handler can end the process by raising SIGTERM again", async () => {
+test('after SIGTERM has stopped the nodes, a second SIGTERM ends the process', async () => {
   const { fake, signal } = newProcess();
   fake.prependOnceListener('SIGTERM', () => {});
   expect(await signal()).toEqual(['a stopped', 'b stopped']);

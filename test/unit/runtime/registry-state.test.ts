@@ -36,14 +36,11 @@ test.each<[DataChanges, tail: string]>([
   [{ cutFrom: 4, append: [batch(4)] }, '3,4'],
   [{ base: baseAt(9), append: [batch(10)] }, '10'],
   [{ base: baseAt(9), cutFrom: 10 }, ''],
-])(
-  'RegistryState applies a change that truncates or appends uncommitted batches (change: %j)',
-  (changes, tail) => {
-    const data = filled();
-    data.check(changes);
-    expect(keysIn(data.change(changes as object).copy())[1]).toBe(tail);
-  },
-);
+])('RegistryState can append to the log and truncate uncommitted batches (change: %j)', (changes, tail) => {
+  const data = filled();
+  data.check(changes);
+  expect(keysIn(data.change(changes as object).copy())[1]).toBe(tail);
+});
 
 test.each<DataChanges>([
   { cutFrom: 2 },

@@ -20,7 +20,7 @@ function silent(): { transport: Transport; options: RequestOptions[] } {
 
 const ignore = (): void => {};
 
-test('when RpcClient abandons a request, the signal is aborted even if the transport reads the signal only afterward', async () => {
+test('after RpcClient abandons a request, the transport sees an aborted signal', async () => {
   const { transport, options } = silent();
   const requests = new RpcClient(transport, systemClock, 1_000);
   const error = new RaftError('NOT_RUNNING', 'over');

@@ -17,7 +17,7 @@ test('the system clock supports delays beyond the limit of a Node timer', () => 
   expect(run).toHaveBeenCalledOnce();
 });
 
-test("a long timer can still be cancelled after Node's maximum timer delay (24.8 days) has passed", () => {
+test("a timer can still be cancelled after running for more than Node's limit of 24.8 days", () => {
   const cancel = systemClock.setTimer(() => {}, Infinity);
   vi.advanceTimersByTime(MAX_MS + 1);
   expect(vi.getTimerCount()).toBe(1);

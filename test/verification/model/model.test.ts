@@ -65,12 +65,12 @@ describe('when a three-node cluster is model-checked', () => {
     expect(states).toBeGreaterThan(20_000);
   });
 
-  test('the election invariants hold for two terms with one leadership transfer and the shortest election timeout', () => {
+  test('the election invariants hold with a leadership transfer and a short election timeout', () => {
     const bounds = { ...SMALL, timeout: 1, transfers: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('the election invariants hold for two terms with one disk wipe and the shortest election timeout', () => {
+  test('the election invariants hold with a disk wipe and a short election timeout', () => {
     const bounds = { ...SMALL, timeout: 1, wipes: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
@@ -80,7 +80,7 @@ describe('when a three-node cluster is model-checked', () => {
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test("the election invariants hold for two terms when a RaftHost renews a group's lease late", () => {
+  test('the election invariants hold even if a RaftHost renews a lease late', () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 

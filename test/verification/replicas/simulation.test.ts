@@ -146,7 +146,7 @@ const MUTANTS: readonly Mutant[] = [
 ];
 
 test.each(MUTANTS)(
-  'when replica rule %i is removed from the code, the scenario "%s" fails',
+  'a seeded bug in replica rule %i is caught by the scenario "%s"',
   async (rule, caughtBy, file, find, replace) => {
     const source = new URL('../../support/replicas/rules.ts', import.meta.url);
     const built = new URL(`../../../node_modules/.cache/raftbeat/replicas/rule-${rule}.mjs`, import.meta.url);

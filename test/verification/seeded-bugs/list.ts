@@ -48,7 +48,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    "a voter's promise not to elect another leader remains in force when the term changes",
+    "a voter still honors the leader's lease after the term changes",
     model(),
     wrong(RaftCore, 'receivedVoteReply', function (right, from, reply, now) {
       const { term } = this.peers.self;
@@ -71,7 +71,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'a node persists the longest time for which it has agreed not to elect another leader',
+    'a node persists the duration of the longest lease it has granted',
     simulator(27),
     wrong(RaftCore, 'takeOutputs', (right) =>
       right().map((output) =>
@@ -212,7 +212,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    "a wall clock jump does not shorten a voter's promise not to elect another leader",
+    "a wall clock jump does not let a voter vote during the leader's lease",
     scenario('wall-clock'),
     wrong(RaftCore, 'wallClockGained', function (right, ms) {
       right(ms);
@@ -435,7 +435,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(Founding, 'isComplete', () => true),
   ),
   defect(
-    'a voter that restarts before the first election does not turn the other voters into learners',
+    'if a voter restarts before the first election, the other voters do not become learners',
     simulator(1, { registry: true, peers: 3, faults: ['late', 'restart'] }),
     wrong(Rejoin, 'answered', function (right, from, reply) {
       right(from, reply);
@@ -465,7 +465,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    'if a wiped node has started a second cluster, contact with the original cluster makes the node step down',
+    'the leader of an accidental second cluster steps down when it reaches the original cluster',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(SoleFounder, 'mustYieldTo', () => false),
   ),
@@ -486,7 +486,7 @@ export const DEFECTS: readonly Defect[] = [
     }),
   ),
   defect(
-    "a host's heartbeat reply acknowledges only the list of groups that the host has received",
+    'a host acknowledges a heartbeat only for groups that it has been told about',
     simulator(1, { groups: 3 }),
     wrong(RemoteFollower, 'onReply', (right, reply, sentVersion, now) =>
       right({ ...reply, version: sentVersion }, sentVersion, now),
@@ -498,7 +498,7 @@ export const DEFECTS: readonly Defect[] = [
     wrong(CoalescedHeartbeats, 'sync', () => {}),
   ),
   defect(
-    "a host's shared lease covers a newly won group only after the followers have acknowledged that group",
+    "a host's lease covers only the groups that followers have acknowledged",
     simulator(1, { groups: 3 }),
     wrong(CoalescedHeartbeats, 'addLed', function (right, replica) {
       right(replica);

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { DEFECTS } from './list.js';
 import { planted } from './wrong.js';
 
-describe('the checks detect a seeded bug that breaks this rule:', () => {
+describe('a seeded bug is detected if it breaks this rule:', () => {
   test.each(DEFECTS.map((defect) => [defect.rule, defect] as const))('%s', async (_rule, defect) => {
     expect(await planted(defect.plants, defect.foundBy)).not.toBeNull();
   });

@@ -76,7 +76,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S1', 'S1']);
   });
 
-  test("reports a violation (S2) when a lease lacks a quorum, or a follower votes for a rival during the leader's lease", () => {
+  test('reports a violation (S2) when a lease is not backed by a quorum', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     const voters = new Set(['a', 'b', 'c']);
@@ -101,7 +101,7 @@ describe('the invariant checker', () => {
     expect(checks).toContain('S2');
   });
 
-  test("allows a vote if the vote request arrived before another leader's heartbeat", () => {
+  test('allows a vote during a lease if the vote request arrived before the heartbeat', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 10, order: 2 }, 100);
@@ -112,7 +112,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('allows a node to vote for a new leader whose heartbeat it has received but not yet answered', () => {
+  test('allows a vote for a new leader whose heartbeat is still being processed', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);
@@ -137,7 +137,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S3', 'S4']);
   });
 
-  test("reports a violation (ERROR) when the group list in a host's heartbeat has a reused or unknown version number", () => {
+  test("reports a violation (ERROR) when a heartbeat's group list has an invalid version", () => {
     const { seen, report } = recorder();
     const lists = new GroupLists(report);
     const beats = { ip: 'a', process: 1, leaderTimeoutMs: 500, sentAt: 0, since: 0, version: 1, unled: [] };

@@ -56,12 +56,9 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plants: readonly
 describe.each(PEER_CLUSTERS)('the job simulation on a %s', (_, create) => {
   const violationsOf = async (seed: number) => (await new JobSimulation(create(3), seed).run()).violations;
 
-  test.each(SEEDS)(
-    'finds no overlapping jobs, no outages, and no job that silently fails to run (seed %i)',
-    async (seed) => {
-      expect(await violationsOf(seed)).toEqual([]);
-    },
-  );
+  test.each(SEEDS)('finds no overlapping or missing job runs (seed %i)', async (seed) => {
+    expect(await violationsOf(seed)).toEqual([]);
+  });
 
   test.each(BUGS)('detects this seeded bug: %s', async (_, violation, plants) => {
     const firstViolation = async (): Promise<string> => {

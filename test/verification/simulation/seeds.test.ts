@@ -56,8 +56,8 @@ describe('RaftHost groups violate no invariant under random faults', () => {
   });
 });
 
-describe('clocks that drift more than the `clockDrift` option allows', () => {
-  test('cause split brain but no other violation', async () => {
+describe('when clock drift exceeds the `clockDrift` option', () => {
+  test('split brain is the only violation', async () => {
     const seen = new Set<CheckName>();
     for (let seed = 1; seed <= 40; seed++) {
       const report = await simulate({

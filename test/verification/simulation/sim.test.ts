@@ -170,7 +170,7 @@ describe("the simulator's event scheduler", () => {
   });
 });
 
-test("when a host wins a group's election while shutting down, the shutdown waits for the group's job to end", async () => {
+test('if a host is elected during shutdown, the host waits for the job to end', async () => {
   const { violations } = await simulate({ seed: 41_653, peers: 3, groups: 2 });
   expect(violations).toEqual([]);
 });

@@ -39,12 +39,7 @@ test.each<
     OTHER,
     false,
   ],
-  [
-    "reports a duplicate if the node receives another process's probe instead of its own",
-    () => [7],
-    OTHER,
-    true,
-  ],
+  ['reports a duplicate if only a probe from another process arrives', () => [7], OTHER, true],
   ['reports nothing if the reply to a probe is an error', () => [], { code: 'BUSY', message: '' }, false],
   ['reports nothing if the reply to a probe is empty', () => [], null, false],
   ['reports nothing if the reply to a probe is a string', () => [], 'ip', false],

@@ -158,7 +158,7 @@ describe('when there is no leader, the health report', () => {
     }
   });
 
-  test("does not pick a node for `recover` until every surviving node's data revision is known", () => {
+  test("names no node to run `recover` on if a peer's data revision is unknown", () => {
     const peers = [up('b'), down('c'), down('d'), down('e')];
     expect(assess({ role: 'leaderless', self: up('a', at(1)), peers }).text).toContain(
       `run \`raftbeat recover ID PATH\` on the one with the newest data, ${ADD}`,
@@ -168,7 +168,7 @@ describe('when there is no leader, the health report', () => {
   test.each([
     [false, 'A new cluster needs every member running'],
     [true, 'A new group must be opened on every host'],
-  ])('lists only the stopped voters as blocking the first election (isHost: %s)', (isHost, rule) => {
+  ])('names the stopped voters that delay the first election (isHost: %s)', (isHost, rule) => {
     const awaited = [
       { ip: 'b', isRunning: true },
       { ip: 'c', isRunning: false },
@@ -232,7 +232,7 @@ describe('when the registry is enabled, the health report', () => {
     await cluster.until(() => followers.some(({ node }) => node.isLeader()));
   });
 
-  test('names the recovery command on every node when a quorum has lost its data', async () => {
+  test('suggests `raftbeat recover` if a quorum has lost its data', async () => {
     const { cluster, followers } = await elected({ readmit: false });
     for (const follower of followers) await wipe(follower);
     await cluster.advance(6 * L);

@@ -147,7 +147,7 @@ describe.each([
     expect(await network.receive(B, { type: 'state' })).toMatchObject({ rejoining: false, startupWaitMs: 0 });
   });
 
-  test("reports a failed job in its health, but never sends the job's error message over the network", async () => {
+  test('reports a failed job without sending the error message to peers', async () => {
     const { world, network, add } = setUp();
     const a = await add(A, { members: [A] });
     void a.elector.whileLeader(() => Promise.reject(new Error('hunter2')), { retry: true });
@@ -170,7 +170,7 @@ describe.each([
     expect([...b.problems, ...c.problems]).toEqual([]);
   });
 
-  test('warns about a lost quorum at growing intervals, and is healthy again when the quorum returns', async () => {
+  test('repeats the NO_LEADER warning at growing intervals while there is no quorum', async () => {
     const { world, a, b, c } = await elected();
     await Promise.all([b.raft.stop(), c.raft.stop()]);
     await world.advance(24 * L);
@@ -183,7 +183,7 @@ describe.each([
     expect(await world.until(() => a.health().ok, 10 * L)).toBe(true);
   });
 
-  test('reports a lost quorum even if it has priority 0 and never starts an election', async () => {
+  test('a node with priority 0 still reports a lost quorum', async () => {
     const { world, network, c } = await elected({
       members: [{ ip: A, priority: 2 }, B, { ip: C, priority: 0 }],
     });
@@ -192,7 +192,7 @@ describe.each([
     expect(c.health().missing).toEqual([A, B]);
   });
 
-  test('names the missing nodes and suggests bootstrap while a new cluster waits for its first election', async () => {
+  test('suggests `bootstrap` if missing nodes delay the first election', async () => {
     const { world, add } = setUp();
     const a = await add(A);
     await world.advance(5 * L);
@@ -216,7 +216,7 @@ describe.each([
     },
   );
 
-  test("warns when it is missing from an existing cluster's member list", async () => {
+  test('a node warns if a peer does not list it as a member', async () => {
     const { world, add } = setUp();
     const [, b] = await Promise.all([add(A, { members: [A] }), add(B), add(C)]);
     await world.advance(5 * L);

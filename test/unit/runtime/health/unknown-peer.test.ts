@@ -14,16 +14,13 @@ test.each([
   ['did not send its member list', {}],
   ['did not send its member list', { members: 'c' }],
   ['lists c, b', { members: ['c', 'b', 'two words', 'two\nlines', 'end '] }],
-])(
-  'after an unknown peer has sent three requests, a single warning says that the peer %s',
-  (what, request) => {
-    const { warnings, reject } = setUp();
-    reject('c', 2, request);
-    expect(warnings).toEqual([]);
-    reject('c', 5, request);
-    expect(warnings).toEqual([expect.stringContaining(`it ${what}; this node lists a, b.`)]);
-  },
-);
+])('when an unknown peer keeps sending requests, one warning says that the peer %s', (what, request) => {
+  const { warnings, reject } = setUp();
+  reject('c', 2, request);
+  expect(warnings).toEqual([]);
+  reject('c', 5, request);
+  expect(warnings).toEqual([expect.stringContaining(`it ${what}; this node lists a, b.`)]);
+});
 
 test('UnknownPeerDetector warns about at most 20 unknown peers', () => {
   const { warnings, reject } = setUp();

@@ -32,11 +32,11 @@ describe('the model checker finds that a leader can always be elected', () => {
     ['when a node restarts while a new cluster forms', { ...FIRST_START, restarts: ['b'] }],
     ['while a new cluster forms with `bootstrap` on', { ...FIRST_START, bootstrap: true }],
     [
-      'when a node restarts during the formation of a cluster that has no registry',
+      'when a node restarts while a new cluster forms (no registry)',
       { ...FIRST_START, registry: false, restarts: ['b'], candidates: ['a', 'b', 'c'] },
     ],
     [
-      'when a node restarts during the formation of a cluster that uses `bootstrap` and has no registry',
+      'when a node restarts while a new cluster forms (`bootstrap` on, no registry)',
       { ...FIRST_START, registry: false, restarts: ['b'], bootstrap: true },
     ],
   ])('%s', (_name, bounds) => {
@@ -48,21 +48,21 @@ describe('the model checker finds that a leader can always be elected', () => {
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 3 });
   });
 
-  test('when a second voter joins and restarts, and either voter is removed', () => {
+  test('when a cluster grows to two voters and shrinks back to one', () => {
     const calls = ['add b', 'promote b', 'remove a', 'remove b'] as const;
     const outcome = explore({ ...SINGLE, calls, restarts: ['b'], batches: 4 });
     expect(outcome).toMatchObject({ ...LIVE, excused: 0, mostVoters: 2 });
   });
 
-  test('when an operator removes a healthy voter while a voter that lost its disk is waiting to rejoin', () => {
+  test('when one voter is removed while another is rejoining after a disk wipe', () => {
     expect(explore(REMOVAL)).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
-  test('when a healthy voter is removed while an old reply from a voter that lost its disk is still in flight', () => {
+  test('when one voter is removed, another is wiped, and a reply is delayed', () => {
     expect(explore({ ...REMOVAL, delays: 1, batches: 4 })).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
-  test('unless disk wipes leave fewer than a quorum of intact stores', () => {
+  test('as long as a quorum of nodes still has its data', () => {
     const { excused, states, ...outcome } = explore({ wipes: ['c', 'b'], terms: 1 });
     expect(outcome).toMatchObject({ ...LIVE, readmitted: 2 });
     expect(excused).toBeGreaterThan(0);
@@ -104,7 +104,7 @@ describe('the model checker reports a liveness violation', () => {
       /with a down: .*c is empty/,
     ],
     [
-      'if the first election of a cluster without a registry does not wait for every initial voter',
+      'if the first election does not wait for every initial voter (no registry)',
       isHasty,
       { ...FIRST_START, registry: false },
       /with a down: .*c is empty/,

@@ -17,7 +17,7 @@ const explore = (bounds: Bounds): MembershipOutcome => exploreMembership({ ...SM
 
 describe('in every reachable state, the cluster is safe and can elect a leader', () => {
   test.each<[string, Bounds, number]>([
-    ['when two new nodes start before being added to a single-node cluster', GROWING, 0],
+    ['when two new nodes start first and are added as members later', GROWING, 0],
     ['when all nodes use in-memory stores and every node restarts', ALL_RESTARTED, 3],
     ['when a node loses its disk a second time while it is being readmitted', { wipes: ['c', 'c'] }, 2],
     ['when a node loses its disk and a message is delayed', { delays: 1, batches: 4 }, 1],
@@ -43,13 +43,13 @@ describe('the model checker reports a safety violation', () => {
       /won twice/,
     ],
     [
-      'if a node with an empty store trusts a peer whose member list omits the node',
+      'if a new node does not check that its peers list it as a member',
       wrong(Rejoin, 'isListedIn', () => true),
       GROWING,
       /new node leads/,
     ],
     [
-      "if the leader readmits a wiped voter without first suspending the voter's right to vote",
+      'if the leader readmits a wiped voter without suspending it first',
       wrong(Readmission, 'suspend', (_right, member, learner) => ({ ...member, learner })),
       {},
       /deposed leader/,

@@ -44,11 +44,11 @@ describe('when three nodes with a registry are model-checked', () => {
     expect(states).toBeGreaterThan(3_000);
   });
 
-  test('the first 3,000 states satisfy every invariant even if a node crashes and restarts from an outdated snapshot', () => {
+  test('every invariant holds if a node restarts from an outdated snapshot (first 3,000 states)', () => {
     expect(whole({ crashes: 1, lag: true, states: 3_000 })).toMatchObject({ violation: null });
   });
 
-  test('the first 3,000 states satisfy every invariant even if lagging followers must fetch a snapshot', () => {
+  test('every invariant holds if followers must fetch a snapshot (first 3,000 states)', () => {
     expect(whole({ terms: 1, history: 0, states: 3_000 })).toMatchObject({ violation: null });
   });
 });
