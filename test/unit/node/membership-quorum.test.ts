@@ -45,6 +45,17 @@ describe('when too few voters are available to commit a membership change', () =
     },
   );
 
+  test('the error says for each missing voter whether it is down or rejects heartbeats', async () => {
+    const E = 'e:1';
+    const cluster = await ledByA([B, C, D, E]);
+    await cluster.crash(C);
+    const reply = { code: 'UNKNOWN_PEER', message: 'can not find peer: a:1' };
+    cluster.network.treat((_, to) => (to === D ? { does: 'answer', reply } : null));
+    await expect(cluster.settle(cluster.node(A).removePeer(E))).rejects.toThrow(
+      '(c:1 is not responding; d:1 rejects heartbeats)',
+    );
+  });
+
   test('the change succeeds if the missing voter returns in time', async () => {
     const cluster = await ledByA();
     await cluster.stop(C);

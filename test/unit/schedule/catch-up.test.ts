@@ -116,3 +116,20 @@ test('the search for missed runs yields to the event loop after every 100 run ti
   expect(await backlog.oldest(wallMs(12), wallMs(130))).toBe(wallMs(12));
   expect(afterMail).toHaveBeenCalledTimes(1);
 });
+
+test('a schedule that is aborted during the search for missed runs does not claim a run', async () => {
+  const aborter = new AbortController();
+  const record = new ScheduleRecord().edit({ cursorMs: wallMs(-50) });
+  const search = Backlog.prototype.oldest;
+  vi.spyOn(Backlog.prototype, 'oldest').mockImplementation(function (this: Backlog, ...range) {
+    aborter.abort();
+    return search.apply(this, range);
+  });
+  const { cluster } = singleNode({ signal: aborter.signal }, undefined, record);
+  await cluster.runTo(5);
+  expect([aborter.signal.aborted, record.state.run, record.state.cursorMs]).toEqual([
+    true,
+    null,
+    wallMs(-50),
+  ]);
+});
