@@ -13,11 +13,11 @@ type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 const PARTS = {
   core: { files: /^src\/core\//, threshold: 95 },
   node: { files: /^src\/(wire|node|runtime(?!\/jobs))\//, threshold: 93 },
-  jobs: { files: /^src\/runtime\/jobs\//, threshold: 75 },
-  auth: { files: /^src\/transports\/http\/auth\.ts/, threshold: 75 },
-  schedule: { files: /^src\/schedule\//, threshold: 75 },
-  replicas: { files: /^src\/replicas\//, threshold: 75 },
-  env: { files: /^src\/env\//, threshold: 75 },
+  jobs: { files: /^src\/runtime\/jobs\//, threshold: 93 },
+  auth: { files: /^src\/transports\/http\/auth\.ts/, threshold: 93 },
+  schedule: { files: /^src\/schedule\//, threshold: 90 },
+  replicas: { files: /^src\/replicas\//, threshold: 93 },
+  env: { files: /^src\/env\//, threshold: 93 },
 } as const;
 type Part = keyof typeof PARTS;
 
