@@ -16,7 +16,7 @@ export class FollowerStatus {
 
   /**
    * @param windowMs how far a follower's latest acknowledgement may lag behind the newest acknowledgement
-   *   from any follower
+   *   from any follower. A follower that lags further counts as unresponsive
    */
   constructor(windowMs: number) {
     this.#windowMs = windowMs;

@@ -55,8 +55,8 @@ export async function soak({ ms, transport }: SoakOptions): Promise<SoakResult> 
 }
 
 /**
- * The minimum number of resource usage samples. One is taken after each disturbance, such as a restart. This
- * many are enough to cover every kind of disturbance and to fit a line.
+ * The minimum number of resource usage samples. The test takes a sample after each disturbance, such as a
+ * restart. Five samples cover every kind of disturbance, and are enough to fit a trend line.
  */
 const MIN_SAMPLES = 5;
 

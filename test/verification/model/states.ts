@@ -121,8 +121,8 @@ export class States implements Space {
   }
 
   /**
-   * Returns a bit mask of the nodes whose clocks a move advances, or null if the move is an input to one
-   * node.
+   * If `move` advances time, returns a bit mask of the affected nodes. Returns null if `move` is an input to
+   * a single node.
    */
   clocksOf(move: number): number | null {
     return move >= TIME ? move - TIME : null;
