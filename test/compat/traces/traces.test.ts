@@ -78,7 +78,7 @@ describe('the comparison of raftbeat with Nacos recordings', () => {
   });
 
   test.each([...ALL_RULES].filter((rule) => rule !== 'version'))(
-    'fails if the rule that allows deviation "%s" is removed or changed',
+    'fails if the exception for the known deviation "%s" is removed or changed',
     (rule) => {
       const report = check(scenarios);
       const explained = rule === 'D4' ? report.saves : (report.byRule.get(rule) ?? 0);

@@ -190,7 +190,7 @@ describe('when an old-version cluster is stuck without a leader after a restart'
     await expectWorking(cluster, stranded);
   });
 
-  test('upgrading restores a leader even if `recover` was run on the only voter', async () => {
+  test('upgrading the nodes restores a leader, even if an operator has already run `recover` on the only voter', async () => {
     const { cluster, start, ...stranded } = await strand(restartAtFirstStart);
     await recoverCluster(cluster.storeOf(A), A);
     for (const ip of members) await start(ip);

@@ -214,7 +214,7 @@ describe('The status page', () => {
   });
 });
 
-test('the status page shows an HTML-escaped list of schedules only when schedules exist', async () => {
+test('the status page lists schedules with their names HTML-escaped, and hides the list if there are none', async () => {
   const { page, faults } = await openStatusPage(await serve(HOST));
   await page.locator('#scheduling').waitFor();
   const time = expect.stringMatching(/^2023-11-1\d \d\d:\d\d:\d\d$/);

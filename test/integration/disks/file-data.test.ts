@@ -428,7 +428,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when an older log file is truncated and the next contains changes', async () => {
+  it('when an older log file is truncated and the next log file contains changes', async () => {
     await saved({ append: [batch(1), batch(2)] });
     const tail = await readFile(`${path}.tail.1`);
     const header = (generation: number): string =>

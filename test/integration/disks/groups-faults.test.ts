@@ -288,7 +288,7 @@ async function failsAt(failing: number): Promise<DiskStep['type'] | null> {
 }
 
 describe('a FileGroupStore save', () => {
-  it('fails after any I/O error, but every acknowledged save is recovered when the store is reopened', async () => {
+  it('fails on any I/O error, and the reopened store still has every acknowledged save', async () => {
     disk.bytesAtOnce = 100_000;
     const failed = new Set<unknown>();
     // Concurrent compaction reorders the disk operations, so repeat until each kind of operation has failed
@@ -367,7 +367,7 @@ describe("FileGroupStore's log compaction", () => {
   });
 
   it.each(['open', 'sync', 'rename'])(
-    'writes nothing after close() resolves, if close() is called during the `%s` step',
+    'when close() is called during the `%s` step, nothing is written after close() resolves',
     async (step) => {
       const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
       await store.open(IP);

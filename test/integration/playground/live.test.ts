@@ -98,7 +98,7 @@ describe('in the playground', () => {
     expect(live.cluster.sim.state.violations).toEqual([]);
   });
 
-  test('a quorum supports the leader until its lease expires', async () => {
+  test("while the leader's lease is valid, a quorum refuses to vote for any other node", async () => {
     const { live, leader } = await led();
     await live.act('stop', leader);
     for (let looks = 0; looks < 300; looks++) {
@@ -143,7 +143,7 @@ describe('in the playground', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test('after the leader resigns, nodes in the new term do not support the old leader', async () => {
+  test('after the leader resigns, nodes in the new term no longer withhold their votes to protect the old leader', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');

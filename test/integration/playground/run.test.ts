@@ -14,7 +14,7 @@ const RUN: Run = {
 };
 
 describe("the playground's URL fragment", () => {
-  test.each([NEW_RUN, RUN, { ...RUN, until: null }])('encodes a run and decodes to the same run', (run) => {
+  test.each([NEW_RUN, RUN, { ...RUN, until: null }])('decodes to the same run that was encoded', (run) => {
     expect(fromHash(toHash(run))).toEqual(run);
   });
 
@@ -24,7 +24,7 @@ describe("the playground's URL fragment", () => {
     expect(new URL(`file:///page.html${hash}`).hash).toBe(hash);
   });
 
-  test('defaults to three nodes', () => {
+  test('describes a three-node cluster if it omits the node count', () => {
     expect(fromHash('#seed=3')).toEqual({ ...NEW_RUN, seed: 3 });
   });
 

@@ -54,7 +54,7 @@ test.each([
   ['sends it again at once', 'before', 'SIGUSR2'],
   ['signal-exit', 'after', 'SIGUSR2'],
 ])(
-  'the process waits for the app\'s signal handler to clean up (variant: "%s", added %s start())',
+  'when the app has its own signal handler (variant: "%s") and adds it %s start(), the process exits only after that handler has cleaned up',
   async (other, when, end) => {
     expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
   },

@@ -105,7 +105,7 @@ export function recordSuite(
     });
 
     test.each([1, 2])(
-      'during random operations, every dropped scheduled run is reported (seed %d)',
+      'every scheduled run that is dropped during random operations is reported (seed %d)',
       (seed) => {
         const records = connected(url());
         return new Operations('replicas', seed, () => onVirtualTime(records)).check();

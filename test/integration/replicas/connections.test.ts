@@ -63,7 +63,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       ['an async function', async (client) => void (await client.query('SELECT 1'))],
       ['a callback that throws', (client) => client.query('SELECT 1', (error) => ifError(error))],
     ])(
-      "if the pool's `connect` listener uses %s, a timeout does not crash the process",
+      "when the pool's `connect` listener uses %s and a read times out, the process does not crash",
       async (_kind, listener) => {
         const port = await startPgBouncer(server);
         const control = poolOn(port, { database: 'pgbouncer' });
@@ -205,10 +205,13 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
       ['an unknown role', { user: 'nobody' }, 'trust'],
       ['a database that PgBouncer does not know', { database: 'unknown' }, 'scram-sha-256'],
       ['a database that PostgreSQL does not know', { database: 'dropped' }, 'scram-sha-256'],
-    ])('with PgBouncer, fails on %s (pool config: %j, auth_type: %s)', async (_name, config, method) => {
-      const replica = await startThrough(config, `auth_type = ${method}`);
-      await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
-    });
+    ])(
+      'fails when it connects through PgBouncer with %s (pool config: %j, auth_type: %s)',
+      async (_name, config, method) => {
+        const replica = await startThrough(config, `auth_type = ${method}`);
+        await expect(replica.start()).rejects.toMatchObject({ code: 'STORE_FAILED' });
+      },
+    );
 
     test.each([undefined, ''])(
       'fails if the password is %j and the pool connects directly to PostgreSQL',

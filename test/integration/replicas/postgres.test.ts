@@ -123,7 +123,7 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
   });
 
   test.each(['listener', 'option'])(
-    "the pool's connect %s also applies to raftbeat's dedicated connection",
+    "the pool's connect hook also runs on raftbeat's dedicated connection (hook type: %s)",
     async (schema) => {
       const onConnect = async (client: pg.ClientBase) =>
         void (await client.query(`SET search_path = ${schema}`));

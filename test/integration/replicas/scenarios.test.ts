@@ -147,7 +147,7 @@ describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', 
       },
     );
 
-    test('the handover waits even if the old leader needs 2.5 election timeouts to stop its job', async ({
+    test("the new leader waits for the old leader's job to stop, even if that takes 2.5 election timeouts", async ({
       expect,
     }) => {
       await using fleet = new Fleet(postgres.url, expect);

@@ -18,14 +18,17 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
     test.skipIf(!hasPooler).each([
       ['while the table exists', '', 'a'],
       ['when the table is dropped', 'DROP TABLE public.raftbeat_records', null],
-    ])('the `search_path` of another PgBouncer client is ignored %s', async (_when, change, value) => {
-      const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
-      const record = open(pool, 'row');
-      await record.swap(null, 'a', call());
-      await pool.query(`CREATE SCHEMA tenant; SET search_path = tenant; ${change}`);
-      expect(await record.read(call())).toBe(value);
-      expect(await schemas(pool)).toEqual(['public']);
-    });
+    ])(
+      'if another PgBouncer client changes `search_path`, the record keeps using its original schema (%s)',
+      async (_when, change, value) => {
+        const pool = poolOn(await startPgBouncer(server, 'default_pool_size = 1'));
+        const record = open(pool, 'row');
+        await record.swap(null, 'a', call());
+        await pool.query(`CREATE SCHEMA tenant; SET search_path = tenant; ${change}`);
+        expect(await record.read(call())).toBe(value);
+        expect(await schemas(pool)).toEqual(['public']);
+      },
+    );
 
     test.each([
       'CREATE SCHEMA moved; ALTER TABLE raftbeat_records SET SCHEMA moved',
@@ -41,7 +44,7 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
       expect(await schemas(admin)).toEqual(['moved']);
     });
 
-    test('an existing table is found in a later schema of the search path', async () => {
+    test('an existing table is found even if its schema is not first in the search path', async () => {
       await open(newPool(), 'row').swap(null, 'a', call());
       const pool = newPool({ options: '-c search_path=first,public' });
       await pool.query('CREATE SCHEMA first');

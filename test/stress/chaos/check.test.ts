@@ -108,7 +108,7 @@ describe('the chaos checker', () => {
     );
   });
 
-  test('allows a repeated vote, and a changed vote after a disk wipe', () => {
+  test('allows a node to repeat its vote, or to vote differently after its disk is wiped', () => {
     expect(violationsIn([start('a'), vote('a', 3, 'b'), vote('a', 3, 'b')])).toEqual([]);
     const lines = [
       start('a'),
@@ -134,7 +134,7 @@ describe('the chaos checker', () => {
   });
 });
 
-test("the chaos test's journal skips a half-written line when it is read", () => {
+test("reading the chaos test's journal skips a half-written line", () => {
   const path = join(mkdtempSync(join(tmpdir(), 'raftbeat-test-')), 'journal');
   new Journal(path).write({ at: 1, is: 'term', term: 1 });
   appendFileSync(path, '{"at":2,"is":"term"');

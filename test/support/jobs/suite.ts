@@ -67,7 +67,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
     });
 
-    test('waits for a job even if the job triggered the call through an event listener', async () => {
+    test('when it is called from a listener for an event that a job emitted, it still waits for that job', async () => {
       const { leader, slowJob, untilFailover } = await startCluster(create(3));
       leader.raft.on('error', () => void handOver(leader));
       const job = slowJob(L, () => leader.raft.emit('error', new RaftError('JOB_FAILED', 'a step failed')));
@@ -75,7 +75,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(job.hasEnded).toBe(true);
     });
 
-    test('waits for the other jobs if one job calls it while the node is stopping', async () => {
+    test('still waits for the other jobs when it is called from a job during shutdown', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
@@ -87,7 +87,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([other.hasEnded, warnings]).toEqual([true, []]);
     });
 
-    test('when called from a job, warns if that job keeps running afterwards', async () => {
+    test('if a job calls it and then keeps running, the node emits a warning', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => handOver(leader)));
       await untilFailover();
@@ -95,7 +95,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([job.hasEnded, warnings]).toEqual([false, ['JOB_NOT_AWAITED']]);
     });
 
-    test('when called from a job through outsideJob(), waits for that job too', async () => {
+    test('when a job calls it inside outsideJob(), it also waits for the calling job', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
       await untilFailover();
@@ -118,7 +118,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await untilFailover(0.6 * L);
     });
 
-    test('keeps its original deadline for a slow job if stop() is called later', async () => {
+    test('if stop() is called while the handover is waiting for a slow job, the handover deadline does not change', async () => {
       const { world, leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       slowJob(100 * L);
       await settle();
@@ -161,7 +161,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
   });
 
   describe(`${name}: a leader`, () => {
-    test('does not run a job again until its hung run from an earlier term has ended', async () => {
+    test('waits for a hung job from an earlier term to end before starting that job again', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const hang = gate();
       let runs = 0;
@@ -186,7 +186,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([runs, faultsOf(leader)]).toEqual([2, []]);
     });
 
-    test('hands over leadership again when re-elected after its job has failed', async () => {
+    test('hands over leadership if its job fails, and does so again if it is later re-elected', async () => {
       const { world, leader, others, until, untilFailover, warnings } = await startCluster(create(2));
       const ended = leader.raft.whileLeader(fail).catch((error) => error);
       await untilFailover();
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('clears the failure of a bound method only when that method is registered again', async () => {
+    test('clears a failed job that is a bound method only when the same method is registered again', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -261,7 +261,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
     });
 
-    test('causes no failover until its enclosing job has ended', async () => {
+    test('that is nested in another job causes a failover only after the outer job has ended', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
       await untilFailover();
@@ -342,7 +342,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
     );
 
     test.each([0, 1])(
-      'if it succeeds and later fails, the other nodes retry it (follower index: %i)',
+      'if the job recovers on the leader and later fails again, the other nodes retry it (follower index: %i)',
       async (index) => {
         const { world, leader, others, healthy, seen, until } = await failEverywhere();
         healthy.add(leader);

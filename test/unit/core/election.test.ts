@@ -90,7 +90,7 @@ describe('one vote and one leader per term', () => {
     expect(core.peers.leader?.ip).toBe(B);
   });
 
-  test('if a follower has not voted, a heartbeat sets its vote to the leader', () => {
+  test('if a follower has not voted, it records a vote for the leader when it receives a heartbeat', () => {
     const { core, self } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     expect(self.voteFor).toBe(B);
@@ -110,7 +110,7 @@ describe('one vote and one leader per term', () => {
     expect(core.takeOutputs()).toEqual([]);
   });
 
-  test('a second leader in the same term is rejected even after the follower has lost contact with the first', () => {
+  test('after a follower loses contact with its leader, it still rejects a second leader in the same term', () => {
     const { core } = startNode();
     core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, 1);
     core.tick(1 + L);

@@ -50,7 +50,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test("a heartbeat's `sentAt` includes wall-clock jumps from before the election", () => {
+  test('if the wall clock jumps before a node is elected, the node adds the jump to `sentAt` in its heartbeats', () => {
     const node = startNode();
     node.core.wallClockGained(70);
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
@@ -112,7 +112,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L)).toBe(false);
   });
 
-  test('acknowledgements and disconnects are ignored until the peer becomes a member', () => {
+  test('a lease ignores acknowledgements and disconnects from a peer that is not yet a member', () => {
     const lease = new Lease(resolveTiming(TIMING));
     lease.begin(0, [B], [B], 1);
     lease.acknowledged(C, 5, 5);
@@ -276,7 +276,7 @@ describe('promisedForMs()', () => {
     return promisedForMs(core, ip, transfer);
   }
 
-  test("returns 0 as soon as a follower's period of withholding votes ends", () => {
+  test('returns 0 as soon as a follower is free to vote again', () => {
     expect(refusedFor(C, 9)).toBe(1);
     expect(refusedFor(C, 10)).toBe(0);
     expect(refusedFor(C, 11)).toBe(0);

@@ -163,7 +163,7 @@ describe('RaftPeerSet', () => {
     });
   });
 
-  test("a membership change does not cause a second request for a former leader's state", () => {
+  test("after a membership change, the node does not request a former leader's state again", () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     for (const leader of [leaderOf(B, 1), leaderOf(C, 2)]) peers.makeLeader(leader);
     peers.changePeers([A, B, C, 'd:1']);
@@ -171,7 +171,7 @@ describe('RaftPeerSet', () => {
     expect(peers.takeOutputs()).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a deposed leader does not request its own state', () => {
+  test('when the local node is replaced as leader, it does not send a peer state request to itself', () => {
     const peers = new RaftPeerSet({ local: A, members: [A] });
     peers.campaign();
     peers.decideLeader(peers.self);
@@ -244,7 +244,7 @@ describe('RaftPeerSet', () => {
     expect(peers.allPeers().map(({ voteFor }) => voteFor)).toEqual([null, null, null]);
   });
 
-  test('a node that is no longer a member still tracks the state of its current and former leaders', () => {
+  test('after a node is removed from the member list, it still tracks the current leader and the previous leader', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     peers.makeLeader(leaderOf(B, 1));
     peers.changePeers([B, C]);

@@ -65,7 +65,7 @@ describe('the period in which a node withholds votes', () => {
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('allows a vote for the current leader, but not for the previous leader', () => {
+  test('does not apply to votes for the current leader, but does apply to votes for the previous leader', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
@@ -82,7 +82,7 @@ describe('the period in which a node withholds votes', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true }]);
   });
 
-  test('prevents a campaign even after a granted vote has reset the election timer', () => {
+  test('keeps the node from campaigning, even if the node grants a vote that resets its election timer', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2 * L);
     node.core.receivedVote({ peer: candidate(B, 6) }, 2 * L + 1);
@@ -121,7 +121,7 @@ describe('the period in which a node withholds votes', () => {
     expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L).granted).toBe(true);
   });
 
-  test('lasts until the lease expires if the node is the leader', () => {
+  test('lasts as long as the node holds the leader lease', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);
     for (const more of [{}, { transfer: true }, { preVote: true, round: 1 }]) {
@@ -131,13 +131,13 @@ describe('the period in which a node withholds votes', () => {
     expect(node.self).toMatchObject({ state: 'LEADER', term: 6 });
   });
 
-  test('does not start on a new leader that has no lease yet', () => {
+  test('does not apply to a new leader until the leader has acquired its lease', () => {
     const node = winner(2 * L);
     expect(node.core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 1).granted).toBe(true);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
-  test('applies to every candidate just after startup', () => {
+  test('begins at startup, and no candidate is exempt', () => {
     const { core } = startNode();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])

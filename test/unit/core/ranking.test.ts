@@ -112,7 +112,7 @@ describe('the order in which nodes campaign', () => {
     expect(rankOf(A, ranked, A, 1)).toBe(2);
   });
 
-  test('adds less than a quarter of `staggerMs` as jitter', () => {
+  test('includes a random delay of less than a quarter of `staggerMs`', () => {
     const dues = [0, 0.4, 0.8].map((draw) => {
       const node = startNode({ random: () => draw });
       node.core.receivedBeat(beat(B, 5), L);
@@ -122,7 +122,7 @@ describe('the order in which nodes campaign', () => {
     expect(dues).toEqual([first, first + 0.1 * STAGGER, first + 0.2 * STAGGER]);
   });
 
-  test('imposes no delay or jitter on a sole voter', () => {
+  test('does not apply to a sole voter, which campaigns without delay or jitter', () => {
     const alone = startNode({ random: () => 0.9 }, { ...IN_USE, term: 5 }, [A]);
     expect(alone.self).toMatchObject({ state: 'CANDIDATE', term: 6 });
   });

@@ -84,7 +84,7 @@ describe('`releaseOnDisconnect`', () => {
     expect(cluster.node(first).leader).not.toBeNull();
   });
 
-  test('must be enabled for a disconnect to affect the leader or its followers', () => {
+  test('when it is off, the leader and its followers ignore disconnects', () => {
     const { cluster, leader, followers } = led({});
     for (const ip of followers) {
       const due = cluster.core(ip).nextDeadline();
@@ -229,7 +229,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(later.map((id) => fixture.outcome(id))).toEqual(['read null', 'read null']);
   });
 
-  test('waits for the next heartbeat if the latest one was sent at the same instant as the read', () => {
+  test('waits for the next heartbeat if it starts at the same instant that the previous heartbeat was sent', () => {
     const fixture = leading();
     fixture.read('k');
     fixture.ack(B);

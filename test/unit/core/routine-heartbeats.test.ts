@@ -48,7 +48,7 @@ test('a heartbeat triggers a save if it raises the stored `promisedMs`', () => {
   expect(core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 3 * L } }]);
 });
 
-test('on a heartbeat, a follower fetches the state of any other peer that is still recorded as LEADER', () => {
+test("when a follower receives a heartbeat and still has another peer recorded as LEADER, it fetches that peer's state", () => {
   const { core } = following();
   core.peers.update(leaderOf(C, 5));
   core.receivedBeat(beat(B, 5), 2.5 * L);
@@ -80,7 +80,7 @@ test('a follower records a vote for the leader on the first heartbeat, even if m
   expect(core.receivedBeat(beat(B, 5), 2 * L)).toMatchObject({ voteFor: B });
 });
 
-test("a leader rejects a heartbeat that carries the leader's own node id with DUPLICATE_PEER", () => {
+test('when a leader receives a heartbeat sent under its own node id, it rejects the heartbeat with DUPLICATE_PEER', () => {
   const { core } = winner(2 * L);
   core.receivedBeatReply(B, ack(2 * L), 2 * L + 1);
   core.peers.update(leaderOf(C, 6));

@@ -25,7 +25,7 @@ function elected(acknowledgedBy: readonly string[] = [B, C]) {
   return { core, shared, quorumAt };
 }
 
-test('extendLease() with a shared lease gives the same expiry as passing each acknowledgement to RaftCore', () => {
+test('extending a lease from a shared lease gives the same expiry as processing each heartbeat reply separately', () => {
   const reply = fc.record({
     from: fc.constantFrom(B, C, D, OBSERVER),
     afterMs: fc.nat(L / 4),

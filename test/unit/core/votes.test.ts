@@ -53,7 +53,7 @@ describe('pre-vote', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 5 });
   });
 
-  test('the number that matches replies to requests (`round`) starts at a random value', () => {
+  test('the request id (`round`) starts at a random value', () => {
     expect(asking().round).not.toBe(asking({ random: () => 0.5 }).round);
   });
 
@@ -179,7 +179,7 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(2 * L);
   });
 
-  test('after adopting a higher term, a node measures its campaign delay from the current time', () => {
+  test('when a node adopts a higher term, it restarts its wait before campaigning', () => {
     const node = startNode({}, { ...IN_USE, term: 5 }, [A, { ip: B, priority: 2 }, C]);
     node.core.receivedPeer(B, peer(B, { term: 6 }), 5 * L);
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(5 * L + TIMING.staggerMs);

@@ -64,7 +64,7 @@ describe.each([
     return { node, clock, outcome, warnings };
   }
 
-  test('fails at once outside pm2', async () => {
+  test('fails immediately if it is not running under pm2', async () => {
     await expect(create(options()).start()).rejects.toMatchObject({ code });
   });
 

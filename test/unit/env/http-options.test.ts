@@ -29,7 +29,7 @@ test.each([
   ['TLS that accepts any certificate', REMOTE, { tls: { ...MUTUAL_TLS, rejectUnauthorized: false } }],
   ['TLS options that a shared server ignores', REMOTE, { server: createServer(), tls: MUTUAL_TLS }],
   ['a public http.bind', { MEMBERS: '127.0.0.1:1' }, { bind: { host: '::' } }],
-])('fromEnv requires a secret with %s', (_, env, http) => {
+])('fromEnv requires a secret if the configuration includes %s', (_, env, http) => {
   expect(() => create(env, { http })).toThrow(/^RAFTBEAT_SECRET is required because/);
   expect(() => create({ ...env, SECRET }, { http })).not.toThrow();
   expect(() => create(env, { http: { ...http, secret: SECRET } })).not.toThrow();

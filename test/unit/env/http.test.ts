@@ -22,7 +22,7 @@ function create(env: Record<string, string>, options: Parameters<typeof fromEnv>
 
 const stateAt = async (address: string) => (await fetch(`http://${address}/raft/state`)).json();
 
-test('nodes whose ids are names reach each other through `http.address`, using secrets from the environment', async () => {
+test('when node ids are names, nodes connect through `http.address` and authenticate with secrets from the environment', async () => {
   const addresses = await freeAddresses(3);
   const http = { address: (id: string) => addresses['abc'.indexOf(id)]! };
   const start = async (ADDRESS: string, secrets: Record<string, string>) => {

@@ -30,7 +30,7 @@ describe('a byte order mark', () => {
     expect(ignoredVariables(env)).toEqual([]);
   });
 
-  test('causes a variable to be ignored if the same name is also set normally', () => {
+  test('in a variable name causes that variable to be ignored if the name is also set without the mark', () => {
     const env = {
       '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
       '\uFEFFRAFTBEAT_BIND': '2',

@@ -38,7 +38,7 @@ test('parseMembers() reads member objects from a JSON array', () => {
   ]);
 });
 
-test('parseMembers() accepts trailing commas in and after a JSON array of member objects', () => {
+test('parseMembers() accepts a JSON array of member objects with a trailing comma both before and after the closing bracket', () => {
   expect(parseMembers('LIST', '[{"ip":"a:1"},{"ip":"b:1"}, ],')).toEqual([{ ip: 'a:1' }, { ip: 'b:1' }]);
 });
 

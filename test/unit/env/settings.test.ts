@@ -134,7 +134,7 @@ test.each([
   ['RAFTBEAT_BIND', { ...CLUSTER, RAFTBEAT_BIND: 'b:70000' }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '10.000' }],
   ['RAFTBEAT_TIMEOUT_MS', { RAFTBEAT_TIMEOUT_MS: '5' }],
-])('the error from fromEnv names %s for the invalid environment %j', (name, env) => {
+])('fromEnv throws an error that mentions %s when the environment is %j', (name, env) => {
   expect(() => read(env)).toThrow(
     expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(name) }),
   );

@@ -69,7 +69,7 @@ describe('under pm2, start()', () => {
     ]);
   });
 
-  test('gives up after a minute plus handoverMs', async () => {
+  test('fails if the store is still in use after `handoverMs` plus one minute', async () => {
     const worker = await startWorker(STORE_IN_USE, 9, { handoverMs: 5_000 });
     expect([await worker.retryAt(64_999), await worker.retryAt(65_000)]).toEqual(['waiting', 'STORE_IN_USE']);
   });

@@ -119,7 +119,7 @@ describe('the leadership balancer', () => {
     expect(transfersOf([{ count: 9 }, { count: 0, isStable: false }], 0)).toEqual([]);
   });
 
-  test('skips groups with a pending save or an unacknowledged leader', () => {
+  test('skips a group if it is being saved, or if a peer has not yet acknowledged its leader', () => {
     const steady = [new RemoteFollower(B)];
     const led = Array.from({ length: 4 }, (_, at) => ({ isSaving: at === 0 }) as unknown as GroupDriver);
     steady[0]!.unconfirmed.add(led[1]!);

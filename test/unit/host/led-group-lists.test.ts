@@ -91,7 +91,7 @@ describe('when a follower tracks which groups a host leads', () => {
     return { counts, left, terms, unconfirmed: [...host.unconfirmed], version: host.version };
   }
 
-  test('a newly announced group starts with its leader unconfirmed', () => {
+  test('the leader of a newly announced group is initially unconfirmed', () => {
     const host = new RemoteLeader(A);
     expect(apply(host, { version: 3, led: led('a', 'b') })).toEqual({
       counts: true,
@@ -160,7 +160,7 @@ describe('when a follower tracks which groups a host leads', () => {
       });
   });
 
-  test('a full list of groups leaves the unchanged groups untouched', () => {
+  test('if the host sends its full list of groups, the follower updates only the groups that changed', () => {
     expect(apply(confirmedCopy(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
       counts: true,
       left: ['a', 'c'],
@@ -187,7 +187,7 @@ describe('when a follower tracks which groups a host leads', () => {
     });
   });
 
-  test('both sides agree despite lost, duplicated and reordered heartbeats', () => {
+  test("the follower's list ends up matching the host's, even if heartbeats are lost, duplicated or reordered", () => {
     // Two of these names fill a message, so the list is sent in several parts.
     const names = ['a', 'b', 'c', 'd', 'e'].map((name) => name.repeat(100_000));
     const change = fc.record({

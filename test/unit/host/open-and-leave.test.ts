@@ -51,7 +51,7 @@ describe('when a host leaves a group', () => {
     expect(await granted).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('reopening the group does not allow a host with an empty store to vote', async () => {
+  test('if its store is empty, the host still cannot vote after it reopens the group', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1, empty: true });
     await hosts.site(A).raft.start();
     await hosts.advance(H);
@@ -85,7 +85,7 @@ describe('when a host leaves a group', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('a pending start() skips the group unless the group is reopened', async () => {
+  test('while start() is pending, the group starts only if the host opens it again', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
     const { shut, open } = gate();

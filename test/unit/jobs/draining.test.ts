@@ -24,7 +24,7 @@ test('a handover does not wait for a job that is itself waiting for the handover
   });
 });
 
-test('when a job on node A stops node B, a handover on node A still waits for that job', async () => {
+test("when a job running on node A calls stop() on node B, node A's handover still waits for the job to end", async () => {
   const [own, other] = [new RunningJobs(frozen), new RunningJobs(frozen)];
   await own.run(() => {
     void other.exemptCaller(gate().shut);

@@ -63,7 +63,7 @@ describe('when a job throws on the leader', () => {
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('the node reports JOB_FAILED if it is later re-elected and has no job to run', async () => {
+  test('if the node is later re-elected with no job registered, it reports JOB_FAILED', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
@@ -275,7 +275,7 @@ describe.each(PEER_CLUSTERS)('%s', (_, create) => {
     ['is late', L / 2],
     ['times out', 2 * L],
   ])(
-    'keeps leading after re-election, even if the reply to its earlier transfer request %s',
+    'a leader that resigns and is re-elected stays the leader, even if the reply to its transfer request %s',
     async (_, delayMs) => {
       const cluster = create(2);
       const { world, leader, others } = await startCluster(cluster);
@@ -308,7 +308,7 @@ test('a failing job moves to another node even under the Nacos rules, which have
   expect(cluster.leaders).toEqual([expect.not.stringMatching(leader.ip)]);
 });
 
-test("after a group's job fails on a host, balancing avoids that host until the job is replaced", async () => {
+test("after a group's job fails on a host, leader balancing skips that host until a new job is registered there", async () => {
   const hosts = new HostCluster([A, B, C], { groups: 3, heartbeatMs: L / 4 });
   const { raft, events } = hosts.site(A);
   for (const group of raft.groups) group.whileLeader(() => Promise.reject(new Error('down'))).catch(() => {});

@@ -34,7 +34,7 @@ describe('after a job without `retry` has failed', () => {
     expect(owner.faults).toEqual([]);
   });
 
-  test('if two identical jobs failed, registering one again clears only its own failure', async () => {
+  test("if a second job with the same source code has also failed, registering one job again does not clear the other's failure", async () => {
     const owner = loneLeader();
     const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
     await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
@@ -56,7 +56,7 @@ describe('after a job without `retry` has failed', () => {
 });
 
 describe('after a job with `retry` has failed', () => {
-  test('a follower avoids leadership for ten times the retry backoff', async () => {
+  test('a follower avoids leadership for a period ten times as long as the retry backoff', async () => {
     const owner = loneLeader();
     void owner.runner.whileLeader(fail, { retry: true });
     await settle();
@@ -159,7 +159,7 @@ describe('a background task, such as a schedule', () => {
     return { hooks, end: () => Promise.all([done.open(), ended]) };
   }
 
-  test('does not make the node avoid leadership by running late', async () => {
+  test('can run late without causing the node to avoid leadership', async () => {
     const owner = loneLeader();
     const task = addTask(owner, { runFault: () => LATE });
     expect([owner.runner.faults(), owner.runner.shouldAvoidLeadership]).toEqual([[LATE], false]);

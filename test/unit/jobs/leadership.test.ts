@@ -92,7 +92,7 @@ describe('leadership', () => {
     expect(leader.node.leaseLeftMs).toBe(0);
   });
 
-  test('is reported as `leaseLeftMs: 0` on followers and on nodes that are not running', async () => {
+  test('`leaseLeftMs` is 0 on followers and on nodes that are not running', async () => {
     const cluster = new NodeCluster();
     expect(cluster.node(A).leaseLeftMs).toBe(0);
     const { leader, followers } = await cluster.elect();
@@ -287,7 +287,7 @@ describe('resign()', () => {
     },
   );
 
-  test('fails as an admin command if the receiver is a follower or the target is unknown', async () => {
+  test('fails if the admin command is sent to a follower or names an unknown successor', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const answers = await Promise.all([
@@ -375,7 +375,7 @@ describe('resign()', () => {
     expect(cluster.sent(leader.ip, 'transfer')).toHaveLength(1);
   });
 
-  test('makes stop() wait until an unanswered transfer request times out', async () => {
+  test('if its transfer request gets no reply, a later stop() waits for the request to time out', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((_from, _to, { type }) => (type === 'transfer' ? LOSE : null));
@@ -405,7 +405,7 @@ test('modifying the objects returned by `node.peers` and `node.leader` does not 
   expect(leader.node.peers.map(({ term }) => term)).toEqual([1, 1, 1]);
 });
 
-test('elect() stays pending if a process pause right after the election outlasts the lease', async () => {
+test('if a process pauses right after winning an election and its lease expires, elect() stays pending', async () => {
   const cluster = new NodeCluster();
   let blocked = '';
   for (const { ip, node, host } of cluster.peers)

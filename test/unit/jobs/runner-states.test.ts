@@ -158,7 +158,7 @@ describe('while start() is pending', () => {
     await settle();
   }
 
-  test('the completion of an earlier stop() does not reject a new elect() call', async () => {
+  test('a new elect() call still succeeds even if an earlier stop() finishes in the meantime', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     const elected = owner.runner.elect();
@@ -167,7 +167,7 @@ describe('while start() is pending', () => {
     expect((await elected).fencingToken).toBe(1);
   });
 
-  test('leaving the group resolves a new whileLeader() call without running the job', async () => {
+  test('if whileLeader() is called and the node then leaves the group, the call resolves without running the job', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     let runs = 0;

@@ -291,7 +291,7 @@ describe('whileLeader()', () => {
     expect([first.tokens, second.tokens]).toEqual([[1], [2]]);
   });
 
-  test('resolves on stop() even if the node was never the leader', async () => {
+  test('resolves when the node is stopped, even if it was never the leader', async () => {
     const cluster = new NodeCluster();
     const { followers } = await cluster.elect();
     const job = new Job();

@@ -228,7 +228,7 @@ describe('RaftController.receive()', () => {
     });
   });
 
-  test('replies with INTERNAL to unexpected errors, and includes a term only if the error has a term', async () => {
+  test('replies with the code and optional term of a RaftError, or with INTERNAL for any other error', async () => {
     for (const [cause, expected] of [
       [new TypeError('a bug'), { code: 'INTERNAL', message: 'TypeError: a bug' }],
       [undefined, { code: 'INTERNAL', message: 'undefined' }],

@@ -107,7 +107,7 @@ describe('RaftNode.start()', () => {
     expect([store.opens, transport.starts]).toEqual([1, 1]);
   });
 
-  test('leaves the node stopped if it is called between two stop() calls', async () => {
+  test('leaves the node stopped when the calls stop(), start() and stop() overlap', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store } = cluster.peer(A);
     const closing = gate();
@@ -381,7 +381,7 @@ describe('when start() is queued behind a pending stop()', () => {
     expect([lifecycle.start(async () => {}) === starting, listens()]).toEqual([true, true]);
   });
 
-  test('two later stop() calls return the same promise', async () => {
+  test('a second and a third stop() call return the same promise', async () => {
     const { lifecycle, stop, stopping } = restarting();
     const later = lifecycle.stop(() => new Promise(() => {}));
     stop.open();

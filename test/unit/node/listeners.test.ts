@@ -122,7 +122,7 @@ describe('an event listener', () => {
     expect(calls).toBe(1);
   });
 
-  test('does not block the node by returning a promise that never settles', async () => {
+  test('does not block the node, even if it returns a promise that never settles', async () => {
     const cluster = new NodeCluster();
     for (const { node } of cluster.peers)
       for (const name of NAMES) node.on(name, () => new Promise<void>(() => {}) as unknown as undefined);
@@ -196,7 +196,7 @@ describe('an event listener', () => {
     expect(cluster.leaders).toHaveLength(1);
   });
 
-  test('for makeLeader can call resign() immediately after every election', async () => {
+  test('can call resign() on each makeLeader event, as soon as its node is elected', async () => {
     const cluster = new NodeCluster();
     let resigns = 0;
     for (const { node } of cluster.peers) {
@@ -211,7 +211,7 @@ describe('an event listener', () => {
     expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
   });
 
-  test('that triggers a second event does not interrupt delivery of the first event', async () => {
+  test('can trigger a second event, and all listeners still receive the two events in order', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const { node } = followers[0];

@@ -70,7 +70,7 @@ describe('when too few voters are available to commit a membership change', () =
   test.each([
     ['becomes unreachable', { does: 'reject', cause: new Error('down') } as const],
     ['falls silent', LOSE],
-  ])('the change still fails if one voter returns but another voter %s', async (_name, treatment) => {
+  ])('if one voter comes back but another voter %s, the change still fails', async (_name, treatment) => {
     const cluster = await ledByA([B, C, D, 'e:1']);
     for (const ip of [D, 'e:1']) await cluster.stop(ip);
     const removal = cluster.node(A).removePeer(B);
@@ -145,7 +145,7 @@ describe('when removePeer() targets the leader', () => {
     },
   );
 
-  test("leadership is transferred even if the removal fails after the leader's job is aborted", async () => {
+  test("if the leader's job is aborted and the removal then fails, leadership is still transferred", async () => {
     const cluster = await ledByA();
     const { signal } = await cluster.node(A).elect();
     await cluster.crash(C);
@@ -266,7 +266,7 @@ describe('during removePeer()', () => {
     expect(outcome).not.toBe('NO_LEADER');
   });
 
-  test('a departing leader rejects writes until its only successor learns of the removal', async () => {
+  test('if the leader removes itself and only one node can succeed it, writes are rejected until that node learns of the removal', async () => {
     const cluster = await ledByA(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,

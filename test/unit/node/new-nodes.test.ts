@@ -40,18 +40,21 @@ describe.each(['node', 'group'] as const)('when each %s starts with an empty sto
     ['does not list them as members', [A], false],
     ['does not list them as members, even with `bootstrap: true`', [A], true],
     ['lists them as observers', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],
-  ])('new nodes form no second cluster if an existing node %s', async (_name, running, bootstrap) => {
-    const cluster = new Deployment({ members, bootstrap }, kind);
-    await cluster.start([A], { members: running });
-    const token = cluster.peer(await cluster.leader()).term;
-    await cluster.start([B, C]);
-    expect(await cluster.world.until(() => cluster.leaders.join() !== A, 7 * L)).toBe(false);
-    expect(cluster.messages(B, 'NO_LEADER')[0]).toMatch(/a:1 (does not list|has different voters)/);
-    if (running.length === 1) expect(cluster.messages(A, 'STRANGER')[0]).toContain('a:1, b:1, c:1');
+  ])(
+    'if an existing node %s, the new nodes do not form a second cluster',
+    async (_name, running, bootstrap) => {
+      const cluster = new Deployment({ members, bootstrap }, kind);
+      await cluster.start([A], { members: running });
+      const token = cluster.peer(await cluster.leader()).term;
+      await cluster.start([B, C]);
+      expect(await cluster.world.until(() => cluster.leaders.join() !== A, 7 * L)).toBe(false);
+      expect(cluster.messages(B, 'NO_LEADER')[0]).toMatch(/a:1 (does not list|has different voters)/);
+      if (running.length === 1) expect(cluster.messages(A, 'STRANGER')[0]).toContain('a:1, b:1, c:1');
 
-    await cluster.start([A]);
-    expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
-  });
+      await cluster.start([A]);
+      expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
+    },
+  );
 
   test('a leader is elected even if replies omit `senderRole`, as in older versions', async () => {
     const cluster = new Deployment({ members }, kind);

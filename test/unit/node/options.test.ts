@@ -101,7 +101,7 @@ describe('the default options', () => {
     expect(resolveOptions({ ip: IP }).store).not.toBe(resolveOptions({ ip: IP }).store);
   });
 
-  test('give a single node a transport that rejects every request', async () => {
+  test('include a transport that rejects every request, because the node has no peers', async () => {
     const { transport } = resolveOptions({ ip: IP });
     const { signal } = new AbortController();
     await expect(transport.request('b:1', { type: 'peer' }, { signal })).rejects.toMatchObject({

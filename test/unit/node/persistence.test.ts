@@ -167,7 +167,7 @@ describe('when a save to the store fails', () => {
     },
   );
 
-  test('with a RaftError, the node emits that error unchanged', async () => {
+  test('if the store rejected with a RaftError, the node emits that error unchanged', async () => {
     const { cluster, own } = await voter();
     const cause = new RaftError('STORE_CORRUPT', 'it holds something else');
     own.store.saveFault = { how: 'reject', cause };
@@ -212,7 +212,7 @@ describe('when a save to the store fails', () => {
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
   });
 
-  test('on the leader, the leader emits leaderLost', async () => {
+  test('a leader steps down and emits leaderLost', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     leader.store.saveFault = { how: 'reject', cause: new Error('full') };
@@ -236,7 +236,7 @@ describe('when a save to the store fails', () => {
     expect(await cluster.network.receive(A, vote(B, 4))).toMatchObject({ granted: true });
   });
 
-  test('during a restart, the restarted node keeps running', async () => {
+  test('the node keeps running if it was restarted while that save was pending', async () => {
     const cluster = new NodeCluster([A], { registry: true });
     const { node, store, errors } = cluster.peer(A);
     await cluster.elect();
@@ -322,7 +322,7 @@ describe('when a save to the store hangs', () => {
     expect(await cluster.network.receive(A, { type: 'peer' })).toMatchObject({ ip: A });
   });
 
-  test('on the leader, another node becomes the leader', async () => {
+  test('if the stalled node is the leader, another node is elected', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.store.hangs = true;

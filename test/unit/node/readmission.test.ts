@@ -101,7 +101,7 @@ test('resign() does not choose a wiped node as the successor, and the new leader
 });
 
 test.each([A, B])(
-  'if a wiped node is removed during readmission, it needs addPeer() and promote() to vote again (called on node %s)',
+  'if a wiped node is removed before it regains its vote, the node votes again only after addPeer() and promote() are called on node %s',
   async (ip) => {
     const cluster = await duringReadmission();
     await cluster.settle(cluster.node(ip).removePeer(C));

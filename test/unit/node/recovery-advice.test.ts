@@ -57,7 +57,7 @@ async function publishVia(cluster: Deployment, ip: string) {
   await cluster.world.advance(L);
 }
 
-test("after quorum loss, a removed node's health text names the member with newer data", async () => {
+test('if a node is removed and the cluster then loses its quorum, the health text of that node advises recovering from the member with newer data', async () => {
   const cluster = await withData([A, B, C]);
   await cluster.settle(cluster.node(B).removePeer(A));
   await publishVia(cluster, B);
@@ -70,7 +70,7 @@ test("after quorum loss, a removed node's health text names the member with newe
 });
 
 test.each([A, D])(
-  'after quorum loss, the health text of node %s advises recovering from the observer with the newest data',
+  'after quorum loss, if an observer has the newest data, the health text of node %s recommends that observer for recovery',
   async (adviser) => {
     const cluster = await withData([A, B, C]);
     await cluster.start([D], { members: [] });
@@ -164,7 +164,7 @@ test("the leader's health stays ok after one lost heartbeat, even if the wall cl
 const ONE_ELECTABLE = [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
 
 test.each([A, B])(
-  'removing the last voter with a priority above 0 succeeds, but warns that the cluster needs recovery (called on node %s)',
+  'when node %s is asked to remove the last voter with a priority above 0, it succeeds but warns that the cluster needs recovery',
   async (via) => {
     const cluster = await withData(ONE_ELECTABLE);
     await cluster.settle(cluster.node(via).removePeer(A));

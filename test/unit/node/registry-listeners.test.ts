@@ -65,7 +65,7 @@ describe('a registry listener', () => {
     expect([one, some]).toEqual([['a/1=1@1'], ['a/1=1@1', 'a/2=1@1', 'a/11=1@1']]);
   });
 
-  test('on the leader is called before the write resolves', async () => {
+  test('is called before publish() resolves, if the listener is on the leader', async () => {
     const { cluster, leader } = await registryCluster();
     const calls = listen(leader.node);
     const seen: number[] = [];
@@ -283,28 +283,31 @@ describe('when a node restarts, a registry listener', () => {
   test.each([
     ['succeeded', (store: TestStore) => store.release()],
     ['failed', (store: TestStore) => store.fail(new Error('gone'))],
-  ])("receives a snapshot's changes exactly once (the save %s after stop())", async (_, end) => {
-    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
-    const [follower] = followers;
-    const calls = listen(follower.node);
-    await cluster.settle(leader.node.publish('gone', 1));
-    await cluster.advance(H);
-    await cluster.settle(follower.node.stop());
-    await cluster.settle(leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
-    await cluster.settle(follower.node.start());
-    await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
-    follower.store.hangs = true;
-    await cluster.until(() => follower.node.getDatum('k') !== null);
-    expect(calls).toEqual(['gone=1@1']);
-    await cluster.settle(follower.node.stop());
-    end(follower.store);
-    await cluster.settle(follower.node.start());
-    await cluster.advance(2 * L);
-    await cluster.settle(leader.node.publish('k', 20));
-    await cluster.advance(H);
-    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
-  });
+  ])(
+    'receives each change from a snapshot exactly once, even if saving the snapshot %s after the node stopped',
+    async (_, end) => {
+      const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
+      const [follower] = followers;
+      const calls = listen(follower.node);
+      await cluster.settle(leader.node.publish('gone', 1));
+      await cluster.advance(H);
+      await cluster.settle(follower.node.stop());
+      await cluster.settle(leader.node.remove('gone'));
+      for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
+      await cluster.settle(follower.node.start());
+      await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
+      follower.store.hangs = true;
+      await cluster.until(() => follower.node.getDatum('k') !== null);
+      expect(calls).toEqual(['gone=1@1']);
+      await cluster.settle(follower.node.stop());
+      end(follower.store);
+      await cluster.settle(follower.node.start());
+      await cluster.advance(2 * L);
+      await cluster.settle(leader.node.publish('k', 20));
+      await cluster.advance(H);
+      expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21', 'k=20@22']);
+    },
+  );
 
   test('receives each change exactly once, even after a failed save', async () => {
     const { cluster, leader, followers } = await registryCluster();

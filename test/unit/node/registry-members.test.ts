@@ -169,7 +169,7 @@ describe('when a forwarded write is rejected', () => {
     }
   });
 
-  test('by the transport as too large, the caller gets the original TOO_LARGE error', async () => {
+  test("because it is too large for the transport, the caller gets the transport's TOO_LARGE error", async () => {
     const { cluster, follower } = await newCluster();
     const cause = new RaftError('TOO_LARGE', 'too long');
     cluster.network.treat((_from, _to, request) =>

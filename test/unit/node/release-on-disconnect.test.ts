@@ -67,7 +67,7 @@ describe("a follower's long poll for detecting disconnects", () => {
     await stopped;
   });
 
-  test('lets the leader step down as soon as all followers disconnect', async () => {
+  test("if every follower's poll is aborted, the leader steps down immediately", async () => {
     const { leader, follower, other, gone, ask } = await newCluster();
     for (const { ip } of [follower, other]) void ask(leader.ip, hold(ip));
     await outcome(Promise.resolve());

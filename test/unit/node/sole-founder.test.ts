@@ -80,7 +80,7 @@ describe("when a cluster's first node is wiped and restarts as a second cluster"
     },
   );
 
-  test('the node steps down for good, even across another restart', async () => {
+  test('the node steps down, and does not become the leader again after another restart', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     // Simulate a store that never compacts its log, which the store contract allows.
@@ -217,7 +217,7 @@ describe.each([
     return cluster;
   }
 
-  test('each cluster keeps its own data, even after addPeer()', async () => {
+  test('the two clusters keep separate data, even after the wiped node adds the original members with addPeer()', async () => {
     const cluster = await ledByA();
     await cluster.settle(cluster.node(A).publish('second', 2));
     for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
@@ -328,7 +328,7 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
   }
 
-  test('the node keeps leading if it was one of several initial members of the other cluster', async () => {
+  test('the node remains the leader if it founded the other cluster together with other nodes', async () => {
     const cluster = deployment();
     await cluster.start([A, B, C], { members: [A, B, C] });
     await cluster.leader();
@@ -363,7 +363,7 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     await expectUndisturbed(cluster, ['original']);
   });
 
-  test('if the node steps down and is then restored with recoverCluster(), it stays the leader', async () => {
+  test('a node that stepped down can lead again after recoverCluster(), and does not step down a second time', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     (await writeInIsolation(cluster))();

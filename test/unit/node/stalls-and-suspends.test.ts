@@ -99,7 +99,7 @@ describe('a leader whose event loop was blocked', () => {
     expect(aborted).toEqual([true]);
   });
 
-  test('aborts its jobs before reading any message if its lease has expired', async () => {
+  test('finds that its lease has expired, and aborts its jobs before it reads any message', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     let signal: AbortSignal | null = null;

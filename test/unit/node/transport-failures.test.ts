@@ -40,7 +40,7 @@ const IMMEDIATE_FAILURES: readonly Failure[] = [
 ];
 
 describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])("when the leader's transport %s", (_, treatment) => {
-  test('for every request, the leader steps down but keeps running', async () => {
+  test('if this happens on every request, the leader steps down but keeps running', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(2 * H);
@@ -93,7 +93,7 @@ test.each(IMMEDIATE_FAILURES)(
 );
 
 test.each(TIMEOUTS)(
-  'a request is aborted at its deadline and leaves no timer if the transport %s',
+  'if the transport %s, the request is aborted at its deadline and its timer is cleared',
   async (_, treatment) => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();

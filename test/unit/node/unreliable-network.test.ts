@@ -11,7 +11,7 @@ forbidUnhandledRejections();
 const OUT_OF_DATE: ErrorReply = { code: 'OUT_OF_DATE', message: 'over', term: 1 };
 
 describe("a peer's reply", () => {
-  test('that arrives after the deadline does not renew the lease', async () => {
+  test('does not renew the lease if it arrives after the deadline', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(H);

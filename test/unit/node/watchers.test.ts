@@ -40,7 +40,7 @@ describe('Watchers.remove()', () => {
   ];
 
   test.each(same)(
-    'unsubscribes a listener for the pattern %j when given the equal pattern %j',
+    'when a listener was added for the pattern %j, passing the equal pattern %j removes it',
     (pattern, given) => {
       const { listeners, calls, listener } = setUp();
       listeners.add(pattern, listener);
@@ -51,7 +51,7 @@ describe('Watchers.remove()', () => {
   );
 
   test.each(others)(
-    'keeps a listener for the pattern %j when given the different pattern %j',
+    'keeps a listener that was added for the pattern %j if it is called with a different pattern, %j',
     (pattern, given) => {
       const { listeners, calls, listener } = setUp();
       listeners.add(pattern, listener);

@@ -114,7 +114,7 @@ describe('the Kubernetes Lease', () => {
     [{ leaseDurationSeconds: 2 ** 31 - 1 }, 2 ** 31 - 1],
     [{}, 15_000],
   ])(
-    'counts as renewed after any update by a non-raftbeat holder (spec: %j, resulting timeout: %d ms)',
+    'if its holder is not a raftbeat replica, every update counts as a renewal (spec: %j, resulting timeout: %d ms)',
     (spec, timeoutMs) => {
       const released = written(newLease('billing'), { state: 'released' });
       const value = readValue(heldBy(released, spec));
@@ -123,7 +123,7 @@ describe('the Kubernetes Lease', () => {
     },
   );
 
-  test('counts as held if its first holder is not a raftbeat replica', () => {
+  test('is treated as held if a program other than raftbeat acquired it first', () => {
     expect(decodeEntry(readValue(heldBy(newLease('billing'), {}))!)).toMatchObject({
       state: 'held',
       term: 0,
@@ -152,7 +152,7 @@ describe('the Kubernetes Lease', () => {
 
 describe('inKubernetes', () => {
   test.each([false, true])(
-    'the contract tests detect a server that recreates a deleted Lease on update (recreates: %s)',
+    'the contract test for deletion fails only if the server recreates a deleted Lease on update (server recreates it: %s)',
     async (ignoresUid) => {
       const server = fakeServer({ ignoresUid });
       const remove = () => Object.assign(server, { lease: null });
@@ -253,7 +253,7 @@ describe('inKubernetes', () => {
     await expect(server.open().read(call)).rejects.toThrow('answered 404');
   });
 
-  test('the first read checks write permission with a dry run, and retries after a brief denial', async () => {
+  test('the first read() checks write permission with a dry run, and repeats the check if it is denied once', async () => {
     const server = fakeServer();
     const dedicated = server.open().dedicated!();
     server.put.mockResolvedValueOnce(DENIED);

@@ -29,7 +29,7 @@ describe('a replica that cannot reach the database', () => {
     ['ECONNRESET', { fails: 'before' }],
     ['no response within 500 ms', { requestMs: Infinity }],
   ])(
-    'starts despite the error "%s", and emits one warning each for the error and the missing leader',
+    'starts despite the error "%s", then warns once about the error and once that there is no leader',
     async (reason, fate) => {
       const world = new ReplicaCluster();
       const process = world.create();
@@ -64,7 +64,7 @@ describe('a replica that cannot reach the database', () => {
     expect(replica.leader).toBeNull();
   });
 
-  test("retries only once per heartbeat interval, even after a candidate's lease expires", async () => {
+  test("retries only once per heartbeat interval, even after another replica's lease has expired", async () => {
     const { world, process } = await follow({ candidate: true, timeoutMs: 20 });
     process.link = () => ({ fails: 'before' });
     await world.run(TIMEOUT / 2);
@@ -171,7 +171,7 @@ describe("a replica's metrics", () => {
     expect(replica.metrics().health).toMatchObject({ ok: false, text: 'replica-0 is stopped' });
   });
 
-  test('mention an event loop delay in the health text', async () => {
+  test('can include an event loop delay, which the health text then reports', async () => {
     const metrics = (await follow()).replica.metrics();
     const health = { ...metrics.health, eventLoopDelay: { delayMs: 900, suggestedTimeoutMs: 3_000 } };
     expect(replicaHealth({ ...metrics, health }, null).text).toMatch(

@@ -99,7 +99,7 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     await expect(pooled(pool).read(call)).rejects.toThrow('after calling end()');
   });
 
-  test('bypasses the pool while a timed-out request for a connection is still pending', async () => {
+  test('does not request another connection while an earlier request has timed out but is still queued in the pool', async () => {
     const pool = new LendingPool();
     let makeRoom = (): void => {};
     pool.beforeLending = () => new Promise<void>((resolve) => (makeRoom = resolve));
@@ -277,12 +277,12 @@ describe('once a lease has found the PostgreSQL schema,', () => {
     expect(await schemaOf(pool, () => open(pool))).toBe('public');
   });
 
-  test('a pooled adapter repeats the lookup if the pool has an `acquire` listener', async () => {
+  test('a pooled adapter looks up the schema again if the pool has an `acquire` listener', async () => {
     const pool = new LendingPool().on('acquire', () => {});
     expect(await schemaOf(pool, () => pooled(pool))).toBe('tenant');
   });
 
-  test('another lease repeats the lookup if the pool has a `verify` hook', async () => {
+  test('if the pool has a `verify` hook, a second lease looks up the schema again', async () => {
     const pool = new LendingPool({ verify: (_: FakeClient, done: () => void) => done() });
     expect(await schemaOf(pool, () => dedicated(pool, 'another'))).toBe('tenant');
   });

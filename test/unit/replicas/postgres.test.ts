@@ -90,7 +90,7 @@ describe("a lease's database connection", () => {
     expect(pool.logins).toBe(4);
   });
 
-  test('no warning is emitted if the connection is closed while a replacement is logging in', async () => {
+  test('emits no warning if it is closed while a replacement connection is logging in', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     await lease.read();
@@ -101,7 +101,7 @@ describe("a lease's database connection", () => {
     expect([lease.warnings, pool.open, vi.getTimerCount()]).toEqual([[], [], 0]);
   });
 
-  test('no login is attempted after the connection is closed', async () => {
+  test('does not attempt to log in after it is closed', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     lease.record.close();
@@ -116,7 +116,7 @@ describe("a lease's database connection", () => {
     expect([await lease.read(), pool.open]).toEqual(['ok', [pool.clients[1]]]);
   });
 
-  test('a replacement connection is closed if its first query fails', async () => {
+  test('when the connection is due for replacement and the first query on the new connection fails, the new connection is closed', async () => {
     const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
     const lease = leaseOn(pool);
     pool.answer = (client) => client !== pool.clients[0] && failing('53200')();
@@ -124,7 +124,7 @@ describe("a lease's database connection", () => {
     expect(pool.clients.map(({ isEnded }) => isEnded)).toEqual([false, true]);
   });
 
-  test('with pg-native, the connection is ended only after its pending login has finished', async () => {
+  test('stays open during a pg-native login, even after close(), and closes once the login finishes', async () => {
     const pool = Object.assign(new FakePool(), { isNative: true });
     const lease = leaseOn(pool);
     pool.logIn = () => sleep(1_500);
@@ -178,7 +178,7 @@ describe("a lease's database connection", () => {
   });
 
   test.each(Array.from({ length: 20 }, (_, at) => at + 1))(
-    'the lease recovers from random failures, with at most two connections open and none leaked (seed %d)',
+    'after random connection failures, reads succeed again, no connection leaks, and at most two were ever open at once (seed %d)',
     async (seed) => {
       const random = new SimRandom(seed, 'connections');
       const pool = new FakePool({ maxLifetimeSeconds: random.pick([0.3, 2, 5]) });

@@ -129,7 +129,7 @@ test('the signal listeners are removed when the last node stops', async () => {
   expect(fake.eventNames()).toEqual([]);
 });
 
-test('a process with PID 1 exits with code 128 plus the signal number', async () => {
+test('when a process with PID 1 receives a signal, its exit code is 128 plus the signal number', async () => {
   expect(await newProcess({ pid: 1 }).signal()).toEqual(['a stopped', 'b stopped', 'exit 143']);
 });
 

@@ -123,7 +123,7 @@ test('when a job times out, the schedule reports the timeout at once, but retrie
   expect(cluster.attempts[1]?.signal.aborted).toBe(false);
 });
 
-test('a job sees its signal as aborted immediately after a process pause that outlasts the lease', async () => {
+test("when the leader's process is paused until its lease expires, the job's signal immediately reads as aborted", async () => {
   const cluster = new ScheduleCluster([A, B, C]);
   void cluster.add({ cron: EVERY_SECOND }, hang);
   await cluster.runTo(3);
@@ -200,7 +200,7 @@ test('when a process pause outlasts the leader lease, the running job is aborted
   expect([cluster.attempts[0]?.signal.aborted, cluster.errorCodes]).toEqual([true, []]);
 });
 
-test('a retry waits only for the normal backoff, even if a node with a fast clock stored the retry time', async () => {
+test('if the stored retry time is an hour in the future, the retry still runs after the normal backoff', async () => {
   const run = storedRun(0, { result: 'failed', retryAtMs: START + HOUR });
   const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
   await cluster.runTo(2);

@@ -56,7 +56,7 @@ describe('catching up on missed runs', () => {
     },
   );
 
-  test('runs that become due during a long run wait for that run, and `catchUp` limits their number', async () => {
+  test('if several runs become due while a slow run is in progress, only the latest one starts afterwards', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND }, (_, peer) => delay(peer, 3_100));
     await cluster.runTo(8);
@@ -99,7 +99,7 @@ describe('a schedule on a single node', () => {
     expect([cluster.ticks(), cluster.faults()]).toEqual([[0, 10], []]);
   });
 
-  test("still executes a regular run that was delayed by runNow(), even with catchUp: 'none'", async () => {
+  test("does not skip a scheduled run that had to wait for a manual run, even with catchUp: 'none'", async () => {
     const { cluster } = singleNode({ catchUp: 'none' }, (_, peer) => delay(peer, 11_000));
     await cluster.runTo(5.5);
     await cluster.finish(cluster.control.runNow());

@@ -37,7 +37,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
     });
 
-    test('reports its first run as skipped if the leader registers the schedule after that run was due', async () => {
+    test('skips its first run with a warning if that run was due before the leader registered the schedule', async () => {
       const service = await elected(kind);
       const { leader, followers } = service;
       service.add(EVERY_MINUTE, undefined, [followers[0]]);
@@ -67,7 +67,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
-    'if a new cron expression adds a time before the last run, that time is reported as skipped (expression: %s)',
+    'if a new cron expression makes a run due earlier than the last completed run, the earlier run is reported as skipped (expression: %s)',
     async (cron, expected) => {
       const service = await elected(kind);
       const { leader, followers } = service;
@@ -160,7 +160,7 @@ describe('when a node replaces the stored cron expression,', () => {
   test.each([
     ['and make the node unhealthy', undefined, 1],
     ['but a paused schedule stays healthy', wallMs(-20), 0],
-  ])("the old expression's missed runs cause a warning %s", async (_, pausedAtMs, faults) => {
+  ])('runs that were missed under the old expression trigger a warning %s', async (_, pausedAtMs, faults) => {
     const record = new ScheduleRecord().edit({ definitions: [other], cursorMs: wallMs(-15), pausedAtMs });
     const { cluster } = singleNode({}, undefined, record);
     await cluster.runTo(1);
@@ -170,7 +170,7 @@ describe('when a node replaces the stored cron expression,', () => {
     expect(cluster.faults()).toHaveLength(faults);
   });
 
-  test('changing the expression back reports only the runs missed in between', async () => {
+  test('switching from expression A to B and back to A reports only the runs missed while B was in use', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));
     record.edit({ definitions: [other, ...own], cursorMs: wallMs(25) });

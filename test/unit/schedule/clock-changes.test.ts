@@ -77,7 +77,7 @@ describe('a schedule', () => {
     expect(cluster.ticks()).toEqual([10, 20]);
   });
 
-  test('warns about a stored time far in the future, and warns again after the node restarts', async () => {
+  test('warns if its stored time is far in the future, and warns again after the node restarts', async () => {
     const cluster = new ScheduleCluster();
     const { host } = cluster.peer(A);
     host.stepWall(3_650 * DAY);
@@ -95,7 +95,7 @@ describe('a schedule', () => {
   test.each([
     ['the registry', undefined],
     ['a record', new MemoryRecord()],
-  ])('keeps warning while %s contains a time in the future', async (_, record) => {
+  ])('repeats the clock skew warning as long as a time stored in %s is in the future', async (_, record) => {
     const cluster = new ScheduleCluster();
     const { host, node } = cluster.peer(A);
     void cluster.add({ cron: '* * * * *', record });

@@ -246,7 +246,7 @@ describe('for schedules on a single node,', () => {
   });
 
   test.each([10, 11])(
-    "a run missed during a pause is skipped with catchUp: 'none' (due at 10 s, resumed at %d s)",
+    "with catchUp: 'none', a schedule skips a run that was due at 10 s if the schedule was paused until %d s",
     async (seconds) => {
       const { cluster } = singleNode({ catchUp: 'none' });
       await cluster.runTo(1);

@@ -70,7 +70,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
   });
 });
 
-test('a timed-out job counts as hung one election timeout after timing out, even if `handoverMs` is shorter', async () => {
+test('if a job times out and keeps running, it counts as hung one election timeout later, even if `handoverMs` is shorter', async () => {
   const cluster = new ScheduleCluster([A], { handoverMs: 200 });
   void cluster.add({ timeoutMs: 500 }, hang);
   await cluster.runTo(11.499);
@@ -99,7 +99,7 @@ describe('a former leader whose job still hangs', () => {
     return { cluster, leader };
   }
 
-  test('warns `handoverMs` after detecting the hang, and then once a minute', async () => {
+  test('waits for `handoverMs` after it detects the hang, and then warns once a minute', async () => {
     const { cluster, leader } = await hanging();
     await cluster.finish(leader.node.resign());
     const counts: number[] = [];
@@ -110,7 +110,7 @@ describe('a former leader whose job still hangs', () => {
     expect(counts).toEqual([0, 1, 1, 2]);
   });
 
-  test('lists the hang in the health report, but emits no warning while there is no leader', async () => {
+  test('emits no warning while there is no leader, but still lists the hung job in its health report', async () => {
     const { cluster, leader } = await hanging();
     cluster.network.isolate(leader.ip);
     await cluster.runTo(25);

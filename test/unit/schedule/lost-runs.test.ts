@@ -27,7 +27,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
 });
 
 describe.each(['groups', 'replicas'] as const)('for schedules on %s with a record,', (kind) => {
-  test('a schedule registered during a database outage catches up from the time of its registration', async () => {
+  test('if a schedule is registered during a database outage, it later executes the runs missed since registration', async () => {
     const service = new Service(kind);
     service.isRecordDown = true;
     await service.add({ catchUp: 9 }).runTo(35);
@@ -40,7 +40,7 @@ describe.each(['groups', 'replicas'] as const)('for schedules on %s with a recor
     ]);
   });
 
-  test('restoring the record from a backup repeats no run', async () => {
+  test('no run is repeated after the record is restored from a backup', async () => {
     const service = new Service(kind).add({ catchUp: 9 });
     await service.runTo(10.003);
     const backup = service.record.value;
@@ -105,7 +105,7 @@ describe('when another process writes to the same record, the leader', () => {
   const takeRun = (change: Partial<Run> = {}) => ({ cursorMs: wallMs(10), run: storedRun(10, change) });
 
   test.each(['succeeded', 'failed', 'timedOut'] as const)(
-    'warns once about a run by that process (result of the run: %s)',
+    "warns only once that the other process ran the job (the run's result: %s)",
     async (result) => {
       const { cluster, record } = singleNode();
       await cluster.runTo(9.5);

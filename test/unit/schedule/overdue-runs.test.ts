@@ -40,7 +40,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     expect(cluster.faults(follower)).toEqual([]);
   });
 
-  test('does not warn about a run that has started since the follower last polled the shared record', async () => {
+  test("does not report a run as overdue if the run started after the follower's last poll", async () => {
     const { cluster, record } = await onFollower();
     await cluster.runTo(16.1);
     record.edit({ cursorMs: wallMs(10), run: storedRun(10) });
@@ -48,7 +48,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual([]);
   });
 
-  test('warns that an overdue run may have started if the record is unreadable', async () => {
+  test('that cannot read the schedule state warns that an overdue run may already have started', async () => {
     const { cluster, record } = await onFollower();
     vi.spyOn(record, 'read').mockRejectedValue(new Error('ECONNREFUSED'));
     await cluster.runTo(17);
@@ -88,7 +88,7 @@ describe('when the leader has not registered a schedule, a follower', () => {
     [10, `run for ${iso(10)};`],
     [21, `runs from ${iso(10)} through ${iso(20)};`],
   ])(
-    'reports the skipped runs once the leader does register the schedule (at %d s)',
+    'reports the skipped runs after the leader finally registers the schedule (at %d s)',
     async (seconds, runs) => {
       const { cluster, record, leader, follower } = await onFollower();
       await cluster.runTo(seconds);

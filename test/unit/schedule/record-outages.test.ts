@@ -14,7 +14,7 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 
 forbidUnhandledRejections();
 
-describe('when calls to the schedule record fail, the leader', () => {
+describe('when the schedule state cannot be read or written, the leader', () => {
   test('retries with a backoff that grows from 50 ms to 5 s', async () => {
     const { cluster, record } = singleNode(
       {},
@@ -117,7 +117,7 @@ describe('a node that shuts down', () => {
     expect(cluster.errorMessages).toEqual([expect.stringMatching(/could not record.*mail server is down/)]);
   });
 
-  test('waits at most five extra seconds for an unresponsive schedule record', async () => {
+  test('stops waiting for an unresponsive schedule record within five seconds after stop() resolves', async () => {
     const { cluster, record, done } = await inRun();
     vi.spyOn(record, 'swap').mockImplementation(hang);
     await cluster.finish(cluster.node(A).stop());
@@ -127,7 +127,7 @@ describe('a node that shuts down', () => {
   });
 
   test.each(['is slow', 'is lost'])(
-    'resets a run to pending if its job has not started yet (the database reply %s)',
+    'resets a claimed run to pending if the database reply %s and the job has not started yet',
     async (reply) => {
       const { cluster, record } = singleNode(
         {},

@@ -132,7 +132,7 @@ test('Raft groups with different leaders can use the same schedule name in one s
   });
 });
 
-test('a schedule on replicas cannot store its state in the record that holds the leader lease', async () => {
+test('a schedule that runs on replicas requires a record separate from the lease record', async () => {
   const world = new World();
   const lease = new MemoryRecord();
   const options = { name: 'report', cron: '*/20 * * * * *', record: new MemoryRecord() };

@@ -64,7 +64,7 @@ describe('when a schedule is aborted,', () => {
     expect(cluster.ticks()).toEqual([10]);
   });
 
-  test('schedule() resolves without running the job if the signal was aborted in advance', async () => {
+  test('an already aborted signal makes schedule() resolve without running the job', async () => {
     const { cluster, record, done } = singleNode({ cron: EVERY_SECOND, signal: AbortSignal.abort() });
     void cluster.add({ record });
     await cluster.runTo(11);

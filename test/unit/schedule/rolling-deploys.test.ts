@@ -72,7 +72,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       );
     });
 
-    test('handovers count toward an explicit maxAttempts', async () => {
+    test('if maxAttempts is set explicitly, each handover uses up one attempt', async () => {
       const { service, attempts } = await deploy(5, { maxAttempts: 3 });
       expect(attempts).toEqual([1, 2, 3]);
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);

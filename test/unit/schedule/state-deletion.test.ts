@@ -45,7 +45,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('an aborted schedule does not retry its last run if that run fails', async () => {
+    test('a schedule that was aborted during a run does not retry that run after it fails', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -142,7 +142,7 @@ test('after the schedule state is deleted, a new leader skips runs that the old 
   expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(10))]);
 });
 
-test('after the schedule state is deleted, a re-elected leader does not retry an attempt from its earlier term', async () => {
+test('if a leader is re-elected and the schedule state is then deleted, the leader does not retry an attempt from its earlier term', async () => {
   const cluster = new ScheduleCluster([A, B], { registry: false, handoverMs: 200 });
   const { leader, followers } = await cluster.elect();
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
@@ -171,7 +171,7 @@ describe('the leader of a single-node cluster', () => {
     },
   );
 
-  test('resumes a paused schedule on deleteState(), and reports the runs that the pause skipped', async () => {
+  test('when deleteState() is called on a paused schedule, the schedule resumes and the skipped runs are reported', async () => {
     const record = new ScheduleRecord().edit({ cursorMs: wallMs(-30), pausedAtMs: wallMs(-25) });
     const { cluster } = singleNode({}, undefined, record);
     await cluster.runTo(2);
@@ -199,7 +199,7 @@ describe('the leader of a single-node cluster', () => {
   test.each([
     ['gives up on a failed run', fail, [expect.stringMatching(/gave up.*state was deleted/)]],
     ['reports no error for a successful run', () => {}, []],
-  ])('%s of an aborted and deleted schedule', async (_, end, errors) => {
+  ])('%s if the schedule is aborted and its state is deleted during the run', async (_, end, errors) => {
     const aborter = new AbortController();
     const { cluster, done } = singleNode({ signal: aborter.signal }, (_, peer) => delay(peer, 900).then(end));
     await cluster.runTo(10.5);

@@ -83,7 +83,7 @@ describe("FileStore's state file", () => {
     expect(await readdir(join(directory, 'deep', 'er'))).toEqual(['state']);
   });
 
-  it('gets an absolute path when the store is constructed', () => {
+  it('has its relative path converted to an absolute path by the constructor', () => {
     expect(new FileStore('state').path).toBe(join(process.cwd(), 'state'));
   });
 
@@ -415,7 +415,7 @@ describe("FileStore's lock file", () => {
       expect(error.message).toContain(`held by process ${process.ppid}:`);
     });
 
-    it('in the old format is taken over unless its owner is known to be alive', async () => {
+    it('is taken over if it uses the old format and its owner is not known to be alive', async () => {
       await leaveLock(await lockOf());
       const outcome = await read().catch(({ code }) => code);
       expect(outcome).toBe('start' in elsewhere ? 'STORE_IN_USE' : null);
@@ -470,7 +470,7 @@ describe("FileStore's lock file", () => {
     await store.close();
   });
 
-  it('must still exist for save() to succeed', async () => {
+  it('if the file has been deleted, save() fails with STORE_FAILED', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     await rm(`${path}.lock`);

@@ -93,7 +93,7 @@ describe('checkLinearizable', () => {
   });
 
   test.each(Object.entries(BROKEN))(
-    'accepts a history once its only invalid operation is removed (original defect: %s)',
+    'accepts a history with the defect "%s" once the invalid operation is removed',
     (_, history) => {
       expect(checkLinearizable(history.slice(0, -1))).toEqual({ ok: true });
     },
@@ -221,7 +221,7 @@ function smallHistory(seed: number): RegistryOperation[] {
 }
 
 describe('the result of checkLinearizable', () => {
-  test('for an invalid history names the key and the offending operation', () => {
+  test('names the key and the offending operation if the history is not linearizable', () => {
     const other = { ...read([0, 1]), key: 'other' };
     const history = [other, second, first, read([4, 5], 'a', 1), read([6, 7], 'z', 9)];
     expect(checkLinearizable(history)).toEqual({

@@ -154,7 +154,7 @@ test("nodes in child processes elect a new leader when the leader's process is k
   await expect.poll(() => known().has(first) || known().size > 1).toBe(false);
 });
 
-test('ClusterHub drops messages to a process that has stopped reading for one second', () => {
+test('when a process has not read its messages for one second, ClusterHub drops further messages to it', () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   cleanups.push(() => vi.useRealTimers());
   const { ports } = hubOf(2);

@@ -44,7 +44,7 @@ describe('When the HTTP server has too many connections', () => {
     expect([first, second, third, fourth].map(({ closed }) => closed)).toEqual([false, true, false, false]);
   });
 
-  test('a half-sent request is dropped rather than a request being served', async () => {
+  test('the server closes a connection with an incomplete request, and keeps one that is waiting for a response', async () => {
     const answers: (() => void)[] = [];
     const { connected } = await small((req, res) => {
       if (req.url === '/held') answers.push(() => res.end());

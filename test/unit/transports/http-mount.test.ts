@@ -70,7 +70,7 @@ describe('transport.handler', () => {
     expect(await post(ip, 'peer', PEER)).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
   });
 
-  test('reports the wrong middleware order if a body parser ran first', async () => {
+  test('responds with a 500 error about middleware order if a body parser has already read the request', async () => {
     const receive = vi.fn(answerPeer);
     const transport = new HttpTransport({ listen: false });
     cleanups.push(() => transport.stop());

@@ -75,7 +75,7 @@ describe('the recorded Nacos request', () => {
     recordings
       .filter(({ name }) => UNKNOWN.includes(name))
       .map((recording) => [recording.name, recording] as const),
-  )('%s uses an unsupported route', (_, recording) => {
+  )('named "%s" uses an unsupported route', (_, recording) => {
     expect(methodsOf(endOf(recording))).toEqual([]);
   });
 });

@@ -81,7 +81,7 @@ describe('a cluster over NacosTransport', () => {
     for (const ip of members) await clock.until(async () => (await datum(ip, META)).text === '[null]');
   });
 
-  test('uses heartbeats to bring a node that starts late up to date', async () => {
+  test('updates a late-starting node through heartbeats', async () => {
     const { members, start } = await cluster();
     const [late = '', ...early] = members;
     const nodes = await Promise.all(early.map(start));
@@ -159,7 +159,7 @@ describe('a node that uses NacosTransport', () => {
     expect(beat.text).toBe('out of date beat, beat-from-term: 1, beat-to-term: 502');
   });
 
-  test('accepts a heartbeat and writes recorded from a Nacos leader', async () => {
+  test("accepts a Nacos leader's recorded heartbeat and write requests", async () => {
     const { ip, node } = await place();
     const told: string[] = [];
     node.on('makeLeader', ({ leader }) => told.push(leader.ip));

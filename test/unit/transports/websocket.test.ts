@@ -215,7 +215,7 @@ describe('A WebSocket request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('still gets a TOO_LARGE error when even the error reply exceeds the size limit', async () => {
+  test('fails with TOO_LARGE even if the size limit is smaller than the error reply itself', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(1_000) };
     const b = await peer({ bodyLimitBytes: 1 }, async () => large);
     const { socket } = await dialed(b.ip, introduction(b.ip, 'x'.repeat(9_000)));
@@ -291,7 +291,7 @@ describe("Over a WebSocket, the request handler's disconnect signal", () => {
 });
 
 describe('A WebSocket connection is rejected', () => {
-  test('if the handshake lacks valid node id headers, which browsers cannot send', async () => {
+  test('if the node id headers in its handshake are missing (as from a browser) or invalid', async () => {
     const b = await peer();
     expect((await dialed(b.ip, {})).status).toBe(400);
     expect((await dialed(b.ip, { ...introduction(b.ip), 'x-raftbeat-ip': '%' })).status).toBe(400);

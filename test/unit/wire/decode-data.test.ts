@@ -281,7 +281,7 @@ describe('message validation', () => {
     { revisions: ['0/2'], fits: false },
     { revisions: ['2/2', '1/3'], fits: false },
   ])(
-    'requires batches to be in order, without gaps (revisions after 1/1: $revisions)',
+    'accepts batches only if they follow revision 1/1 in order and without gaps (batch revisions: $revisions)',
     ({ revisions, fits }) => {
       const batches = revisions.map((text) => {
         const [term, seq] = text.split('/').map(Number);
@@ -349,7 +349,7 @@ describe('a Nacos value', () => {
     expect([depth > 10, depth < 1_000]).toEqual([true, true]);
   });
 
-  test('that is malformed is decoded as null, and the rest of the reply stays valid', () => {
+  test('is decoded as null if it is malformed, and the rest of the reply stays valid', () => {
     const datums = [NACOS_DATUM, { ...NACOS_DATUM, value: 5 }, null, { ...NACOS_DATUM, timestamp: -1 }];
     expect(decodeNacosDatumsReply({ datums })).toEqual({ datums: [NACOS_DATUM, null, null, null] });
     for (const wrong of [5, {}, Array(MAX_DATUMS + 1).fill(NACOS_DATUM)])

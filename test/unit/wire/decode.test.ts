@@ -541,7 +541,7 @@ test('decodeBeat rejects a sparse array', () => {
 });
 
 describe('any message', () => {
-  test('that is valid is unchanged after JSON encoding and decoding', () => {
+  test('survives a JSON round trip unchanged if it is valid', () => {
     fc.assert(
       fc.property(arbitraryRequest, (request) => {
         expect(decodeRequest(JSON.parse(JSON.stringify(request)))).toEqual(request);

@@ -75,7 +75,7 @@ describe('when a three-node cluster is model-checked', () => {
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('the election invariants hold for two terms with unequal election timeouts', () => {
+  test('with unequal election timeouts, the election invariants hold across two terms', () => {
     const bounds = { ...SMALL, timeout: 1, longer: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
@@ -84,7 +84,7 @@ describe('when a three-node cluster is model-checked', () => {
     expect(explore({ ...SMALL, idleGroups: true })).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('the election invariants hold in the first 100,000 states with slow disk writes', () => {
+  test('with slow disk writes, the election invariants hold in the first 100,000 states', () => {
     const bounds = { ...SMALL, crashes: 1, transfers: 1, lateSaves: true, states: 100_000 };
     expect(explore(bounds)).toMatchObject({ violation: null });
   });

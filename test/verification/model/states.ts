@@ -361,8 +361,8 @@ export class States implements Space {
 }
 
 /**
- * The numbers of crashes, transfers and wipes that may still happen are packed into one integer. Each of
- * these constants is the amount that one event of its kind subtracts from that integer.
+ * One integer packs three counters: the remaining transfers, crashes and wipes. Subtract the matching
+ * constant to decrement a counter.
  */
 const A_TRANSFER = 16;
 const A_CRASH = 256;

@@ -101,7 +101,7 @@ describe('the invariant checker', () => {
     expect(checks).toContain('S2');
   });
 
-  test('allows a vote during a lease if the vote request arrived before the heartbeat', () => {
+  test('if a node receives a vote request and then a heartbeat, granting the vote is not a lease violation', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 10, order: 2 }, 100);
@@ -112,7 +112,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('allows a vote for a new leader whose heartbeat is still being processed', () => {
+  test('allows a node to vote for a new leader while the node is still processing a heartbeat from that leader', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);

@@ -105,7 +105,7 @@ describe('when a node starts with an empty store,', () => {
    */
   const ASKED = L + TIMING.requestTimeoutMs;
 
-  test('`bootstrap` ends recovery after a grace period if a quorum of stores are empty', () => {
+  test('if `bootstrap` is set and a quorum of nodes have empty stores, recovery ends after a grace period', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
@@ -117,7 +117,7 @@ describe('when a node starts with an empty store,', () => {
     expect(node.core.rejoining).toBe(false);
   });
 
-  test('the `bootstrap` grace period starts when the node queries its peers', () => {
+  test('the `bootstrap` grace period does not begin until the node queries its peers', () => {
     const node = startNode({ bootstrap: true }, null, five);
     node.core.tick(0);
     node.core.tick(5 * L);
@@ -126,7 +126,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('it treats empty peers as cluster co-founders if they reply during the `bootstrap` grace period', () => {
+  test('if peers with empty stores reply during the `bootstrap` grace period, the node counts them as co-founders of the cluster', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
@@ -147,7 +147,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test('before the first election, it keeps reporting an empty store to the cluster co-founders', () => {
+  test('it keeps telling the peers it bootstrapped with that its store is empty, until a leader is elected', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
@@ -173,7 +173,7 @@ describe('when a node starts with an empty store,', () => {
     expect([A, B, C].map((ip) => cluster.core(ip).rejoining)).toEqual([false, false, false]);
   });
 
-  test('it keeps recovering if its only reachable peer missed the election, even with `bootstrap`', () => {
+  test('if its only reachable peer missed the election, the node stays in recovery even when `bootstrap` is set', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
     cluster.cut(B, C);
     cluster.cut(C, B);
@@ -269,7 +269,7 @@ describe('when a node starts with an empty store,', () => {
       false,
     ],
   ])(
-    'it queries a peer until any reply reports a non-empty store (two replies: %s)',
+    'it stops querying a peer only if at least one reply from that peer reports a non-empty store (two replies: %s)',
     (_name, first, second, again) => {
       const node = startNode({}, null, five);
       const id = idOf(node);

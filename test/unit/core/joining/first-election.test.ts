@@ -131,14 +131,11 @@ describe("when a node's store is empty,", () => {
       { term: 1, founder: true, senderRole: 'unlisted' },
       'learner',
     ],
-  ])(
-    'its join phase depends on the reply of a peer (the peer %s, reply: %j, expected phase: `%s`)',
-    (_name, fields, phase) => {
-      const { core, reply } = start({ stored: null, registry });
-      reply(B, L, fields);
-      expect(joinPhase(core)).toBe(phase);
-    },
-  );
+  ])('and a peer %s (reply: %j), the join phase of the node is `%s`', (_name, fields, phase) => {
+    const { core, reply } = start({ stored: null, registry });
+    reply(B, L, fields);
+    expect(joinPhase(core)).toBe(phase);
+  });
 
   test('the node joins once enough peers confirm that it co-founded the cluster', () => {
     const { core, reply } = start({ stored: null, registry }, [A, B, C, D, E]);
@@ -154,7 +151,7 @@ test.each<[string, Partial<RaftCoreOptions>, Partial<PeerReply>]>([
   ['a recovering node', { stored: null, registry }, {}],
   ['a founding member with the registry disabled', { stored: FOUNDER }, {}],
 ])(
-  'a node without data reports its history to a recovering peer in the `blank` and `founder` flags (the node is %s)',
+  'when %s has no data, its reply to a recovering peer has the correct `blank` and `founder` flags',
   (_name, options, expected) => {
     const { core } = start(options);
     const { blank, founder } = core.getPeer(0, 9, B);

@@ -21,7 +21,7 @@ test.each([
   ['observer', { senderRole: 'observer' }, true],
   ['observer', { senderRole: 'unlisted' }, false],
 ] as const)(
-  'a recovering %s ignores peers that disagree about its role (reply: %j, counted: %s)',
+  'a recovering %s counts a reply only if the peer does not dispute its role (reply: %j, counted: %s)',
   (role, reply, counts) => {
     const { rejoin, answer } = recovering({}, role === 'observer');
     answer(B);

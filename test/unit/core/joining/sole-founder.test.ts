@@ -72,7 +72,7 @@ test.each<[string, StoredMember[], number, yields: boolean, rejectsHeartbeat: bo
     ],
   ],
 )(
-  'node a:1 uses the `founder` id in a message to recognize other clusters (case: %s)',
+  'node a:1 checks the `founder` id of a message to decide whether the sender belongs to another cluster (case: %s)',
   (_name, members, id, ...expected) => {
     const { founder } = listing(members);
     const named = { ip: A, id };
@@ -93,7 +93,7 @@ test("while the removal of the cluster's creator is uncommitted, the creator sti
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test("when a cluster's creator yields to another cluster's leader, the member list records that leader in `supersededBy`", () => {
+test('when the node that created a cluster yields to the leader of another cluster, it records that leader as `supersededBy` in the member list', () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);

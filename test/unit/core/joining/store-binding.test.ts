@@ -49,7 +49,7 @@ describe('when a quorum is counted,', () => {
 test.each([
   ['is being readmitted', { readmit: 8 }],
   ['has a different store id', { learner: 8 }],
-])('a voter becomes a learner when the member list says that the voter %s', (_name, entry) => {
+])('when the member list says that a voter %s, that voter becomes a learner', (_name, entry) => {
   const { datums, binding } = bindingOfA(voter(A), voter(B));
   datums.appendMembers([voter(A, entry), voter(B)], 1);
   expect(binding.onMembersChanged(undefined)).toBe(ORIGINAL_STORE);

@@ -234,7 +234,7 @@ describe('a publish under the Nacos rules', () => {
     ]);
   });
 
-  test("resets the leader's election timer, and so does a removal", () => {
+  test("resets the leader's election timer, as removing a key does", () => {
     const node = leader();
     const dueAfter = (act: () => unknown, now: number) => {
       act();
@@ -351,7 +351,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
-  test('does not fetch the last, incomplete batch of keys if that batch ends with an unrecognized key', () => {
+  test('skips the final batch of a fetch if the batch is not full and its last key is unrecognized', () => {
     const asked = (count: number, ...last: readonly string[]): number => {
       const node = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
@@ -383,7 +383,7 @@ describe('under the Nacos rules, a follower', () => {
     expect([node.core.takeOutputs(), datumsOf(node).keys()]).toEqual([[], [KEY]]);
   });
 
-  test('keeps a key with invalid URL encoding, even if the key is no longer in the heartbeat', () => {
+  test('does not delete a key that is missing from a heartbeat if the key has invalid URL encoding', () => {
     const node = follower();
     for (const key of [`${KEY}%`, KEY]) datumsOf(node).receivedCommit(commit(5, key), 2);
     node.core.receivedBeat(beat(B, 5), 3);
@@ -409,7 +409,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(datumsOf(node).get(KEY)).toMatchObject({ value });
   });
 
-  test('keeps its term if fetched data arrives while there is no leader', () => {
+  test('does not change its term if there is no leader when the reply to a data fetch arrives', () => {
     const node = follower();
     node.core.tick(10 * ELECTED);
     expect([node.self.term, node.core.peers.leader]).toEqual([6, null]);
@@ -495,7 +495,7 @@ describe('under the Nacos rules, a node that is missing data', () => {
     ],
     ['the leader no longer lists the key', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
     ['all other members have left', true, (node) => node.core.peers.changePeers([A])],
-  ])('campaigns only when it no longer needs the data (situation: %s, campaigns: %s)', (_, may, happens) => {
+  ])('does not campaign while it still needs that data (when %s, it campaigns: %s)', (_, may, happens) => {
     const [node] = behind('beat');
     happens(node, 2);
     expect(campaigns(node)).toBe(may);
@@ -579,7 +579,7 @@ describe('under the Nacos rules, a node that is missing data', () => {
     expect(failed('TIMEOUT', ['1', '2'])).toEqual([]);
   });
 
-  test('splits and retries at most 100 oversized fetches per heartbeat', () => {
+  test('splits an oversized fetch and retries it, at most 100 times per heartbeat', () => {
     const [node] = behind('beat');
     const again = (): readonly Output[] => {
       node.core.requestFailed(B, { type: 'nacosGet', keys: ['1', '2'] }, new RaftError('TOO_LARGE', ''), 2);
@@ -637,7 +637,7 @@ describe('when a failed Nacos publish is rolled back,', () => {
   });
 
   test.each(['before', 'after'])(
-    "the node still fetches the next leader's write (the rollback happens %s the node steps down)",
+    "and the rollback happens %s the node steps down, the node still fetches the next leader's write",
     (when) => {
       const { node, datums, rollBack } = publishTwice();
       if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);

@@ -45,16 +45,16 @@ describe('when a node receives batches from another term', () => {
 });
 
 describe("when a message starts before the follower's snapshot", () => {
-  test('the follower appends only the batches after the snapshot', () => {
+  test('the follower skips the batches that its snapshot already covers, and appends the rest', () => {
     const fixture = follower();
     expect(formatReply(fixture.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
-  test("the follower acknowledges the snapshot's revision, even if the message has only older batches", () => {
+  test("if all batches in the message are older than the snapshot, the follower acknowledges the snapshot's revision", () => {
     expect(formatReply(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 
-  test('the follower accepts the message without checking the previous batch', () => {
+  test('the follower accepts the message without checking that `prev` matches its log', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2') });
     fixture.beat(1, '1/2', '', { committed: '1/2' });
     expect(formatReply(fixture.beat(2, '0/0'))).toBe('ok 1/2, base 1/2, last 1/2');
@@ -115,7 +115,7 @@ describe('when a follower appends batches', () => {
     expect(thrownBy(() => follower().beat(2, '1/1', '2/2')).code).toBe('INTERNAL');
   });
 
-  test('a truncated removal no longer affects the timestamps of new keys', () => {
+  test('if a key removal is truncated from the log, it no longer affects the timestamps of new keys', () => {
     const fixture = new RegistryFixture({
       stored: disk(1, [batch('1/1', { key: 'k', value: null, timestamp: 40 })]),
     });
@@ -130,7 +130,7 @@ describe("a follower's reply", () => {
     expect(formatReply(follower().beat(1, '1/2', '1/3'))).toContain('ok 1/3');
   });
 
-  test("to a message without batches acknowledges the message's `prev` revision", () => {
+  test('acknowledges the `prev` revision if the message contains no batches', () => {
     expect(formatReply(follower().beat(1, '1/3'))).toContain('ok 1/3');
   });
 });
@@ -173,7 +173,7 @@ describe('a follower that receives batches', () => {
     expect([fixture.savedTail, answers]).toEqual(['1/1', [expect.any(Function)]]);
   });
 
-  test('saves them before announcing their commit to listeners and to the store', () => {
+  test('saves the batches before it tells listeners and the store that they are committed', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     fixture.node.diskStalls = true;
     fixture.beat(1, '0/0', [batch('1/1', put('k', 1, 1))], { committed: '1/1' });
@@ -233,7 +233,7 @@ describe('a restarted follower', () => {
     { written: 0, tail: '' },
     { written: 2, tail: '1/1' },
   ])(
-    'recovers an interrupted save either completely or not at all (completed saves: $written)',
+    'has either all or none of the data from an interrupted save (completed saves: $written)',
     ({ written, tail }) => {
       const fixture = new RegistryFixture({ stored: disk(1) });
       fixture.node.diskStalls = true;

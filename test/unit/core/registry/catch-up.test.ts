@@ -185,7 +185,7 @@ describe('a snapshot pinned for a lagging follower', () => {
     expect(new Set(pages.flatMap((listed) => listed.map(({ key }) => key))).size).toBe(8_501);
   });
 
-  test('returns only as many keys per page as fit in a message', () => {
+  test('is listed in pages of keys that each fit in one message', () => {
     const fixture = new RegistryFixture({ registry: { ...LIMITS, maxMessageSize: 3_500 } });
     fixture.lead();
     fixture.write(...[1, 2, 3, 4, 5].map((number) => ({ key: `${number}`.repeat(1_000), value: '1' })));
@@ -346,7 +346,7 @@ describe('a follower that downloads a snapshot', () => {
     expect(formatReply(fixture.beat(2, '1/3'))).toBe('ok 1/3, base 1/2, last 1/3');
   });
 
-  test("sends its log's last revision in vote requests, not the snapshot's revision", () => {
+  test('uses the last revision of its own log when it requests votes, not the revision of the snapshot', () => {
     const fixture = follower();
     behind(fixture);
     list(fixture);

@@ -87,7 +87,7 @@ describe('the leader', () => {
     expect([fixture.base, fixture.outcome(id)]).toEqual(['2/2', 'ok 1']);
   });
 
-  test('commits a batch before saving it if a quorum of followers already has the batch', () => {
+  test('commits a batch that a quorum of followers has acknowledged, even if its own save is still pending', () => {
     const fixture = new RegistryFixture();
     fixture.lead();
     fixture.node.diskStalls = true;
@@ -97,7 +97,7 @@ describe('the leader', () => {
     expect(fixture.base).toBe('2/2');
   });
 
-  test('must save a new batch even if it reuses the log position of a discarded batch', () => {
+  test('does not treat a new batch as saved just because a discarded batch was saved at the same log position', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
     fixture.beat(2, '0/0', '', { catchUp: '2/4' });
     fixture.input(() =>
@@ -157,7 +157,7 @@ describe('when the log is full', () => {
     expect(fixture.outcome(id)).toBe('open');
   });
 
-  test('the excess writes of a single large call are rejected with BUSY', () => {
+  test('a call with many writes gets BUSY for the writes that do not fit', () => {
     const fixture = new RegistryFixture({ registry: SMALL });
     fixture.lead();
     const ids = fixture.write(...Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value })));

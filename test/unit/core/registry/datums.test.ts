@@ -51,7 +51,7 @@ describe('takeChanges()', () => {
 });
 
 describe('batches in the log', () => {
-  test("are never overwritten at or before a message's `prev` revision", () => {
+  test('are not overwritten when a message contains a conflicting batch at or before its `prev` revision', () => {
     const datums = holding('1/1 1/2 1/3');
     expect(accept(datums, { prev: rev('1/2'), batches: empties('2/2') })).toEqual(rev('1/2'));
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');

@@ -52,11 +52,14 @@ test.each([
   { term: 4, outcome: 'may be a duplicate' },
   { term: 5, outcome: 'is new' },
   { term: 6, outcome: 'may be a duplicate' },
-])('when the leader is in term 5, a write forwarded in term $term $outcome', ({ term, outcome }) => {
-  const { forwards, answers } = leader();
-  expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
-  expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
-});
+])(
+  'when the leader is in term 5 and a forwarded write has term $term, the write $outcome',
+  ({ term, outcome }) => {
+    const { forwards, answers } = leader();
+    expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
+    expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
+  },
+);
 
 test('a process that has never been the leader treats every forwarded write as a possible duplicate', () => {
   const answers: string[] = [];
@@ -65,7 +68,7 @@ test('a process that has never been the leader treats every forwarded write as a
   expect(answers).toEqual(['1 OUTCOME_UNKNOWN']);
 });
 
-test('after a leader is re-elected, a forwarded write from its earlier term gets OUTCOME_UNKNOWN', () => {
+test('if a write was forwarded in an earlier term, the re-elected leader answers OUTCOME_UNKNOWN', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, 1);
   forwards.begin(6);
@@ -104,7 +107,7 @@ test('evicting a write from the deduplication cache does not affect writes from 
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('after the deduplication cache evicts write 9 and then write 4, writes up to 9 get OUTCOME_UNKNOWN', () => {
+test('when the deduplication cache evicts writes out of order, a retry of any write up to the highest evicted number gets OUTCOME_UNKNOWN', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);

@@ -83,7 +83,7 @@ describe('a forwarded membership change', () => {
     expect([forwarded(fixture, 2, { action: 'remove', ip: C }), fixture.tail]).toEqual(['BUSY', '']);
   });
 
-  test("gets OUTCOME_UNKNOWN unless it reaches the leader of the request's term", () => {
+  test('fails with OUTCOME_UNKNOWN if the receiver is not the leader of the term in which the change was sent', () => {
     const fixture = leader();
     expect(forwarded(fixture, 1, ADD_D, { process: 7, number: 1, term: 1 })).toBe('OUTCOME_UNKNOWN');
     expect(forwarded(fixture, 2, ADD_D)).toBe('open');
@@ -134,7 +134,7 @@ describe('changeMembers', () => {
 });
 
 describe('a membership change', () => {
-  test('passes mayChangeMembers() only if the node can start the change now', () => {
+  test('is allowed by mayChangeMembers() only if the node can start it now', () => {
     const fixture = leader();
     const may = (what: MemberChange) => fixture.node.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -504,11 +504,11 @@ describe("while a member's removal is uncommitted", () => {
     expect(thrownBy(() => without(B).beat(3, '0/0', '3/1', { from: D })).code).toBe('UNKNOWN_PEER');
   });
 
-  test('heartbeats from that member are accepted only until the removal commits', () => {
+  test('its heartbeats are accepted, but once the removal commits they are rejected with UNKNOWN_PEER', () => {
     expect(thrownBy(() => without(B, '2/1').beat(3, '0/0', '3/1')).code).toBe('UNKNOWN_PEER');
   });
 
-  test('a newly added node is also accepted as the leader', () => {
+  test('followers accept that member as the leader even if it was only recently added', () => {
     const fixture = without(B);
     const back = listed([voter(A), voter(C), voter(D)]);
     const gone = { ...listed([voter(A), voter(C)]), revision: rev('2/3') };
@@ -543,7 +543,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('can still report its state if it is the previous leader', () => {
+  test('that used to be the leader can still report its state', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));
@@ -552,7 +552,7 @@ describe('an unknown peer', () => {
     expect(core.peers.get(D)).toMatchObject({ state: 'FOLLOWER', voteFor: B });
   });
 
-  test('receives a vote if its member list is newer', () => {
+  test("is granted a vote if its member list is newer than the voter's", () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const vote = { peer: candidate(D, 2), ...news };
     expect(fixture.input(() => fixture.node.core.receivedVote(vote, fixture.cluster.now)).granted).toBe(true);

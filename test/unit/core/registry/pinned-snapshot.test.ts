@@ -34,7 +34,7 @@ describe('a pinned snapshot', () => {
     expect(base.keepSince).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('is released early if the batches after it are discarded', () => {
+  test('is released early if the log discards batches that are newer than the snapshot', () => {
     const tail = empties('1/1 1/2 1/3 1/4 1/5 1/6');
     const datums = holding(tail, sizeOf(batch('1/1')));
     datums.fold(2);
@@ -78,7 +78,7 @@ describe('a pinned snapshot', () => {
     }
   });
 
-  test('leaves unknown keys out of its reply to a request for values', () => {
+  test('returns the values of the requested keys and ignores unknown keys', () => {
     const { base } = pinned();
     const { at } = base.keys(undefined, 0, 0);
     const asked = ['none', 'bb'].map((key) => ({ key, revision: at }));

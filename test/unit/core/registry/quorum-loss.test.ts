@@ -162,7 +162,7 @@ test('on a node without a registry, recovery from a quorum loss changes only the
   expect(recover(A, state, NOW)).toEqual({ state: { term: NOW, voteFor: A, promisedMs: 500 } });
 });
 
-test('recovery from a quorum loss makes a learner the only member, even if the learner has no data', () => {
+test('when a learner with no data recovers from a quorum loss, it becomes the only member', () => {
   const { state, base } = recover(A, { term: 7, voteFor: 'b:1', promisedMs: 500, learner: 3 }, NOW);
   expect(state).toEqual({ term: NOW, voteFor: A, promisedMs: 500 });
   expect(decodeMembers(base?.datums.get(MEMBERS_KEY)?.value ?? '')).toEqual([

@@ -39,7 +39,7 @@ describe('when the leader tracks replication progress', () => {
     expect(replication.majorityMatch(['a', 'b', 'c'], 'a', 5)).toBe(0);
   });
 
-  test('progressOf() returns null on other nodes', () => {
+  test("progressOf() returns a follower's progress on the leader, but null on a follower", () => {
     const cluster = new CoreCluster([A, B], { registry: LIMITS });
     const leader = cluster.elect();
     cluster.run(L);
@@ -73,7 +73,7 @@ describe('when the leader tracks replication progress', () => {
     expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
   });
 
-  test('a batch is resent only after a round-trip time, a failure or a rejection', () => {
+  test('it resends a batch only if a round-trip time has passed, the request failed, or the follower rejected the batch', () => {
     const sender = leader();
     expect(sent(sender, ['b'], false, 0)).toEqual(['b 1/4: 5']);
     expect(sent(sender, ['b'], false, 99)).toEqual([]);

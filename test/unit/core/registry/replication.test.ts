@@ -30,7 +30,7 @@ describe('a new leader', () => {
     expect(fixture.datums.after(5, 1)[0]?.ops).toEqual([]);
   });
 
-  test('starts replicating from where its log ended before the election', () => {
+  test('first sends a follower only the batch that it appended after the election', () => {
     expect(formatBatches(leader().sentTo(B))).toBe('1/5: 2/6');
   });
 });
@@ -72,7 +72,7 @@ describe('replication on the leader', () => {
   });
 
   test.each([{ last: 'an acknowledgement' }, { last: 'a local save' }])(
-    'after the lease has expired, $last no longer commits a batch',
+    'if the lease expires before $last completes the quorum, the leader steps down instead of committing the batch',
     ({ last }) => {
       const fixture = leader();
       fixture.ack(C, '2/6');

@@ -50,7 +50,7 @@ describe('sendBeatOnly', () => {
     expect(formatBatches(fixture.sentTo(B))).toBe('2/1: 2/2');
   });
 
-  test('makes a follower that missed a write catch up only on the next write', () => {
+  test('when enabled, a follower that missed a write does not catch up until the next write', () => {
     const cluster = quiet();
     const first = cluster.elect();
     const [missing, other] = cluster.ips.filter((ip) => ip !== first) as [string, string];

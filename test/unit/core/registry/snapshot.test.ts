@@ -37,7 +37,7 @@ const CHANGES: readonly (readonly [string, readonly Op[]])[] = [
   ['was added and removed', [put('d', 1), remove('d', 1)]],
 ];
 
-test.each(CHANGES)('a pinned snapshot stays the same when the live data changes (a key %s)', (_, ops) => {
+test.each(CHANGES)('if a key %s after a snapshot was pinned, the snapshot stays the same', (_, ops) => {
   for (const listedBefore of [0, 1, 2, 3]) {
     const datums = abc();
     const snapshot = datums.pin();

@@ -160,7 +160,7 @@ describe('compare-and-swap', () => {
     expect(ids.map((id) => fixture.outcome(id))).toEqual(['CONFLICT', 'ok null']);
   });
 
-  test('reports a conflict only after a new leader has committed its first batch', () => {
+  test('on a new leader, a conflict is not reported until the leader has committed its first batch', () => {
     const stored = disk(1, [batch('1/1', put('k', 'v', 1))]);
     const fixture = new RegistryFixture({ stored });
     fixture.beat(1, '1/1', '', { committed: '1/1' });
@@ -172,7 +172,7 @@ describe('compare-and-swap', () => {
     expect(fixture.outcome(id)).toBe('CONFLICT');
   });
 
-  test('fails with NO_LEADER if the leader steps down before the conflicting write commits', () => {
+  test('if it conflicts with an uncommitted write and the leader then steps down, it fails with NO_LEADER', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     const ids = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });
@@ -349,7 +349,7 @@ describe('forwarded writes', () => {
     expect([fixture.outcome(id), fixture.tail]).toEqual(['OUTCOME_UNKNOWN', '']);
   });
 
-  test('a follower answers OUTCOME_UNKNOWN, because it may have applied the write before a restart', () => {
+  test('a follower that receives a forwarded write answers OUTCOME_UNKNOWN', () => {
     const fixture = new RegistryFixture();
     fixture.beat(4, '0/0');
     expect(fixture.outcome(fixture.forward(1, 3, { key: 'k', value: '1' }))).toBe('OUTCOME_UNKNOWN');

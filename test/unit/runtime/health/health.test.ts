@@ -158,7 +158,7 @@ describe('when there is no leader, the health report', () => {
     }
   });
 
-  test("names no node to run `recover` on if a peer's data revision is unknown", () => {
+  test("does not say which node should run `recover` if a peer's data revision is unknown", () => {
     const peers = [up('b'), down('c'), down('d'), down('e')];
     expect(assess({ role: 'leaderless', self: up('a', at(1)), peers }).text).toContain(
       `run \`raftbeat recover ID PATH\` on the one with the newest data, ${ADD}`,

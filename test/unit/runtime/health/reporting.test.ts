@@ -205,16 +205,13 @@ describe.each([
     ['UNAUTHORIZED', 'same secret'],
     ['UNKNOWN_PEER', 'same list'],
     ['REJOINING', `${B} has an empty store`],
-  ])(
-    'explains the cause in the NO_LEADER warning when peers reject requests with %s',
-    async (code, advice) => {
-      const { world, network, add } = setUp();
-      network.treat(() => ({ does: 'answer', reply: { code, message: 'no' } }));
-      const a = await add(A);
-      await world.advance(5 * L);
-      expect(a.problems).toEqual([{ code: 'NO_LEADER', message: expect.stringContaining(advice) }]);
-    },
-  );
+  ])('when peers reject requests with %s, the NO_LEADER warning explains the cause', async (code, advice) => {
+    const { world, network, add } = setUp();
+    network.treat(() => ({ does: 'answer', reply: { code, message: 'no' } }));
+    const a = await add(A);
+    await world.advance(5 * L);
+    expect(a.problems).toEqual([{ code: 'NO_LEADER', message: expect.stringContaining(advice) }]);
+  });
 
   test('a node warns if a peer does not list it as a member', async () => {
     const { world, add } = setUp();
