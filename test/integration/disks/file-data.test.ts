@@ -399,7 +399,7 @@ describe('FileStore reports a data file as STORE_CORRUPT', () => {
     expect(await codeOf(read())).toBe('STORE_CORRUPT');
   });
 
-  it('when a log file is copied under another data file name', async () => {
+  it('if the file is a copy of a log file under a different name', async () => {
     await saved(...saves);
     const tail = await readFile(`${path}.tail.2`);
     await writeFile(`${path}.tail.3`, tail);

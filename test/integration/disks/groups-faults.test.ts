@@ -367,7 +367,7 @@ describe("FileGroupStore's log compaction", () => {
   });
 
   it.each(['open', 'sync', 'rename'])(
-    'when close() is called during the `%s` step, nothing is written after close() resolves',
+    'writes nothing after close() resolves, even if close() was called during the `%s` step',
     async (step) => {
       const store = new FileGroupStore(directory, { compactAfterBytes: 0 });
       await store.open(IP);

@@ -143,7 +143,7 @@ describe('in the playground', () => {
     expect(leaderOf(live.picture)).not.toBeNull();
   });
 
-  test('after the leader resigns, nodes in the new term no longer withhold their votes to protect the old leader', async () => {
+  test('after the leader resigns, nodes in the new term are free to vote for another node', async () => {
     const { live, leader } = await led();
     await live.act('resign', leader);
     const isNext = (): boolean => live.picture.peers.some(({ mode }) => mode === 'candidate');

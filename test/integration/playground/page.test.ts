@@ -173,7 +173,7 @@ describe('the playground in Chromium', INSTALLS, () => {
     await expect.poll(() => page.locator('#now').innerText(), PATIENT).toBe(`${(now - 0.0001).toFixed(3)} s`);
   });
 
-  test('supports screen readers with named buttons, and stays legible in forced-colors mode', async () => {
+  test('has buttons with accessible names, and stays legible in forced-colors mode', async () => {
     const { page } = await open();
     await page.locator('.peer[data-leads="true"]').waitFor();
     for (const name of ['Kill', 'Pause node', 'New seed', 'Copy'])

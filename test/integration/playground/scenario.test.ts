@@ -54,7 +54,7 @@ describe("the playground's scenario player", () => {
     expect([picture.hasFault('cut', 'a', 'c'), picture.hasFault('cut', 'c', 'a')]).toEqual([true, false]);
   });
 
-  test('steps back and seeks to any command', async () => {
+  test('can go back one step or jump to any command', async () => {
     const show = new ScenarioShow('peers a b c\n# A note.\nelect\nkill a\n');
     for (let commands = 0; commands < 3; commands++) await show.step();
     expect(show.isAtEnd).toBe(true);

@@ -54,7 +54,7 @@ test.each([
   ['sends it again at once', 'before', 'SIGUSR2'],
   ['signal-exit', 'after', 'SIGUSR2'],
 ])(
-  'when the app has its own signal handler (variant: "%s") and adds it %s start(), the process exits only after that handler has cleaned up',
+  'the process exits only after the app\'s own signal handler has cleaned up (handler: "%s", added %s start())',
   async (other, when, end) => {
     expect(await endOf(other, when)).toEqual({ end, lines: [...STOPPED, 'cleaned up'] });
   },

@@ -67,7 +67,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
     });
 
-    test('when it is called from a listener for an event that a job emitted, it still waits for that job', async () => {
+    test("waits for a job even when called from a listener for that job's event", async () => {
       const { leader, slowJob, untilFailover } = await startCluster(create(3));
       leader.raft.on('error', () => void handOver(leader));
       const job = slowJob(L, () => leader.raft.emit('error', new RaftError('JOB_FAILED', 'a step failed')));
@@ -75,7 +75,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(job.hasEnded).toBe(true);
     });
 
-    test('still waits for the other jobs when it is called from a job during shutdown', async () => {
+    test('when a job calls this method during shutdown, the node still waits for the other jobs', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const callsBack = (context: LeaderContext) => untilAborted(context).then(() => handOver(leader));
       void leader.raft.whileLeader(callsBack);
@@ -95,7 +95,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([job.hasEnded, warnings]).toEqual([false, ['JOB_NOT_AWAITED']]);
     });
 
-    test('when a job calls it inside outsideJob(), it also waits for the calling job', async () => {
+    test('waits even for the job that called it, if the call is made inside outsideJob()', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const job = slowJob(2 * L, () => void settle().then(() => outsideJob(() => handOver(leader))));
       await untilFailover();
@@ -200,7 +200,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect(faultsOf(leader)).toEqual([]);
     });
 
-    test('clears a failed job that is a bound method only when the same method is registered again', async () => {
+    test('after a bound method fails as a job, only registering the same method again clears the failure', async () => {
       const { world, leader } = await startCluster(create(1));
       const service = { isDown: true, send: () => service.isDown && fail(), warm: ignore };
       void leader.raft.whileLeader(service.send.bind(service)).catch(ignore);
@@ -261,7 +261,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([signals.map(({ aborted }) => aborted), faultsOf(leader)]).toEqual([[true, false], []]);
     });
 
-    test('that is nested in another job causes a failover only after the outer job has ended', async () => {
+    test('does not cause a failover until the job that started it has ended', async () => {
       const { leader, slowJob, untilFailover, warnings } = await startCluster(create(3));
       const outer = slowJob(L, () => leader.raft.whileLeader(fail).catch(ignore));
       await untilFailover();

@@ -36,7 +36,7 @@ describe('when a node fetches the state of a former leader,', () => {
     expect(fetches(node)).toEqual([{ type: 'fetchPeer', from: B }]);
   });
 
-  test('a reply with a higher term does not block later requests to that peer', () => {
+  test('the node can query that peer again even if the reply has a higher term', () => {
     const node = changedLeader();
     node.core.receivedPeer(B, leaderOf(B, 9), 3);
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });

@@ -35,7 +35,7 @@ describe('the makeLeader event', () => {
     ]);
   });
 
-  test('contains copies of the leader, the term and the local node', () => {
+  test('contains the term and copies of the leader and the local node', () => {
     const { core } = startNode();
     const events: MakeLeaderEvent[] = [];
     core.peers.on('makeLeader', (event) => events.push(event));

@@ -50,7 +50,7 @@ describe('leases', () => {
     expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
 
-  test('if the wall clock jumps before a node is elected, the node adds the jump to `sentAt` in its heartbeats', () => {
+  test("if a node's wall clock jumps and the node is then elected, `sentAt` in its heartbeats includes the jump", () => {
     const node = startNode();
     node.core.wallClockGained(70);
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 2 * L);
@@ -168,7 +168,7 @@ describe('leases', () => {
     expect(requests(node)).toEqual([]);
   });
 
-  test('a leader steps down if it gains no lease within one election timeout of winning', () => {
+  test('if a new leader gets no lease within one election timeout, it steps down', () => {
     const node = winner(2 * L);
     node.core.tick(3 * L - 1);
     expect(node.self.state).toBe('LEADER');
@@ -282,7 +282,7 @@ describe('promisedForMs()', () => {
     expect(refusedFor(C, 11)).toBe(0);
   });
 
-  test('lets a follower vote immediately for its current leader, or in a leadership transfer', () => {
+  test('returns 0 if the candidate is the current leader or the election is a leadership transfer', () => {
     expect(refusedFor(B, 9)).toBe(0);
     expect(refusedFor(C, 9, true)).toBe(0);
   });

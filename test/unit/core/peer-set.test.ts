@@ -244,7 +244,7 @@ describe('RaftPeerSet', () => {
     expect(peers.allPeers().map(({ voteFor }) => voteFor)).toEqual([null, null, null]);
   });
 
-  test('after a node is removed from the member list, it still tracks the current leader and the previous leader', () => {
+  test('after the local node is removed from the member list, the peer set still tracks the current and previous leaders', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: 'nacos' });
     peers.makeLeader(leaderOf(B, 1));
     peers.changePeers([B, C]);

@@ -73,7 +73,7 @@ describe('while a save is pending,', () => {
     expect(core.takeOutputs()).toEqual([save]);
   });
 
-  test('replies are held back only until all queued saves have completed', () => {
+  test('replies wait, but they stop waiting once all queued saves have completed', () => {
     const { core } = startNode();
     core.receivedVote(vote, L);
     const [first] = core.takeOutputs() as readonly SaveOutput[];

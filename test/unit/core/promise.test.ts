@@ -65,7 +65,7 @@ describe('the period in which a node withholds votes', () => {
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('does not apply to votes for the current leader, but does apply to votes for the previous leader', () => {
+  test('still allows a vote for the current leader, but not for the previous leader', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
@@ -82,7 +82,7 @@ describe('the period in which a node withholds votes', () => {
     expect(requests(node)).toMatchObject([{ type: 'vote', preVote: true }]);
   });
 
-  test('keeps the node from campaigning, even if the node grants a vote that resets its election timer', () => {
+  test('prevents the node from campaigning, even after a granted vote has reset the election timer', () => {
     const node = startNode();
     node.core.receivedBeat(beat(B, 5, { leaderTimeoutMs: 5 * L }), 2 * L);
     node.core.receivedVote({ peer: candidate(B, 6) }, 2 * L + 1);
@@ -137,7 +137,7 @@ describe('the period in which a node withholds votes', () => {
     expect(node.self).toMatchObject({ state: 'FOLLOWER', term: 9 });
   });
 
-  test('begins at startup, and no candidate is exempt', () => {
+  test('begins at startup and applies to every candidate', () => {
     const { core } = startNode();
     for (const ip of [B, C]) expect(core.receivedVote({ peer: candidate(ip, 6) }, L - 1).granted).toBe(false);
     for (const ip of [B, C])

@@ -46,7 +46,7 @@ describe('the order in which nodes campaign', () => {
     for (const of of [equal, equal.toReversed()]) expect(order(null, 1, of)).toEqual(['1f3y59v', 'azpvj6']);
   });
 
-  test('gives rank 0 to a node that is not a voter', () => {
+  test('a non-voter has rank 0', () => {
     expect(rankOf('x:1', voters, A, 1)).toBe(0);
   });
 
@@ -80,7 +80,7 @@ describe('the order in which nodes campaign', () => {
     expect([placeWith(9, 1), placeWith(1, 9)]).toEqual([0, 2]);
   });
 
-  test('includes an exponential backoff after failed elections', () => {
+  test('after repeated failed elections, a node backs off exponentially before it campaigns again', () => {
     const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
     const timeouts = new ElectionTimeouts(peers, resolveTiming({ ...TIMING, randomMs: 150 }), () => 1);
     const lasts = Array.from({ length: 8 }, () => timeouts.retryAfter(0));

@@ -158,7 +158,7 @@ describe('a leader that loses the connection to a follower', () => {
     expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
 
-  test('counts acknowledgements of heartbeats sent after the disconnect', () => {
+  test('still renews its lease when that follower acknowledges a heartbeat sent after the disconnect', () => {
     const node = withoutC();
     node.core.tick(2 * L + 3 * H);
     node.core.receivedBeatReply(C, ack(2 * L + 3 * H), 2 * L + 3 * H);
@@ -229,7 +229,7 @@ describe('a linearizable read with releaseOnDisconnect', () => {
     expect(later.map((id) => fixture.outcome(id))).toEqual(['read null', 'read null']);
   });
 
-  test('waits for the next heartbeat if it starts at the same instant that the previous heartbeat was sent', () => {
+  test('waits for the next heartbeat if the read starts at the same instant as the last heartbeat', () => {
     const fixture = leading();
     fixture.read('k');
     fixture.ack(B);

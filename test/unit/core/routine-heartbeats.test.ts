@@ -48,7 +48,7 @@ test('a heartbeat triggers a save if it raises the stored `promisedMs`', () => {
   expect(core.takeOutputs()).toMatchObject([{ type: 'save', state: { promisedMs: 3 * L } }]);
 });
 
-test("when a follower receives a heartbeat and still has another peer recorded as LEADER, it fetches that peer's state", () => {
+test('when a follower receives a heartbeat, it fetches the state of any other peer that is still marked as LEADER', () => {
   const { core } = following();
   core.peers.update(leaderOf(C, 5));
   core.receivedBeat(beat(B, 5), 2.5 * L);

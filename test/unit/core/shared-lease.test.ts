@@ -25,7 +25,7 @@ function elected(acknowledgedBy: readonly string[] = [B, C]) {
   return { core, shared, quorumAt };
 }
 
-test('extending a lease from a shared lease gives the same expiry as processing each heartbeat reply separately', () => {
+test('a lease has the same expiry whether it is extended from a shared lease or by individual heartbeat replies', () => {
   const reply = fc.record({
     from: fc.constantFrom(B, C, D, OBSERVER),
     afterMs: fc.nat(L / 4),

@@ -50,7 +50,7 @@ describe('a node that sees a higher term', () => {
     expect(leader.self).toMatchObject({ state: 'FOLLOWER', term: 9, voteFor: null });
   });
 
-  test('does not adopt the term of a vote request during its startup wait', () => {
+  test('keeps its own term if the higher term arrives in a vote request during the startup wait', () => {
     const { core, self } = startNode();
     const reply = core.receivedVote({ peer: candidate(B, 9) }, L - 1);
     expect(reply).toMatchObject({ granted: false, term: 5 });

@@ -45,7 +45,7 @@ describe('pre-vote', () => {
     expect(requests(node)).toEqual([expect.not.objectContaining({ transfer: true })]);
   });
 
-  test('denials and replies to other requests do not count toward a quorum', () => {
+  test('does not count a denial, or a grant from another round, toward the quorum', () => {
     const { node, round, now } = asking();
     node.core.receivedVoteReply(B, { ...granted(B, round), granted: false }, now);
     node.core.receivedVoteReply(C, granted(C, round - 1), now);
@@ -179,7 +179,7 @@ describe('voting', () => {
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(2 * L);
   });
 
-  test('when a node adopts a higher term, it restarts its wait before campaigning', () => {
+  test('a node that adopts a higher term restarts its election timer', () => {
     const node = startNode({}, { ...IN_USE, term: 5 }, [A, { ip: B, priority: 2 }, C]);
     node.core.receivedPeer(B, peer(B, { term: 6 }), 5 * L);
     expect(node.core.nextDeadline()).toBeGreaterThanOrEqual(5 * L + TIMING.staggerMs);

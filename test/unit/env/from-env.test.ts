@@ -68,7 +68,7 @@ describe.each([
     await expect(create(options()).start()).rejects.toMatchObject({ code });
   });
 
-  test('waits under pm2, and succeeds once that process stops', async () => {
+  test('waits for that process to stop and then succeeds, if the node runs under pm2', async () => {
     const { node, outcome } = await waitingWorker();
     const ran = new Promise((resolve) => node.whileLeader(resolve));
     await old.stop();

@@ -30,7 +30,7 @@ describe('a byte order mark', () => {
     expect(ignoredVariables(env)).toEqual([]);
   });
 
-  test('in a variable name causes that variable to be ignored if the name is also set without the mark', () => {
+  test('if a variable is set both with and without the mark in its name, the unmarked variable is used', () => {
     const env = {
       '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:2',
       '\uFEFFRAFTBEAT_BIND': '2',

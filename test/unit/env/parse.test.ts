@@ -38,7 +38,7 @@ test('parseMembers() reads member objects from a JSON array', () => {
   ]);
 });
 
-test('parseMembers() accepts a JSON array of member objects with a trailing comma both before and after the closing bracket', () => {
+test('parseMembers() ignores trailing commas inside and after a JSON array of members', () => {
   expect(parseMembers('LIST', '[{"ip":"a:1"},{"ip":"b:1"}, ],')).toEqual([{ ip: 'a:1' }, { ip: 'b:1' }]);
 });
 

@@ -43,7 +43,7 @@ describe('when a host delivers a deferred heartbeat to a group', () => {
     expect(failures).toMatchObject([{ code: 'INTERNAL', cause: { code: 'OUT_OF_DATE' } }]);
   });
 
-  test('if the heartbeat stops the group, the call that triggered the delivery fails with NOT_RUNNING', async () => {
+  test('and the heartbeat stops that group, the submit() call that caused the delivery fails with NOT_RUNNING', async () => {
     const host: { groupDriver: GroupDriver | null } = { groupDriver: null };
     let inputs = 0;
     host.groupDriver = driverOf(

@@ -37,7 +37,7 @@ describe('when a follower host replies to a heartbeat', () => {
     expect(host.version).toBe(3);
   });
 
-  test("if the follower has restarted, the leader records the follower's group list version even when the reply is out of order", () => {
+  test('an out-of-order reply from a restarted follower still updates the group list version that the leader tracks', () => {
     const host = acknowledged();
     expect(host.onReply(answer({ process: 2, sentAt: 9, version: 0 }), 5, 21)).toBe(false);
     expect(host.version).toBe(0);

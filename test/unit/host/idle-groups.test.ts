@@ -51,7 +51,7 @@ test('when the leader of idle groups is partitioned, all hosts emit `leaderLost`
 test.each([
   ['only one of four other voters', [A, B, C, 'd:1', 'e:1']],
   ['only an observer', [A, { ip: B, observer: true }, C, 'd:1']],
-])('replies from %s do not renew the leases of idle groups', async (_, members) => {
+])('a host loses the leases of its idle groups if it gets replies from %s', async (_, members) => {
   const { hosts, led, lostAt } = await idleHosts(members);
   hosts.network.treat((from, to) => ([from, to].includes(A) && ![from, to].includes(B) ? LOSE : null));
   await hosts.advance(L);

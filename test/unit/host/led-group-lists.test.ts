@@ -112,7 +112,7 @@ describe('when a follower tracks which groups a host leads', () => {
     });
   });
 
-  test('the `detach` callback runs only for groups that a heartbeat changes', () => {
+  test('a heartbeat triggers the `detach` callback only for the groups that changed', () => {
     const change = { since: 3, version: 6, led: [{ group: 'b', term: 2 }, ...led('c')], unled: ['a'] };
     expect(apply(confirmedCopy(), change)).toEqual({
       counts: true,
@@ -160,7 +160,7 @@ describe('when a follower tracks which groups a host leads', () => {
       });
   });
 
-  test('if the host sends its full list of groups, the follower updates only the groups that changed', () => {
+  test('a full list from the host updates only the groups that changed', () => {
     expect(apply(confirmedCopy(), { since: 0, version: 9, led: led('b', 'c') })).toEqual({
       counts: true,
       left: ['a', 'c'],

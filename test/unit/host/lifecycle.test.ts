@@ -91,7 +91,7 @@ describe('RaftHost.stop()', () => {
     expect(hosts.now - from).toBeLessThanOrEqual(L);
   });
 
-  test('does not wait for groups that keep sending requests to another host that has already stopped', async () => {
+  test('finishes within one election timeout even if groups keep sending requests to a stopped host', async () => {
     const hosts = new HostCluster();
     await hosts.spread();
     const [site, gone] = [hosts.site(A), hosts.site(C)];

@@ -35,7 +35,7 @@ describe.each(Object.entries(CALLBACKS))(
       expect([await groupsAfterLeave(() => reads++), reads]).toEqual([0, 1]);
     });
 
-    test('if the caller also registers a new job, the host rejoins the group', async () => {
+    test('if that callback also registers a new job, the host rejoins the group', async () => {
       let runs = 0;
       expect([await groupsAfterLeave((group) => group.whileLeader(() => runs++)), runs]).toEqual([1, 1]);
     });

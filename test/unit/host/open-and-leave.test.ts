@@ -51,7 +51,7 @@ describe('when a host leaves a group', () => {
     expect(await granted).toMatchObject({ code: 'NOT_RUNNING' });
   });
 
-  test('if its store is empty, the host still cannot vote after it reopens the group', async () => {
+  test('and reopens it with an empty store, the host still cannot vote', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 1, empty: true });
     await hosts.site(A).raft.start();
     await hosts.advance(H);
@@ -85,7 +85,7 @@ describe('when a host leaves a group', () => {
     expect(hosts.group(leader.ip)).not.toBe(old);
   });
 
-  test('while start() is pending, the group starts only if the host opens it again', async () => {
+  test('before start() has finished, the group does not start unless the host reopens it', async () => {
     const hosts = new HostCluster();
     const site = hosts.site(A);
     const { shut, open } = gate();

@@ -112,7 +112,7 @@ describe('when a node with a failed job (no `retry` option) is re-elected', () =
     expect(times).toEqual([1, 21, 61, 141]);
   });
 
-  test('and a job fails again, the backoff between handovers is reset', async () => {
+  test('another job failure resets the backoff between handovers', async () => {
     const { owner, world, failover } = newFailover();
     failover.onLeader(A);
     await world.advance(L);

@@ -63,7 +63,7 @@ describe('when a job throws on the leader', () => {
     expect(errors).toMatchObject([{ code: 'JOB_FAILED', cause: failure }]);
   });
 
-  test('if the node is later re-elected with no job registered, it reports JOB_FAILED', async () => {
+  test('the node reports JOB_FAILED if it becomes the leader again without a registered job', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const ended = leader.node.whileLeader(() => Promise.reject(failure)).catch(() => {});
@@ -247,7 +247,7 @@ test('without an `error` listener, a node prints errors to the console and suppr
 });
 
 describe.each(PEER_CLUSTERS)('%s: after a job without `retry` has failed', (_, create) => {
-  test('the health status shows the failure until the same code is registered again', async () => {
+  test('the health status shows the failure until the same job function is registered again', async () => {
     const { world, leader, others, untilFailover, warnings } = await startCluster(create(2));
     const faults = () => leader.service.metrics().health.jobFaults.map(({ state }) => state);
     const errors: string[] = [];

@@ -34,7 +34,7 @@ describe('after a job without `retry` has failed', () => {
     expect(owner.faults).toEqual([]);
   });
 
-  test("if a second job with the same source code has also failed, registering one job again does not clear the other's failure", async () => {
+  test('and an identical job has failed too, registering one of them again clears only its own failure', async () => {
     const owner = loneLeader();
     const [first, second] = ['first', 'second'].map((name) => () => Promise.reject(new Error(name)));
     await Promise.allSettled([owner.runner.whileLeader(first!), owner.runner.whileLeader(second!)]);
@@ -56,7 +56,7 @@ describe('after a job without `retry` has failed', () => {
 });
 
 describe('after a job with `retry` has failed', () => {
-  test('a follower avoids leadership for a period ten times as long as the retry backoff', async () => {
+  test('a follower avoids becoming the leader until ten times the retry backoff has passed', async () => {
     const owner = loneLeader();
     void owner.runner.whileLeader(fail, { retry: true });
     await settle();

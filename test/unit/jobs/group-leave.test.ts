@@ -48,7 +48,7 @@ describe('when a group is reopened with a new job during leave()', () => {
     expect([tokens, raft.groups, await outcome(second)]).toEqual([[], [], 'resolved']);
   });
 
-  test('if the host then stops, the new job never runs and its whileLeader() call resolves', async () => {
+  test('stopping the host resolves the new whileLeader() call without running the new job', async () => {
     const { raft, tokens, second, finish } = await reopened();
     void raft.stop();
     await finish();

@@ -67,7 +67,7 @@ describe('leadership', () => {
     expect((await waiting).ip).toBe(winner.ip);
   });
 
-  test('lasts for one lease duration, counted from when the last acknowledged heartbeat was sent', async () => {
+  test('expires one lease duration after the last acknowledged heartbeat was sent', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     await cluster.advance(5 * H);
@@ -129,7 +129,7 @@ describe('leadership', () => {
     expect(cluster.node(A).leaseLeftMs).toBe(Number.POSITIVE_INFINITY);
   });
 
-  test('stays with a partitioned leader under the Nacos rules, which have no leases', async () => {
+  test('is kept by a partitioned leader under the Nacos rules, because those rules have no leases', async () => {
     let draws = 0;
     const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.37) % 1 });
     const { leader } = await cluster.elect();

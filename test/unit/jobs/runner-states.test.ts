@@ -158,7 +158,7 @@ describe('while start() is pending', () => {
     await settle();
   }
 
-  test('a new elect() call still succeeds even if an earlier stop() finishes in the meantime', async () => {
+  test('elect() succeeds even if an earlier stop() finishes before the start completes', async () => {
     const owner = new FakeOwner();
     owner.start = new Waiters();
     const elected = owner.runner.elect();

@@ -243,7 +243,7 @@ describe('a whileLeader() job', () => {
     expect(tokens).toEqual([1, 3]);
   });
 
-  test('does not run again after returning, until the node is re-elected', async () => {
+  test('that has returned does not run again until the node is re-elected', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const tokens: number[] = [];

@@ -55,7 +55,7 @@ describe('wall clock changes:', () => {
     expect(leader.node.isLeader()).toBe(false);
   });
 
-  test('a machine suspend is still detected after a backward jump', async () => {
+  test('after the clock jumps backward, the leader still detects that its machine was suspended', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     leader.host.stepWall(-100 * L);

@@ -126,7 +126,7 @@ describe('RaftController.getLeader()', () => {
 });
 
 describe('the `members` admin command', () => {
-  test('is executed by the leader, and rejected if membership is static', async () => {
+  test('is executed by the leader if membership is dynamic, and is rejected if membership is static', async () => {
     const command = { type: 'members', action: 'removePeer', ip: C } as const;
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { leader } = await cluster.elect();
@@ -228,7 +228,7 @@ describe('RaftController.receive()', () => {
     });
   });
 
-  test('replies with the code and optional term of a RaftError, or with INTERNAL for any other error', async () => {
+  test("replies to a failed request with the RaftError's code and term (if any), or with INTERNAL for other errors", async () => {
     for (const [cause, expected] of [
       [new TypeError('a bug'), { code: 'INTERNAL', message: 'TypeError: a bug' }],
       [undefined, { code: 'INTERNAL', message: 'undefined' }],

@@ -24,7 +24,7 @@ describe('a node with an empty store', () => {
     expect(asked(B)).toBe(2);
   });
 
-  test('accepts a reply that takes much longer than an election timeout', async () => {
+  test('accepts a reply that arrives several election timeouts after the request', async () => {
     const cluster = new NodeCluster([A, B, C], { stored: null });
     cluster.network.treat((_from, _to, { type }) =>
       type === 'peer' ? { does: 'carry', replyMs: 3.9 * L } : null,

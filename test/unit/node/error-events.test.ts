@@ -16,7 +16,7 @@ describe('the error event', () => {
     expect(followers[0].node.leader?.ip).toBe(leader.ip);
   });
 
-  test('is emitted on a leader whose heartbeat is rejected because the term already has another leader', async () => {
+  test("is emitted when a peer rejects the leader's heartbeat because the term already has another leader", async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((from, to, { type }) =>

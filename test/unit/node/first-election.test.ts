@@ -158,7 +158,7 @@ describe.each([
     });
 
     test.each([0.5, 1.2, 4])(
-      'when only one node has the option and the last node starts %f election timeouts late, the cluster survives losing its first leader',
+      'survives the crash of its first leader, even if only one node sets `bootstrap` and another node starts late (delay: %f election timeouts)',
       async (delay) => {
         for (const first of THREE) {
           const cluster = deployment();
@@ -173,7 +173,7 @@ describe.each([
       },
     );
 
-    test('set on only one node, the running nodes report which member has not started', async () => {
+    test('if only one node has the option, the running nodes report which member has not started', async () => {
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
@@ -195,7 +195,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test('if at most two of the five nodes set `bootstrap`, the cluster elects a new leader after two nodes crash', async () => {
+    test('if at most two of five nodes set this option, the cluster survives two crashes', async () => {
       for (let seed = 1; seed <= 40; seed++) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);

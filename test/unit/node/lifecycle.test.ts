@@ -107,7 +107,7 @@ describe('RaftNode.start()', () => {
     expect([store.opens, transport.starts]).toEqual([1, 1]);
   });
 
-  test('leaves the node stopped when the calls stop(), start() and stop() overlap', async () => {
+  test('when it overlaps with an earlier and a later stop() call, the node ends up stopped', async () => {
     const cluster = new NodeCluster([A]);
     const { node, store } = cluster.peer(A);
     const closing = gate();
@@ -389,7 +389,7 @@ describe('when start() is queued behind a pending stop()', () => {
     expect(lifecycle.stop(async () => {}) === later).toBe(true);
   });
 
-  test('the start() stays queued even if the node fails in the meantime', async () => {
+  test('a node failure does not cancel the queued start()', async () => {
     const { lifecycle, first, stop, failing, stopping, starting } = restarting();
     lifecycle.fail(() => Promise.reject(new Error('closed twice')));
     expect(lifecycle.start(async () => {})).toBe(starting);

@@ -165,7 +165,7 @@ describe('an event listener', () => {
     expect(cluster.peers.map(({ store }) => store.opens)).toEqual([1, 1, 1]);
   });
 
-  test.each(NAMES)('for %s can stop the emitting node without affecting other nodes', async (name) => {
+  test.each(NAMES)('can stop its own node on a %s event without affecting other nodes', async (name) => {
     const cluster = new NodeCluster();
     const stopped = new Set<string>();
     const stops: Promise<void>[] = [];

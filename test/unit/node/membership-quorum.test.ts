@@ -45,7 +45,7 @@ describe('when too few voters are available to commit a membership change', () =
     },
   );
 
-  test('the error says for each missing voter whether it is down or rejects heartbeats', async () => {
+  test('the error distinguishes voters that are down from voters that reject heartbeats', async () => {
     const E = 'e:1';
     const cluster = await ledByA([B, C, D, E]);
     await cluster.crash(C);
@@ -266,7 +266,7 @@ describe('during removePeer()', () => {
     expect(outcome).not.toBe('NO_LEADER');
   });
 
-  test('if the leader removes itself and only one node can succeed it, writes are rejected until that node learns of the removal', async () => {
+  test('if the leader removes itself, writes are rejected until its only possible successor learns of the removal', async () => {
     const cluster = await ledByA(WITH_WITNESSES);
     const heal = cluster.network.treat((_, to, request) =>
       to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,

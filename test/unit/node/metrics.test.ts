@@ -368,7 +368,7 @@ describe('registry metrics', () => {
     expect(leader.node.metrics().reads).toEqual({ NO_LEADER: 1 });
   });
 
-  test('count keys under the Nacos rules', async () => {
+  test('under the Nacos rules, the `datums` metric counts the stored keys', async () => {
     const cluster = new NodeCluster([A], { rules: 'nacos' });
     await cluster.elect();
     await cluster.node(A).nacos.publish('com.alibaba.nacos.naming.domains.meta.public##a', { name: 'a' });

@@ -65,7 +65,7 @@ describe('a Nacos publish', () => {
     [{ code: 'BAD_OPTION', message: 'what no peer says' }, 'BAD_REPLY'],
     [{ done: false }, 'BAD_REPLY'],
     [null, 'BAD_REPLY'],
-  ])('that gets the reply %j from the leader rejects with %s', async (answer, code) => {
+  ])('fails if the leader replies with %j (error code: %s)', async (answer, code) => {
     const { nacos, answerWith } = registry(B);
     answerWith(() => answer);
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code });
@@ -146,7 +146,7 @@ describe('a Nacos publish', () => {
   });
 });
 
-test('removing a Nacos key is handled by the leader, and fails with NO_LEADER if there is no leader', async () => {
+test('the leader handles the removal of a Nacos key; without a leader, the removal fails with NO_LEADER', async () => {
   const { nacos, asked } = registry(C);
   await nacos.remove({ key });
   expect(asked).toEqual([[C, { type: 'nacosRemove', key, forwarded: true }]]);

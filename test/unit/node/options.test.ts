@@ -147,7 +147,7 @@ describe('a preset', () => {
     });
   });
 
-  test('is overridden by explicit timing and rules', () => {
+  test('has lower precedence than explicit timing options and the `rules` option', () => {
     const given = {
       leaderTimeoutMs: 8_000,
       heartbeatMs: 900,

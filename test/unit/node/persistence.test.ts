@@ -200,7 +200,7 @@ describe('when a save to the store fails', () => {
     expect(candidate.transport.isServing).toBe(false);
   });
 
-  test('a follower does not announce the new leader whose term it failed to save', async () => {
+  test("a follower that cannot save a new leader's term does not announce that leader", async () => {
     const { cluster, own } = await voter();
     const waiting = own.node.waitForLeader();
     waiting.catch(() => {});

@@ -87,7 +87,7 @@ test('when two voters lose their stores, the leader restores their votes one at 
   expect([...seen].sort()).toEqual(['', D, E]);
 });
 
-test('the leader readmits a node that is wiped again during its readmission', async () => {
+test('if a node is wiped again during its readmission, the leader still readmits it', async () => {
   const cluster = await duringReadmission();
   await cluster.start([C]);
   await cluster.until(() => votes(cluster, C));
@@ -101,7 +101,7 @@ test('resign() does not choose a wiped node as the successor, and the new leader
 });
 
 test.each([A, B])(
-  'if a wiped node is removed before it regains its vote, the node votes again only after addPeer() and promote() are called on node %s',
+  'if a wiped node is removed before it regains its vote, it cannot vote until node %s adds and promotes it',
   async (ip) => {
     const cluster = await duringReadmission();
     await cluster.settle(cluster.node(ip).removePeer(C));

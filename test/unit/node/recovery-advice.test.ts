@@ -57,7 +57,7 @@ async function publishVia(cluster: Deployment, ip: string) {
   await cluster.world.advance(L);
 }
 
-test('if a node is removed and the cluster then loses its quorum, the health text of that node advises recovering from the member with newer data', async () => {
+test("if the cluster loses its quorum after removing a node, the removed node's health text advises recovering from the member with newer data", async () => {
   const cluster = await withData([A, B, C]);
   await cluster.settle(cluster.node(B).removePeer(A));
   await publishVia(cluster, B);
@@ -70,7 +70,7 @@ test('if a node is removed and the cluster then loses its quorum, the health tex
 });
 
 test.each([A, D])(
-  'after quorum loss, if an observer has the newest data, the health text of node %s recommends that observer for recovery',
+  'if quorum is lost and an observer has the newest data, the health text on node %s advises recovering from that observer',
   async (adviser) => {
     const cluster = await withData([A, B, C]);
     await cluster.start([D], { members: [] });
@@ -164,7 +164,7 @@ test("the leader's health stays ok after one lost heartbeat, even if the wall cl
 const ONE_ELECTABLE = [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
 
 test.each([A, B])(
-  'when node %s is asked to remove the last voter with a priority above 0, it succeeds but warns that the cluster needs recovery',
+  'removing the last voter with a priority above 0 through node %s succeeds, but warns that the cluster needs recovery',
   async (via) => {
     const cluster = await withData(ONE_ELECTABLE);
     await cluster.settle(cluster.node(via).removePeer(A));

@@ -85,7 +85,7 @@ describe('a registry listener', () => {
     expect(all[0]).toEqual([]);
   });
 
-  test('that is added while a write is being saved receives the write exactly once', async () => {
+  test('receives a write exactly once, even if the listener is added while the write is being saved', async () => {
     const cluster = new NodeCluster([A, B, C], { registry: true });
     const { node, store, transport } = cluster.peer(A);
     const early = listen(node);
@@ -158,7 +158,7 @@ describe('a registry listener', () => {
 });
 
 describe('when a node restarts, a registry listener', () => {
-  test('receives the stored data before any change that arrives while the transport starts', async () => {
+  test('receives the stored data first, even if a change arrives while the transport is starting', async () => {
     const datum = { key: 'old', value: '1', timestamp: 1, revision: NO_REVISION };
     const base = { revision: NO_REVISION, stampFloor: 0, datums: new Map([['old', datum]]) };
     const store = new MemoryStore();
@@ -284,7 +284,7 @@ describe('when a node restarts, a registry listener', () => {
     ['succeeded', (store: TestStore) => store.release()],
     ['failed', (store: TestStore) => store.fail(new Error('gone'))],
   ])(
-    'receives each change from a snapshot exactly once, even if saving the snapshot %s after the node stopped',
+    'receives each change in a snapshot exactly once, even if the node stopped during a snapshot save that later %s',
     async (_, end) => {
       const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
       const [follower] = followers;

@@ -161,13 +161,18 @@ describe('when a forwarded write is rejected', () => {
       code,
       reported: 'OUTCOME_UNKNOWN',
     })),
-  ])('by the leader with $code, the caller on the follower gets $reported', async ({ code, reported }) => {
-    for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
-      const { cluster, follower } = await newCluster();
-      cluster.network.treat((_from, _to, { type }) => (type === 'writes' ? { does: 'answer', reply } : null));
-      expect(await statusOf(cluster, follower.node.publish('k', 1))).toBe(reported);
-    }
-  });
+  ])(
+    'if the leader replies with $code, the caller on the follower gets $reported',
+    async ({ code, reported }) => {
+      for (const reply of [{ outcomes: [{ code, message: 'no' }] }, { code, message: 'no' }]) {
+        const { cluster, follower } = await newCluster();
+        cluster.network.treat((_from, _to, { type }) =>
+          type === 'writes' ? { does: 'answer', reply } : null,
+        );
+        expect(await statusOf(cluster, follower.node.publish('k', 1))).toBe(reported);
+      }
+    },
+  );
 
   test("because it is too large for the transport, the caller gets the transport's TOO_LARGE error", async () => {
     const { cluster, follower } = await newCluster();

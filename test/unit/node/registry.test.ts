@@ -34,7 +34,7 @@ describe('publish()', () => {
   test.each([
     { who: 'both followers', hang: [false, true, true] },
     { who: 'the leader and a follower', hang: [true, true, false] },
-  ])('stays pending while the store hangs on $who', async ({ hang }) => {
+  ])('stays pending while the stores of $who are hung', async ({ hang }) => {
     const { cluster, leader, followers } = await registryCluster();
     const hanging = [leader, ...followers].filter((_, at) => hang[at]);
     for (const { store } of hanging) store.hangs = true;
@@ -60,7 +60,7 @@ describe('publish()', () => {
     expect(await cluster.resultOf(leader.node.remove(key as string))).toBe('BAD_REQUEST');
   });
 
-  test('accepts a key that ends with the reserved prefix `raftbeat:`', async () => {
+  test('accepts a key that contains the reserved prefix `raftbeat:` but does not start with it', async () => {
     const { cluster, leader } = await registryCluster();
     expect(await cluster.resultOf(leader.node.publish('of-raftbeat:', 1))).toMatchObject({ timestamp: 1 });
   });

@@ -305,7 +305,7 @@ describe('after the only voter in a cluster loses its store, an observer', () =>
     expect(cluster.health(B).ok).toBe(true);
   });
 
-  test('refuses to follow a different node that leads a new cluster', async () => {
+  test('does not follow another node that has started a new cluster', async () => {
     const cluster = await observed();
     await cluster.stop(A);
     await cluster.start([C], { members: [C] });
@@ -328,7 +328,7 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     expect(cluster.messages(A, 'STRANGER')[0]).toContain('If this node belonged to that cluster');
   }
 
-  test('the node remains the leader if it founded the other cluster together with other nodes', async () => {
+  test('the node remains the leader if it was one of several founders of the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([A, B, C], { members: [A, B, C] });
     await cluster.leader();
@@ -338,7 +338,7 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('the node keeps leading if it did not create the other cluster', async () => {
+  test('the node remains the leader if it is not the founder of the other cluster', async () => {
     const cluster = deployment();
     await cluster.start([B], { members: [B] });
     (await writeInIsolation(cluster))();
@@ -363,7 +363,7 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     await expectUndisturbed(cluster, ['original']);
   });
 
-  test('a node that stepped down can lead again after recoverCluster(), and does not step down a second time', async () => {
+  test('if the node steps down and recoverCluster() is then run, the node becomes the leader again and stays the leader', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     (await writeInIsolation(cluster))();
@@ -375,7 +375,7 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('the node keeps leading if recoverCluster() was run on its wiped store', async () => {
+  test("if the node's store was wiped and then prepared with recoverCluster(), the node remains the leader", async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await cluster.store(A).save({ term: 0, voteFor: A, promisedMs: 0 });

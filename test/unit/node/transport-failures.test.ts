@@ -65,7 +65,7 @@ describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])("when the leader's transport
     expect(leader.errors).toEqual([]);
   });
 
-  test('for every request, stop() finishes on time and leaves no timers behind', async () => {
+  test('if this happens on every request, stop() still finishes on time and leaves no timers behind', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     cluster.network.treat((from) => (from === leader.ip ? treatment : null));

@@ -90,7 +90,7 @@ test.each(Object.entries({ RaftNode, RaftHost }))(
   },
 );
 
-test('when an option wrongly receives a string, the error message shows the string in quotes', () => {
+test('the error message for an invalid option puts a string value in quotes', () => {
   expect(() => new HttpTransport({ authWindowMs: '5' as never })).toThrow('got "5"');
   const members = [{ ip: 'a', observer: 'true' as never }];
   expect(() => new RaftNode({ ip: 'a', members })).toThrow('got "true"');

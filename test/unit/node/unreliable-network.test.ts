@@ -136,7 +136,7 @@ describe('an inbound request', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
-  test('from the old leader changes nothing if it arrives after a failover', async () => {
+  test('changes nothing if it comes from the old leader after a failover', async () => {
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     const [vote] = cluster.sent(leader.ip, 'vote');

@@ -51,7 +51,7 @@ describe('Watchers.remove()', () => {
   );
 
   test.each(others)(
-    'keeps a listener that was added for the pattern %j if it is called with a different pattern, %j',
+    'if a listener was added with the pattern %j, removing it with the pattern %j has no effect',
     (pattern, given) => {
       const { listeners, calls, listener } = setUp();
       listeners.add(pattern, listener);

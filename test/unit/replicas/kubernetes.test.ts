@@ -114,7 +114,7 @@ describe('the Kubernetes Lease', () => {
     [{ leaseDurationSeconds: 2 ** 31 - 1 }, 2 ** 31 - 1],
     [{}, 15_000],
   ])(
-    'if its holder is not a raftbeat replica, every update counts as a renewal (spec: %j, resulting timeout: %d ms)',
+    'is considered renewed on every update while a program other than raftbeat holds it (spec: %j, resulting timeout: %d ms)',
     (spec, timeoutMs) => {
       const released = written(newLease('billing'), { state: 'released' });
       const value = readValue(heldBy(released, spec));
@@ -152,7 +152,7 @@ describe('the Kubernetes Lease', () => {
 
 describe('inKubernetes', () => {
   test.each([false, true])(
-    'the contract test for deletion fails only if the server recreates a deleted Lease on update (server recreates it: %s)',
+    'the deletion contract test detects a server that recreates a deleted Lease on update (faulty server: %s)',
     async (ignoresUid) => {
       const server = fakeServer({ ignoresUid });
       const remove = () => Object.assign(server, { lease: null });
@@ -253,7 +253,7 @@ describe('inKubernetes', () => {
     await expect(server.open().read(call)).rejects.toThrow('answered 404');
   });
 
-  test('the first read() checks write permission with a dry run, and repeats the check if it is denied once', async () => {
+  test('the first read() checks write permission with a dry run, and retries after one denial', async () => {
     const server = fakeServer();
     const dedicated = server.open().dedicated!();
     server.put.mockResolvedValueOnce(DENIED);

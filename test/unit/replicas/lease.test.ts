@@ -179,7 +179,7 @@ test.each([
   );
 });
 
-test('when an `Arbiter` stops, a heartbeat that is not yet written to the shared record is rejected', async () => {
+test('stopping an `Arbiter` rejects a heartbeat that is still waiting to be written to the shared record', async () => {
   const peer = snapshotOf('replica', 'LEADER', 6);
   const arbiter = new Arbiter({ ...setUp().options, node: () => peer, onChange() {} }, vi.fn());
   const reply = arbiter.request({ type: 'beat', peer, datums: [] }, new AbortController().signal);

@@ -45,11 +45,14 @@ test.each([
   [{ code: 121 }, 'STORE_FAILED'],
   [{ name: 'MongoTopologyClosedError' }, 'STORE_FAILED'],
   [{ code: 189 }, 189],
-])('when a MongoDB insert fails with %j, swap() ends with %s', async (error, outcome) => {
-  const { record, insertOne } = fake();
-  insertOne.mockRejectedValue(error);
-  expect(await record.swap(null, 'a', call).catch(({ code }) => code)).toBe(outcome);
-});
+])(
+  'when a MongoDB insert fails with %j, the result or error code of swap() is %s',
+  async (error, outcome) => {
+    const { record, insertOne } = fake();
+    insertOne.mockRejectedValue(error);
+    expect(await record.swap(null, 'a', call).catch(({ code }) => code)).toBe(outcome);
+  },
+);
 
 test('read() rejects a MongoDB document whose value is not a string', async () => {
   const { record, findOne } = fake();

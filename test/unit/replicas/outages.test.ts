@@ -29,7 +29,7 @@ describe('a replica that cannot reach the database', () => {
     ['ECONNRESET', { fails: 'before' }],
     ['no response within 500 ms', { requestMs: Infinity }],
   ])(
-    'starts despite the error "%s", then warns once about the error and once that there is no leader',
+    'starts despite the error "%s", then emits one RECORD_UNAVAILABLE warning and one NO_LEADER warning',
     async (reason, fate) => {
       const world = new ReplicaCluster();
       const process = world.create();

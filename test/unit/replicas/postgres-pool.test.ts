@@ -99,7 +99,7 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     await expect(pooled(pool).read(call)).rejects.toThrow('after calling end()');
   });
 
-  test('does not request another connection while an earlier request has timed out but is still queued in the pool', async () => {
+  test('does not request another connection while the pool still has a timed-out request in its queue', async () => {
     const pool = new LendingPool();
     let makeRoom = (): void => {};
     pool.beforeLending = () => new Promise<void>((resolve) => (makeRoom = resolve));

@@ -65,7 +65,7 @@ describe("a lease's database connection", () => {
     expect(pool.open).toEqual([pool.clients[1]]);
   });
 
-  test('the old connection stays in use if a replacement connection does not respond', async () => {
+  test('stays in use if its replacement does not respond', async () => {
     const pool = new FakePool();
     const lease = leaseOn(pool);
     for (const count of [1, 2]) {
@@ -116,7 +116,7 @@ describe("a lease's database connection", () => {
     expect([await lease.read(), pool.open]).toEqual(['ok', [pool.clients[1]]]);
   });
 
-  test('when the connection is due for replacement and the first query on the new connection fails, the new connection is closed', async () => {
+  test('if the first query on a replacement connection fails, the replacement is closed', async () => {
     const pool = new FakePool({ maxLifetimeSeconds: 1.5 });
     const lease = leaseOn(pool);
     pool.answer = (client) => client !== pool.clients[0] && failing('53200')();
@@ -124,7 +124,7 @@ describe("a lease's database connection", () => {
     expect(pool.clients.map(({ isEnded }) => isEnded)).toEqual([false, true]);
   });
 
-  test('stays open during a pg-native login, even after close(), and closes once the login finishes', async () => {
+  test('is not closed by close() until a pending pg-native login has finished', async () => {
     const pool = Object.assign(new FakePool(), { isNative: true });
     const lease = leaseOn(pool);
     pool.logIn = () => sleep(1_500);
@@ -153,14 +153,14 @@ describe("a lease's database connection", () => {
   test.each([
     [{}, 29_000],
     [{ connectionTimeoutMillis: 60_000 }, 50_000],
-  ])('with the pool options %j, a login may take %d ms', async (options, ms) => {
+  ])('when the pool options are %j, a login that takes %d ms still succeeds', async (options, ms) => {
     const pool = new FakePool(options);
     pool.logIn = () => sleep(ms);
     expect((await leaseOn(pool).readFor(ms / 1_000 + 1)).at(-1)).toBe('ok');
     expect(pool.open).toEqual([pool.clients[0]]);
   });
 
-  test('after a hung login is abandoned, the next login succeeds even if slow', async () => {
+  test('after a login hangs and is abandoned, the next login succeeds even if it is slow', async () => {
     const pool = new FakePool();
     pool.logIn = (client) => (client === pool.clients[0] ? never() : sleep(2_500));
     expect((await leaseOn(pool).readFor(35)).at(-1)).toBe('ok');
@@ -178,7 +178,7 @@ describe("a lease's database connection", () => {
   });
 
   test.each(Array.from({ length: 20 }, (_, at) => at + 1))(
-    'after random connection failures, reads succeed again, no connection leaks, and at most two were ever open at once (seed %d)',
+    'recovers from random failures without leaking connections or having more than two open at once (seed %d)',
     async (seed) => {
       const random = new SimRandom(seed, 'connections');
       const pool = new FakePool({ maxLifetimeSeconds: random.pick([0.3, 2, 5]) });

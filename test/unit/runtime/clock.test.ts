@@ -67,7 +67,7 @@ describe('suspendAwareNow', () => {
   });
 });
 
-test('suspendAwareNow reports no clock jump, no matter when the process pauses', () => {
+test('suspendAwareNow never mistakes a process pause for a clock jump', () => {
   const gains: number[] = [];
   for (let pauses = 0; pauses < 2 ** 8; pauses++) {
     let [ms, readings] = [0, 0];

@@ -69,7 +69,7 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
     expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
   });
 
-  test('repeats a run once if the job blocks the event loop past the leader lease', async () => {
+  test("repeats a run exactly once if the job blocks the event loop until the leader's lease expires", async () => {
     const { cluster, record } = setUp();
     const outside = cluster.world.host();
     void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
@@ -123,7 +123,7 @@ test('when a job times out, the schedule reports the timeout at once, but retrie
   expect(cluster.attempts[1]?.signal.aborted).toBe(false);
 });
 
-test("when the leader's process is paused until its lease expires, the job's signal immediately reads as aborted", async () => {
+test("when the leader's lease expires while its process is paused, the job's `signal.aborted` is true even before the process resumes", async () => {
   const cluster = new ScheduleCluster([A, B, C]);
   void cluster.add({ cron: EVERY_SECOND }, hang);
   await cluster.runTo(3);

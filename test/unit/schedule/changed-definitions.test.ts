@@ -67,7 +67,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
-    'if a new cron expression makes a run due earlier than the last completed run, the earlier run is reported as skipped (expression: %s)',
+    'if a new cron expression adds a run before the last completed run, the added run is reported as skipped (expression: %s)',
     async (cron, expected) => {
       const service = await elected(kind);
       const { leader, followers } = service;
@@ -170,7 +170,7 @@ describe('when a node replaces the stored cron expression,', () => {
     expect(cluster.faults()).toHaveLength(faults);
   });
 
-  test('switching from expression A to B and back to A reports only the runs missed while B was in use', async () => {
+  test('if the expression changes from A to B and back to A, only the runs missed under B are reported', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));
     record.edit({ definitions: [other, ...own], cursorMs: wallMs(25) });

@@ -246,7 +246,7 @@ describe('for schedules on a single node,', () => {
   });
 
   test.each([10, 11])(
-    "with catchUp: 'none', a schedule skips a run that was due at 10 s if the schedule was paused until %d s",
+    "if a schedule with catchUp: 'none' is paused until second %d, it skips the run due at second 10",
     async (seconds) => {
       const { cluster } = singleNode({ catchUp: 'none' });
       await cluster.runTo(1);

@@ -27,7 +27,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
 });
 
 describe.each(['groups', 'replicas'] as const)('for schedules on %s with a record,', (kind) => {
-  test('if a schedule is registered during a database outage, it later executes the runs missed since registration', async () => {
+  test('a schedule that is registered during a database outage catches up on missed runs after the outage', async () => {
     const service = new Service(kind);
     service.isRecordDown = true;
     await service.add({ catchUp: 9 }).runTo(35);
@@ -124,7 +124,7 @@ describe('when another process writes to the same record, the leader', () => {
     ['a run that was interrupted', takeRun({ result: 'interrupted' })],
     ['a run that started before the election', takeRun({ startedAtMs: wallMs(-1) })],
     ['a late result for a run that was already claimed', { run: storedRun(0, { startedAtMs: wallMs(1) }) }],
-  ])('reports no conflict for %s', async (_, change) => {
+  ])('does not report a conflict if that process records %s', async (_, change) => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     await cluster.runTo(8.5);
     record.edit(change);

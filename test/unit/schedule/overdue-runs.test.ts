@@ -87,20 +87,17 @@ describe('when the leader has not registered a schedule, a follower', () => {
   test.each([
     [10, `run for ${iso(10)};`],
     [21, `runs from ${iso(10)} through ${iso(20)};`],
-  ])(
-    'reports the skipped runs after the leader finally registers the schedule (at %d s)',
-    async (seconds, runs) => {
-      const { cluster, record, leader, follower } = await onFollower();
-      await cluster.runTo(seconds);
-      void cluster.add({ record }, undefined, [leader]);
-      await cluster.advance(2_000);
-      expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(runs)]);
-      expect(cluster.faults(follower)).toMatchObject(fault('failed', runs));
-      await cluster.finish(controlSchedule(leader.node, 'report').runNow());
-      await cluster.advance(2_000);
-      expect(cluster.faults(follower)).toEqual([]);
-    },
-  );
+  ])('reports the skipped runs once the leader does register it (after %d s)', async (seconds, runs) => {
+    const { cluster, record, leader, follower } = await onFollower();
+    await cluster.runTo(seconds);
+    void cluster.add({ record }, undefined, [leader]);
+    await cluster.advance(2_000);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(runs)]);
+    expect(cluster.faults(follower)).toMatchObject(fault('failed', runs));
+    await cluster.finish(controlSchedule(leader.node, 'report').runNow());
+    await cluster.advance(2_000);
+    expect(cluster.faults(follower)).toEqual([]);
+  });
 });
 
 test("the leader's health report shows a problem while a due run waits for the previous run to end", async () => {

@@ -109,7 +109,7 @@ describe('a node that shuts down', () => {
     expect(cluster.peer(A).host.timers).toBe(0);
   });
 
-  test('reports within `handoverMs` that the result of the last run could not be stored', async () => {
+  test('reports an error within `handoverMs` if it cannot store the result of the last run', async () => {
     const { cluster, record, done } = await inRun();
     vi.spyOn(record, 'swap').mockImplementation(fail);
     await cluster.finish(Promise.all([cluster.node(A).stop(), done]));
@@ -117,7 +117,7 @@ describe('a node that shuts down', () => {
     expect(cluster.errorMessages).toEqual([expect.stringMatching(/could not record.*mail server is down/)]);
   });
 
-  test('stops waiting for an unresponsive schedule record within five seconds after stop() resolves', async () => {
+  test('waits at most five seconds after stop() resolves for a schedule record that does not respond', async () => {
     const { cluster, record, done } = await inRun();
     vi.spyOn(record, 'swap').mockImplementation(hang);
     await cluster.finish(cluster.node(A).stop());
@@ -127,7 +127,7 @@ describe('a node that shuts down', () => {
   });
 
   test.each(['is slow', 'is lost'])(
-    'resets a claimed run to pending if the database reply %s and the job has not started yet',
+    'resets a run to pending if the database reply to its claim %s and the job has not started',
     async (reply) => {
       const { cluster, record } = singleNode(
         {},

@@ -64,7 +64,7 @@ describe('when a schedule is aborted,', () => {
     expect(cluster.ticks()).toEqual([10]);
   });
 
-  test('an already aborted signal makes schedule() resolve without running the job', async () => {
+  test('schedule() resolves without running the job if the signal was already aborted', async () => {
     const { cluster, record, done } = singleNode({ cron: EVERY_SECOND, signal: AbortSignal.abort() });
     void cluster.add({ record });
     await cluster.runTo(11);

@@ -45,7 +45,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('a schedule that was aborted during a run does not retry that run after it fails', async () => {
+    test('a failed run is not retried if its schedule was aborted during the run', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -171,7 +171,7 @@ describe('the leader of a single-node cluster', () => {
     },
   );
 
-  test('when deleteState() is called on a paused schedule, the schedule resumes and the skipped runs are reported', async () => {
+  test('resumes a paused schedule after deleteState(), and reports the skipped runs', async () => {
     const record = new ScheduleRecord().edit({ cursorMs: wallMs(-30), pausedAtMs: wallMs(-25) });
     const { cluster } = singleNode({}, undefined, record);
     await cluster.runTo(2);

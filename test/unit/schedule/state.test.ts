@@ -87,7 +87,7 @@ test.each([
   [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
   [{ result: 'failed' }, { ...LOSS, firstMs: 1_000, lastMs: 1_000 }],
 ] as const)(
-  'when a run is recorded (%j), withRun() sets `loss`, the record of failed or skipped runs, to %j',
+  'given the run %j, withRun() sets `loss` to %j (`loss` tracks failed or skipped runs)',
   (change, loss) => {
     expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
   },

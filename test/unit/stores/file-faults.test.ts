@@ -320,7 +320,7 @@ describe('when FileStore saves registry data', () => {
     platform.mockRestore();
   });
 
-  it('a partial write is followed by a write of the remaining bytes', async () => {
+  it('and only some of the bytes are written, the store then writes the rest', async () => {
     const store = await openedWithData();
     disk.faults.bytesAtOnce = 50;
     await store.save(OLD, { append: [batch(2)] });

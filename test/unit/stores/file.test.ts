@@ -83,7 +83,7 @@ describe("FileStore's state file", () => {
     expect(await readdir(join(directory, 'deep', 'er'))).toEqual(['state']);
   });
 
-  it('has its relative path converted to an absolute path by the constructor', () => {
+  it('gets an absolute path when the constructor is given a relative one', () => {
     expect(new FileStore('state').path).toBe(join(process.cwd(), 'state'));
   });
 
@@ -470,7 +470,7 @@ describe("FileStore's lock file", () => {
     await store.close();
   });
 
-  it('if the file has been deleted, save() fails with STORE_FAILED', async () => {
+  it('must still exist, or save() fails with STORE_FAILED', async () => {
     const store = new FileStore(path);
     await store.open(IP);
     await rm(`${path}.lock`);

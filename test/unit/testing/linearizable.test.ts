@@ -93,7 +93,7 @@ describe('checkLinearizable', () => {
   });
 
   test.each(Object.entries(BROKEN))(
-    'accepts a history with the defect "%s" once the invalid operation is removed',
+    'accepts a history after its invalid operation is removed (original defect: "%s")',
     (_, history) => {
       expect(checkLinearizable(history.slice(0, -1))).toEqual({ ok: true });
     },

@@ -36,7 +36,7 @@ function silent() {
 }
 
 describe("Over HTTP, the request handler's disconnect signal", () => {
-  test('fires when the sender of a long-poll (`hold`) request stops', async () => {
+  test('fires when the client is stopped during a long-poll (`hold`) request', async () => {
     const { receive, next } = silent();
     const { ip } = await serve({}, receive);
     const caller = await client();

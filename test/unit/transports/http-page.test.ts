@@ -262,7 +262,7 @@ describe('Access to the status page', () => {
   });
 
   test.each([1, 'yes', {}, { token: 'short' }, { token: 7 }])(
-    'cannot be configured with the invalid `ui` value %j',
+    'the transport rejects %j as the `ui` option',
     async (ui) => {
       const error = await rejection(serve({ ui } as unknown as HttpTransportOptions));
       expect(error).toMatchObject({ code: 'BAD_OPTION' });

@@ -62,7 +62,7 @@ describe('An HTTP request between peers', () => {
     ['INTERNAL', 500],
     ['REJOINING', 503],
     ['NOT_RUNNING', 503],
-  ] as const)('that is rejected with %s gets status %i', async (code, status) => {
+  ] as const)('gets the matching HTTP status when it is rejected (%s: %i)', async (code, status) => {
     const refusal = { code, message: 'no', term: 9 };
     const { ip } = await serve({}, async () => refusal);
     expect((await post(ip, 'peer', PEER)).status).toBe(status);
@@ -222,7 +222,7 @@ describe('An outgoing HTTP request', () => {
     expect(receive).not.toHaveBeenCalled();
   });
 
-  test('that the caller aborts fails with ABORTED and closes its connection', async () => {
+  test('fails with ABORTED and closes its connection when the caller aborts it', async () => {
     const reached = new EventEmitter();
     const ip = await impostor((req) => reached.emit('request', req.socket));
     const abort = new AbortController();
@@ -407,7 +407,7 @@ describe('The HTTP server', () => {
     expect(await received(socket)).toMatch(/^HTTP\/1.1 404 /);
   });
 
-  test('limits concurrent GET requests to 100 without blocking peers', async () => {
+  test('rejects further GET requests while 100 are in progress, but still serves peers', async () => {
     const held: (() => void)[] = [];
     const { ip } = await serve({}, async (request) => {
       if ((request as RaftRequest).type === 'state') await new Promise<void>((resolve) => held.push(resolve));

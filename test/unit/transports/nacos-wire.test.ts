@@ -153,7 +153,7 @@ describe('a Nacos response', () => {
     expect(thrown?.message.startsWith(message)).toBe(true);
   });
 
-  test('with an error is decoded without its Java exception prefix', () => {
+  test('has the Java exception prefix stripped from its error message', () => {
     const body = 'java.lang.IllegalStateException: can not find peer: b:1';
     const answer = { status: 500, type: 'text/plain', body };
     expect(readReply({ type: 'peer' }, answer)).toEqual({

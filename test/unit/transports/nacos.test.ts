@@ -216,7 +216,7 @@ describe('a node that uses NacosTransport', () => {
     ['datum', 4_194_304, 500],
     ['datum/commit', 4_194_304, 500],
     ['beat', 8_388_608, 500],
-  ])('limits the body of a request to /%s to %i bytes', async (path, limit, status) => {
+  ])('limits the request body size (path: /%s, limit: %i bytes)', async (path, limit, status) => {
     const ip = await freeAddress();
     await start({ ip, rules: 'nacos', transport: new NacosTransport() });
     const largest = await send(ip, 'POST', `${BASE}/${path}`, { body: Buffer.alloc(limit, ' ') });

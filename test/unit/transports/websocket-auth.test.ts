@@ -110,7 +110,7 @@ describe('When WebSocketTransport has a secret', () => {
     expect(await statusAt(2_500, used), 'the replay').toBe(401);
   });
 
-  test('if a replayed handshake opens a connection, the node sends no requests over it', async () => {
+  test('a node sends no requests over a connection that was opened with a replayed handshake', async () => {
     const b = await peer({ secret: SECRET });
     const { a, proxy } = await peerViaProxy(b.ip, { secret: SECRET });
     let call = Buffer.alloc(0);

@@ -106,7 +106,7 @@ describe('a reply to a coalesced heartbeat', () => {
     }
   });
 
-  test('makes the decoder throw if it contains an error instead of per-group results', () => {
+  test('causes a decoding error if it contains an error instead of per-group results', () => {
     expect(objection(decodeBeatsReply, { code: 'UNSUPPORTED', message: 'no hosts here' })).toBe(
       'UNSUPPORTED no hosts here',
     );

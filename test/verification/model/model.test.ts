@@ -75,7 +75,7 @@ describe('when a three-node cluster is model-checked', () => {
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });
 
-  test('with unequal election timeouts, the election invariants hold across two terms', () => {
+  test('the election invariants hold across two terms even if the nodes have different election timeouts', () => {
     const bounds = { ...SMALL, timeout: 1, longer: 1 };
     expect(explore(bounds)).toMatchObject({ violation: null, isExhausted: true });
   });

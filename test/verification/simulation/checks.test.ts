@@ -101,7 +101,7 @@ describe('the invariant checker', () => {
     expect(checks).toContain('S2');
   });
 
-  test('if a node receives a vote request and then a heartbeat, granting the vote is not a lease violation', () => {
+  test('reports no lease violation if a node grants a vote request that arrived before the heartbeat', () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 10, order: 2 }, 100);
@@ -112,7 +112,7 @@ describe('the invariant checker', () => {
     expect(seen).toEqual(['S2']);
   });
 
-  test('allows a node to vote for a new leader while the node is still processing a heartbeat from that leader', () => {
+  test("allows a node that is still processing a new leader's heartbeat to vote for that leader", () => {
     const { seen, report } = recorder();
     const promises = new PromiseChecker(report, 0);
     promises.onAcknowledged('b', 'a', { at: 0, order: 1 }, 100);

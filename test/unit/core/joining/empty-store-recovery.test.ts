@@ -105,7 +105,7 @@ describe('when a node starts with an empty store,', () => {
    */
   const ASKED = L + TIMING.requestTimeoutMs;
 
-  test('if `bootstrap` is set and a quorum of nodes have empty stores, recovery ends after a grace period', () => {
+  test('recovery ends after a grace period if `bootstrap` is set and a quorum of nodes have empty stores', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true }, L);
@@ -126,7 +126,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.core.nextDeadline()]).toEqual([true, 5 * L + TIMING.requestTimeoutMs]);
   });
 
-  test('if peers with empty stores reply during the `bootstrap` grace period, the node counts them as co-founders of the cluster', () => {
+  test('peers that report empty stores during the `bootstrap` grace period count as founding members', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     for (const [at, ip] of [B, C, D].entries())
@@ -147,7 +147,7 @@ describe('when a node starts with an empty store,', () => {
     expect([node.core.rejoining, node.self.term]).toEqual([false, 9]);
   });
 
-  test('it keeps telling the peers it bootstrapped with that its store is empty, until a leader is elected', () => {
+  test('if it bootstraps the cluster with some peers, it keeps reporting an empty store to them until a leader is elected', () => {
     const node = startNode({ bootstrap: true }, null, five);
     const id = idOf(node);
     node.core.receivedPeer(B, { ...peer(B), id, empty: true, rejoinId: 7 }, L);
@@ -173,7 +173,7 @@ describe('when a node starts with an empty store,', () => {
     expect([A, B, C].map((ip) => cluster.core(ip).rejoining)).toEqual([false, false, false]);
   });
 
-  test('if its only reachable peer missed the election, the node stays in recovery even when `bootstrap` is set', () => {
+  test('it stays in recovery despite `bootstrap` if its only reachable peer missed the election', () => {
     const cluster = new CoreCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 2 }], { bootstrap: true });
     cluster.cut(B, C);
     cluster.cut(C, B);
@@ -269,7 +269,7 @@ describe('when a node starts with an empty store,', () => {
       false,
     ],
   ])(
-    'it stops querying a peer only if at least one reply from that peer reports a non-empty store (two replies: %s)',
+    'it keeps querying a peer unless one of two replies from that peer reports a non-empty store (replies: %s)',
     (_name, first, second, again) => {
       const node = startNode({}, null, five);
       const id = idOf(node);
@@ -281,7 +281,7 @@ describe('when a node starts with an empty store,', () => {
     },
   );
 
-  test('it reports the highest term seen in requests from members, ignoring pre-votes', () => {
+  test('it reports the highest term that a member has sent it, except in pre-vote requests', () => {
     const { core } = startNode({}, null);
     const termAfter = (request: () => unknown): number => {
       expect(request).toThrow();

@@ -64,7 +64,7 @@ describe('a node that is forming a new cluster', () => {
     expect([queries(L + 3 * TRIP), joinPhase(core)]).toEqual([[], 'member']);
   });
 
-  test('keeps querying the voters until a quorum has saved its initial state, even with `bootstrap`', () => {
+  test('keeps querying the voters until a quorum of them have saved their initial state, even with `bootstrap`', () => {
     const { core, reply, queries } = start({ stored: FOUNDER, bootstrap: true });
     expect(queries(100 * L)).toEqual([B, C]);
     reply(C, 100 * L, EMPTY);

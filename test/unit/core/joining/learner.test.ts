@@ -115,7 +115,7 @@ describe('a node with an empty store', () => {
     expect(saved(core)).toEqual([{ term: 0, voteFor: A, promisedMs: 0 }]);
   });
 
-  test('keeps telling its co-founders that its store is empty until the first leader is elected', () => {
+  test('keeps reporting an empty store to the nodes it formed the cluster with, until the first leader is elected', () => {
     const core = start();
     for (const [ip, rejoinId] of [
       [B, 5],

@@ -21,7 +21,7 @@ test.each([
   ['observer', { senderRole: 'observer' }, true],
   ['observer', { senderRole: 'unlisted' }, false],
 ] as const)(
-  'a recovering %s counts a reply only if the peer does not dispute its role (reply: %j, counted: %s)',
+  "a recovering %s counts a peer's reply unless the reply contradicts the node's role (reply: %j, counted: %s)",
   (role, reply, counts) => {
     const { rejoin, answer } = recovering({}, role === 'observer');
     answer(B);
@@ -41,7 +41,7 @@ test("when a peer's replies disagree on whether a recovering node is a member, t
   expect(rejoin.canFinish(L)).toBe(true);
 });
 
-test("`bootstrap` has no effect while a peer's member list omits the recovering node", () => {
+test("if a recovering node is missing from a peer's member list, `bootstrap` does not let it finish recovery", () => {
   const { rejoin, answer } = recovering({ bootstrap: true });
   answer(B);
   expect(rejoin.canFinish(L)).toBe(true);

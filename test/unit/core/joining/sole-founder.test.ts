@@ -93,7 +93,7 @@ test("while the removal of the cluster's creator is uncommitted, the creator sti
   expect([empty.isSecondCluster({ ip: B, id: 7 }), empty.expectedOf(B)]).toEqual([false, undefined]);
 });
 
-test('when the node that created a cluster yields to the leader of another cluster, it records that leader as `supersededBy` in the member list', () => {
+test("when a cluster's creator yields to another cluster's leader, the creator's member entry names that leader in `supersededBy`", () => {
   const { datums, founder } = listing([observer(B), voter(A, 7)]);
   founder.yieldTo(C, 1);
   expect(datums.memberList).toStrictEqual([observer(B), { ...voter(A, 7), supersededBy: C }]);

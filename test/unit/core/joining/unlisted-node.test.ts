@@ -52,7 +52,7 @@ test('a node that is missing from its own member list accepts a leader with a ne
   expect(core.peers.allPeers().map(({ ip }) => ip)).toEqual(['a', 'b', 'c']);
 });
 
-test("when a node and the leader have the same member list and that list omits the node, the node rejects the leader's heartbeat", () => {
+test('a node that is missing from its own member list rejects a heartbeat from a leader with the same list', () => {
   expect(() => heartbeatTo(unlistedNode(), WITHOUT_C)).toThrow(
     expect.objectContaining({ code: 'UNKNOWN_PEER' }),
   );

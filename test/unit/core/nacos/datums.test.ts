@@ -351,7 +351,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(types(came(KEY, 3, 7))).toEqual(['nacosDatum']);
   });
 
-  test('skips the final batch of a fetch if the batch is not full and its last key is unrecognized', () => {
+  test('does not fetch the last batch of keys if that batch is not full and ends with an unrecognized key', () => {
     const asked = (count: number, ...last: readonly string[]): number => {
       const node = follower();
       const keys = [...Array.from({ length: count }, (_, at) => `meta.${at}`), ...last];
@@ -383,7 +383,7 @@ describe('under the Nacos rules, a follower', () => {
     expect([node.core.takeOutputs(), datumsOf(node).keys()]).toEqual([[], [KEY]]);
   });
 
-  test('does not delete a key that is missing from a heartbeat if the key has invalid URL encoding', () => {
+  test('keeps a key that cannot be URL-decoded, even if a heartbeat omits the key', () => {
     const node = follower();
     for (const key of [`${KEY}%`, KEY]) datumsOf(node).receivedCommit(commit(5, key), 2);
     node.core.receivedBeat(beat(B, 5), 3);
@@ -409,7 +409,7 @@ describe('under the Nacos rules, a follower', () => {
     expect(datumsOf(node).get(KEY)).toMatchObject({ value });
   });
 
-  test('does not change its term if there is no leader when the reply to a data fetch arrives', () => {
+  test('keeps its term if fetched data arrives while there is no leader', () => {
     const node = follower();
     node.core.tick(10 * ELECTED);
     expect([node.self.term, node.core.peers.leader]).toEqual([6, null]);
@@ -495,11 +495,14 @@ describe('under the Nacos rules, a node that is missing data', () => {
     ],
     ['the leader no longer lists the key', true, (node, at) => node.core.receivedBeat(beat(B, TERM), at)],
     ['all other members have left', true, (node) => node.core.peers.changePeers([A])],
-  ])('does not campaign while it still needs that data (when %s, it campaigns: %s)', (_, may, happens) => {
-    const [node] = behind('beat');
-    happens(node, 2);
-    expect(campaigns(node)).toBe(may);
-  });
+  ])(
+    'starts an election only if the data is no longer needed (case: %s, starts an election: %s)',
+    (_, may, happens) => {
+      const [node] = behind('beat');
+      happens(node, 2);
+      expect(campaigns(node)).toBe(may);
+    },
+  );
 
   test.each<[string, boolean, (node: CoreNode) => unknown]>([
     [
@@ -532,7 +535,7 @@ describe('under the Nacos rules, a node that is missing data', () => {
         ),
     ],
   ])(
-    'delays its campaign only for data announced by a leader (situation: %s, campaigns: %s)',
+    'delays its campaign only if a leader announced the data (situation: %s, starts a campaign: %s)',
     (_, may, happens) => {
       const node = startNode(
         { rules: 'nacos', random: () => 0.5, nacosDatums: [DATUM] },
@@ -637,7 +640,7 @@ describe('when a failed Nacos publish is rolled back,', () => {
   });
 
   test.each(['before', 'after'])(
-    "and the rollback happens %s the node steps down, the node still fetches the next leader's write",
+    "the node still fetches the next leader's write (rollback: %s the node steps down)",
     (when) => {
       const { node, datums, rollBack } = publishTwice();
       if (when === 'after') node.core.receivedBeat(heartbeat, ELECTED);

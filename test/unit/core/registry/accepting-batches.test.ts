@@ -50,7 +50,7 @@ describe("when a message starts before the follower's snapshot", () => {
     expect(formatReply(fixture.beat(1, '0/0', '1/1 1/2 1/3 1/4 1/5'))).toBe('ok 1/5, base 1/2, last 1/5');
   });
 
-  test("if all batches in the message are older than the snapshot, the follower acknowledges the snapshot's revision", () => {
+  test("and contains only batches that the snapshot already covers, the follower acknowledges the snapshot's revision", () => {
     expect(formatReply(follower().beat(1, '0/0', '1/1'))).toBe('ok 1/2, base 1/2, last 1/4');
   });
 

@@ -168,7 +168,7 @@ describe('a snapshot pinned for a lagging follower', () => {
     expect(before.keys.map(({ revision }) => show(revision))).toEqual(['0/0', '2/2', '2/2', '2/2']);
   });
 
-  test('includes `stampFloor`, the timestamp above which new keys start', () => {
+  test('includes `stampFloor`, the lower bound for the timestamps of new keys', () => {
     const fixture = leader(1);
     fixture.write({ key: 'k0', value: null });
     fixture.ack(B, fixture.last);
@@ -185,7 +185,7 @@ describe('a snapshot pinned for a lagging follower', () => {
     expect(new Set(pages.flatMap((listed) => listed.map(({ key }) => key))).size).toBe(8_501);
   });
 
-  test('is listed in pages of keys that each fit in one message', () => {
+  test('has its keys split into pages, so that each page fits in one message', () => {
     const fixture = new RegistryFixture({ registry: { ...LIMITS, maxMessageSize: 3_500 } });
     fixture.lead();
     fixture.write(...[1, 2, 3, 4, 5].map((number) => ({ key: `${number}`.repeat(1_000), value: '1' })));

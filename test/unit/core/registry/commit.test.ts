@@ -97,7 +97,7 @@ describe('the leader', () => {
     expect(fixture.base).toBe('2/2');
   });
 
-  test('does not treat a new batch as saved just because a discarded batch was saved at the same log position', () => {
+  test('waits for its own save before committing a batch, even if a discarded batch was once saved at the same log position', () => {
     const fixture = new RegistryFixture({ stored: disk(1, '1/1 1/2 1/3 1/4 1/5 1/6 1/7 1/8 1/9') });
     fixture.beat(2, '0/0', '', { catchUp: '2/4' });
     fixture.input(() =>
@@ -131,7 +131,7 @@ describe('the leader', () => {
     expect(fixture.outcome(id)).toBe('ok 1');
   });
 
-  test('of a single-node cluster commits a batch as soon as the batch is saved', () => {
+  test('commits a batch as soon as it is saved, if the cluster has only one node', () => {
     const fixture = new RegistryFixture({ members: [A] });
     fixture.node.diskStalls = true;
     const [id] = fixture.write({ key: 'k', value: '1' });
@@ -157,7 +157,7 @@ describe('when the log is full', () => {
     expect(fixture.outcome(id)).toBe('open');
   });
 
-  test('a call with many writes gets BUSY for the writes that do not fit', () => {
+  test('and one call contains many writes, the writes that do not fit are rejected with BUSY', () => {
     const fixture = new RegistryFixture({ registry: SMALL });
     fixture.lead();
     const ids = fixture.write(...Array.from({ length: 50 }, (_, at) => ({ key: `k${at}`, value })));

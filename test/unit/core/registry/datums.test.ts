@@ -51,7 +51,7 @@ describe('takeChanges()', () => {
 });
 
 describe('batches in the log', () => {
-  test('are not overwritten when a message contains a conflicting batch at or before its `prev` revision', () => {
+  test("are not overwritten by a conflicting batch whose position is at or before the message's `prev` revision", () => {
     const datums = holding('1/1 1/2 1/3');
     expect(accept(datums, { prev: rev('1/2'), batches: empties('2/2') })).toEqual(rev('1/2'));
     expect(tailOf(datums)).toBe('1/1 1/2 1/3');
@@ -62,7 +62,7 @@ describe('batches in the log', () => {
     expect(thrownBy(() => holding('1/1').append(batch('1/1'))).code).toBe('INTERNAL');
   });
 
-  test('are packed into a message up to its exact size limit', () => {
+  test('are added to a message as long as they fit within the size limit', () => {
     const datums = holding([batch('1/1', put('k', 'a', 1)), batch('1/2', put('k', 'b', 2))]);
     const both = datums.after(0, Number.POSITIVE_INFINITY).reduce((size, one) => size + sizeOf(one), 0);
     expect(seqs(datums.after(0, both))).toEqual([1, 2]);
@@ -71,7 +71,7 @@ describe('batches in the log', () => {
     expect(seqs(datums.after(2, both))).toEqual([]);
   });
 
-  test('have a size equal to their keys and values plus a fixed overhead', () => {
+  test('the size of a batch is the length of its keys and values, plus a fixed overhead per batch and per key', () => {
     const one = sizeOf(batch('1/1'));
     expect(one).toBeGreaterThan(0);
     expect(sizeOf(batch('1/1', drop('key', 1)))).toBe(2 * one + 3);
@@ -120,12 +120,15 @@ describe('truncating the log', () => {
     expect([datums.tailSize, datums.newest('a')?.timestamp]).toEqual([0, 2]);
   });
 
-  test.each([1, 2])('from batch %i throws INTERNAL if batch 2 is already committed', (seq) => {
-    const datums = holding('1/1 1/2 1/3');
-    datums.fold(2);
-    expect(thrownBy(() => datums.cut(seq)).code).toBe('INTERNAL');
-    expect(tailOf(datums)).toBe('1/3');
-  });
+  test.each([1, 2])(
+    'throws INTERNAL if it would remove a committed batch (first batch to remove: %i)',
+    (seq) => {
+      const datums = holding('1/1 1/2 1/3');
+      datums.fold(2);
+      expect(thrownBy(() => datums.cut(seq)).code).toBe('INTERNAL');
+      expect(tailOf(datums)).toBe('1/3');
+    },
+  );
 
   test('still works after old committed batches have been discarded', () => {
     const datums = holding('1/1 1/2 1/3 1/4 1/5', 1);
@@ -225,7 +228,7 @@ describe('the history of committed batches', () => {
     expect(datums.since).toEqual(rev('1/6'));
   });
 
-  test('keeps the batches that a follower still needs to catch up', () => {
+  test('keeps the batches that a lagging follower still needs', () => {
     const datums = history(8);
     datums.trim(0);
     expect(datums.since).toEqual(rev('0/0'));

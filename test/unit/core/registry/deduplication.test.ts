@@ -68,7 +68,7 @@ test('a process that has never been the leader treats every forwarded write as a
   expect(answers).toEqual(['1 OUTCOME_UNKNOWN']);
 });
 
-test('if a write was forwarded in an earlier term, the re-elected leader answers OUTCOME_UNKNOWN', () => {
+test('after a leader is re-elected, it answers OUTCOME_UNKNOWN to writes that were forwarded in an earlier term', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, 1);
   forwards.begin(6);
@@ -107,7 +107,7 @@ test('evicting a write from the deduplication cache does not affect writes from 
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('when the deduplication cache evicts writes out of order, a retry of any write up to the highest evicted number gets OUTCOME_UNKNOWN', () => {
+test('after the deduplication cache evicts writes out of order, a retry gets OUTCOME_UNKNOWN if its write number is at most the highest evicted number', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);

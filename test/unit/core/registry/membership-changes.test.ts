@@ -67,7 +67,7 @@ function forwarded(
 }
 
 describe('a forwarded membership change', () => {
-  test('completes when it is committed, and every duplicate gets the same result', () => {
+  test('completes once it is committed, and duplicate requests get the same result', () => {
     const fixture = leader();
     expect([forwarded(fixture, 1, ADD_D), forwarded(fixture, 2, ADD_D)]).toEqual(['open', 'open']);
     for (const ip of [B, C]) fixture.ack(ip, '2/2');
@@ -134,7 +134,7 @@ describe('changeMembers', () => {
 });
 
 describe('a membership change', () => {
-  test('is allowed by mayChangeMembers() only if the node can start it now', () => {
+  test('mayChangeMembers() returns true only if the node can start the change now', () => {
     const fixture = leader();
     const may = (what: MemberChange) => fixture.node.core.mayChangeMembers(what);
     expect([may(ADD_D), may({ action: 'add', ip: C })]).toEqual([true, false]);
@@ -504,7 +504,7 @@ describe("while a member's removal is uncommitted", () => {
     expect(thrownBy(() => without(B).beat(3, '0/0', '3/1', { from: D })).code).toBe('UNKNOWN_PEER');
   });
 
-  test('its heartbeats are accepted, but once the removal commits they are rejected with UNKNOWN_PEER', () => {
+  test("followers reject that member's heartbeats with UNKNOWN_PEER as soon as the removal commits", () => {
     expect(thrownBy(() => without(B, '2/1').beat(3, '0/0', '3/1')).code).toBe('UNKNOWN_PEER');
   });
 
@@ -543,7 +543,7 @@ describe('an unknown peer', () => {
     expect(fixture.node.leader).toBe(D);
   });
 
-  test('that used to be the leader can still report its state', () => {
+  test('can still report its state if it used to be the leader', () => {
     const fixture = new RegistryFixture({ stored: disk(1) });
     const { core } = fixture.node;
     fixture.input(() => core.receivedBeat(beat(D, 2, { data: { ...data, ...news } }), fixture.cluster.now));

@@ -39,7 +39,7 @@ describe('when the leader tracks replication progress', () => {
     expect(replication.majorityMatch(['a', 'b', 'c'], 'a', 5)).toBe(0);
   });
 
-  test("progressOf() returns a follower's progress on the leader, but null on a follower", () => {
+  test("progressOf() returns a follower's progress, or null if it is called on a follower", () => {
     const cluster = new CoreCluster([A, B], { registry: LIMITS });
     const leader = cluster.elect();
     cluster.run(L);

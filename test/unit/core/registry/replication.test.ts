@@ -30,7 +30,7 @@ describe('a new leader', () => {
     expect(fixture.datums.after(5, 1)[0]?.ops).toEqual([]);
   });
 
-  test('first sends a follower only the batch that it appended after the election', () => {
+  test('includes only its own new batch in its first message to a follower', () => {
     expect(formatBatches(leader().sentTo(B))).toBe('1/5: 2/6');
   });
 });
@@ -72,7 +72,7 @@ describe('replication on the leader', () => {
   });
 
   test.each([{ last: 'an acknowledgement' }, { last: 'a local save' }])(
-    'if the lease expires before $last completes the quorum, the leader steps down instead of committing the batch',
+    'if the lease expires while a batch still needs $last to reach a quorum, the leader steps down instead of committing the batch',
     ({ last }) => {
       const fixture = leader();
       fixture.ack(C, '2/6');

@@ -30,7 +30,7 @@ describe.each([
     expect(asked('1/1', preVote)).toBe(false);
   });
 
-  test("is requested with the last revision in the candidate's log", () => {
+  test("is requested in a message that includes the candidate's last log revision", () => {
     const fixture = new RegistryFixture({ stored: disk(2, '1/1 2/2') });
     fixture.elect();
     const votes = fixture.requests('vote').filter((vote) => (vote.preVote === true) === preVote);

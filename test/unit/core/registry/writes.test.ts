@@ -172,7 +172,7 @@ describe('compare-and-swap', () => {
     expect(fixture.outcome(id)).toBe('CONFLICT');
   });
 
-  test('if it conflicts with an uncommitted write and the leader then steps down, it fails with NO_LEADER', () => {
+  test('fails with NO_LEADER if it conflicts with an uncommitted write and the leader then steps down', () => {
     const fixture = leader();
     fixture.write({ key: 'k', value: '1' });
     const ids = fixture.write({ key: 'k', value: '2', ifTimestamp: 0 }, { key: 'none', value: null });

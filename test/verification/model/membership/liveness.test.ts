@@ -83,7 +83,7 @@ function unchecked(action: MemberChange['action']): Plant {
 }
 
 describe('the model checker reports a liveness violation', () => {
-  test('if a restart before the first election wrongly turns the other nodes into learners', async () => {
+  test('when a node restarts before the first election and an injected bug turns its peers into learners', async () => {
     const bug = wrong(Rejoin, 'answered', function (right, from, reply) {
       right(from, reply);
       if (reply.empty === false && reply.term === 0) this.state.existingClusterReply = reply;
