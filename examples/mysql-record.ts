@@ -105,8 +105,8 @@ export class MysqlRecord implements SharedRecord {
     } catch (cause) {
       // Reconnect after an error, because after a failover only a new connection reaches the new primary.
       if (errnoOf(cause) !== DUPLICATE_ENTRY && !signal.aborted) this.close();
-      // If the first read throws a RaftError, start() rejects. After any other error, the replica warns and
-      // keeps retrying.
+      // Wrap configuration errors in a RaftError, because start() rejects if the first read throws a
+      // RaftError. Rethrow other errors unchanged, so that the replica warns and keeps retrying.
       if (!MISCONFIGURED.includes(errnoOf(cause))) throw cause;
       throw new RaftError('STORE_FAILED', (cause as Error).message, { cause });
     } finally {

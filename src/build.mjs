@@ -26,8 +26,9 @@ for (const name of libraries) {
   // The CommonJS declarations only re-export the ESM declarations. Otherwise a project that both imports and
   // requires the package would see two distinct types for each class.
   writeFileSync(`dist/cjs/${name}.d.cts`, `export * from '${esm}';\n`);
-  // A bundler with custom export conditions also resolves to this `.cjs` file. The file therefore tries the
-  // ES module first, and falls back to the CommonJS build.
+  // This `.cjs` file is meant for loaders that cannot require an ES module, but a bundler with custom export
+  // conditions can also resolve to it. The file therefore tries the ES module first, and falls back to the
+  // CommonJS build.
   writeFileSync(
     `dist/cjs/${name}.cjs`,
     `try {\n  module.exports = require('${esm}');\n} catch {\n  module.exports = require('./${basename(name)}-build.cjs');\n}\n`,

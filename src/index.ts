@@ -24,7 +24,7 @@
 
 export { RaftNode, type RaftNodeEvents } from './node/node.js';
 
-// Its options, jobs, events and errors, and the in-memory test doubles.
+// The options, jobs, events and errors of `RaftNode`, and the in-memory test doubles.
 
 export { RaftError, type RaftErrorCode, type RaftErrorDetails } from './core/errors.js';
 export {

@@ -6,13 +6,15 @@ import { stripVTControlCharacters } from 'node:util';
 interface Part {
   readonly about: string;
   /**
-   * Required programs. Tests are skipped without them, unless `CI` is set, which installs Debian packages.
+   * The programs that this part requires. If a program is missing, the tests that need it are skipped. If the
+   * `CI` environment variable is set, the tests first try to install the missing Debian package.
    */
   readonly needs?: string;
   /** The approximate duration on two idle cores. */
   readonly minutes: number;
   /**
-   * Whether the part only computes, so that it can run at low priority beside parts that wait for real time.
+   * Whether this part of the verification is purely CPU-bound and does not depend on real time. Such a part
+   * can run at low priority alongside the parts that do depend on real time.
    */
   readonly isDeterministic?: boolean;
   readonly commands: readonly string[];

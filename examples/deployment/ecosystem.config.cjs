@@ -14,9 +14,10 @@ module.exports = {
         RAFTBEAT_MEMBERS: '127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003',
         RAFTBEAT_DATA_DIR: 'data',
       },
-      // During a reload, pm2 waits this long before it stops the old worker. Meanwhile the new worker waits
-      // in start(). The value exceeds the election timeout (5 s), so that the previously reloaded worker can
-      // vote again before the next worker stops.
+      // During a reload, pm2 starts a new worker and then waits this long before it stops the old worker. The
+      // new worker waits in start() until the old worker has stopped, and then cannot vote for one election
+      // timeout (5 s). This value exceeds the election timeout, so that each new worker can vote before pm2
+      // stops the next old worker.
       listen_timeout: 7_000,
       // This timeout is longer than handoverMs (5 s), so that the job can finish after SIGINT.
       kill_timeout: 10_000,

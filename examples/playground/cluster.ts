@@ -136,8 +136,10 @@ export class Cluster {
   }
 
   /**
-   * Returns which leader the node supports by withholding votes from others, and for how long, or null. A
-   * newer term ends that period early, because the leader must then have transferred its leadership.
+   * A node that acknowledges a heartbeat promises not to elect another leader for a while. Returns the leader
+   * that received the node's latest promise and the time at which the promise expires, or null if there is no
+   * promise. Also returns null if the node's term has increased since the promise, because the leader must
+   * then have transferred its leadership.
    */
   #promiseOf(ip: string, term: number): { readonly holder: string; readonly until: number } | null {
     const promise = this.sim.checker.groupCheckers[0]?.promises.promiseOf(ip) ?? null;

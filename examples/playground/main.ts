@@ -117,7 +117,8 @@ function writeLink(): void {
 function select(chosen: Selection): void {
   selection = chosen;
   if (chosen?.type === 'message') pause();
-  // Redraw synchronously, because the next shortcut must find the new selection's buttons.
+  // Redraw the panel synchronously. A keyboard shortcut works by clicking a button, so the buttons for the
+  // new selection must exist before the next key press.
   drawPanel();
   player.redraw();
 }

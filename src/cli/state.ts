@@ -94,8 +94,8 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
 }
 
 /**
- * Describes a node that knows of no leader. If the leader does not list the node as a member, this returns
- * the node's own health text, which is the only text that explains the cause.
+ * Describes a node that knows of no leader. If the cluster has a leader that does not list the node as a
+ * member, returns the node's own health text, because no other text explains why the node sees no leader.
  */
 function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
   if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;

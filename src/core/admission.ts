@@ -39,8 +39,8 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
 }
 
 /**
- * Whether this node is the only voter. Such a node has made every membership change itself, so a newer list
- * must belong to another cluster.
+ * Whether this node is the only voter. The only voter has made every membership change itself. If a peer has
+ * a newer member list, that list must therefore belong to another cluster.
  */
 function isSoleVoter(core: Core): boolean {
   return core.peers.isAlone && core.state.learner === undefined;

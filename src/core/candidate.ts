@@ -29,8 +29,8 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
 }
 
 /**
- * Counts a vote or pre-vote reply. If the voter denied the vote because it promised its leader not to elect
- * another node yet, this node retries by the time the voter is free to vote.
+ * Counts a vote or pre-vote reply. A voter may deny its vote because it has promised its leader not to elect
+ * another node for some time. In that case, this node retries no later than when that promise expires.
  */
 export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
   if (reply.granted && !replyCounts(core, from, reply)) return;

@@ -56,9 +56,9 @@ export function resetTimers(core: Core, beat: Beat): void {
 }
 
 /**
- * Brings the local data in line with the leader's. `sendBeatOnly` disables this step in one of two ways.
- * Under the Nacos rules, the follower skips the step. With a registry, the leader omits `data` from the
- * heartbeat.
+ * Brings the local data in line with the leader's. If `sendBeatOnly` is set, the effect depends on the mode.
+ * Under the Nacos rules, the follower does not synchronize its data. With a registry, the leader omits `data`
+ * from the heartbeat when there is nothing new to replicate, so this function has nothing to apply.
  *
  * @returns the replication progress to report, if the heartbeat carried registry data
  */

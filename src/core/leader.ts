@@ -70,7 +70,10 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   startReadRound(core);
 }
 
-/** Appends a membership change that was waiting for this reply, or the next step of a readmission. */
+/**
+ * Advances membership changes after a heartbeat reply. Appends the queued membership change if it can now
+ * proceed. Otherwise appends the next step of a readmission, if a step is due.
+ */
 function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity }: BeatReply): void {
   const { registry, state } = core;
   if (registry === null) return;
@@ -136,8 +139,8 @@ export function lostFollower(core: Core, ip: string): void {
 }
 
 /**
- * Commits what a quorum holds, and brings the next heartbeat forward so that watchers on followers see the
- * change promptly.
+ * Commits the log entries that a quorum has stored. Then brings the next heartbeat forward, so that watchers
+ * on followers see the committed changes promptly.
  */
 export function commit(core: Core): void {
   const voters = core.peers.voters.map(({ ip }) => ip);

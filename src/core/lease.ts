@@ -11,7 +11,10 @@ export interface LeaderPromise {
   until: number;
 }
 
-/** The state of a `Lease`. All times are in lease time, which is ahead of the clock by `aheadMs`. */
+/**
+ * The state of a `Lease`. All times are in lease time, which is the monotonic clock plus `aheadMs`. Lease
+ * time follows the monotonic clock or the wall clock, whichever has advanced further.
+ */
 export interface LeaseState {
   /** The other members. */
   others: readonly string[];

@@ -43,8 +43,9 @@ export interface FetchPeerOutput {
   readonly type: 'fetchPeer';
   readonly from: string;
   /**
-   * Set while this node recovers from an empty store or founds a cluster. Pass this id to the peer's
-   * `getPeer`, with this node's id as `sender`.
+   * A random id that identifies this process. It is set only while this node recovers from an empty store or
+   * founds a cluster. When you call the peer's `getPeer`, pass this value as `id` and the local node id as
+   * `sender`.
    */
   readonly id?: number;
 }

@@ -70,7 +70,10 @@ export class RaftPeerSet extends OutputBuffer {
   };
   readonly #table: PeerTable;
   #standpoint: Standpoint;
-  /** Whether this node is in its own member list, or may be in a peer's newer member list. */
+  /**
+   * Whether this node counts as a member. This is true if its own member list includes it. It also becomes
+   * true when `admit` accepts a peer whose newer member list may include this node.
+   */
   #isMember = false;
   #isFixed = false;
 
@@ -279,7 +282,8 @@ export class RaftPeerSet extends OutputBuffer {
   update(peer: PeerSnapshot): RaftPeer {
     const known = this.#known(peer.ip);
     if (known === this.self || (!this.isNacos && peer.term < known.term)) return known;
-    // This state is newer than the reply to any fetch in flight, so mark that fetch as stale.
+    // This node may have a request for this peer's state in flight. Mark that request as stale, because the
+    // state being recorded here is newer than the reply will be.
     if (this.state.fetching?.has(known.ip) === true) this.state.fetching.set(known.ip, 'stale');
     if (known.state !== peer.state) setPeerState(this.state, known, peer.state);
     if (this.state.isLeaderFresh && this.state.leader?.ip === known.ip) this.state.isLeaderFresh = false;
@@ -351,7 +355,8 @@ export class RaftPeerSet extends OutputBuffer {
   /** Enters the next term as a candidate that votes for itself. */
   campaign(): void {
     this.hold();
-    // Keep the old vote until `reset`, because the `leaderLost` event reports it.
+    // Raising the term does not clear the previous vote. The `reset` call below clears that vote before this
+    // node votes for itself.
     raiseTerm(this.self, this.self.term + 1);
     this.become('CANDIDATE');
     this.reset();
@@ -370,8 +375,8 @@ export class RaftPeerSet extends OutputBuffer {
   }
 
   /**
-   * Changes the local role. Emits `stateChange` even if the role stays the same because a candidate starts
-   * another election.
+   * Changes the local role and emits `stateChange`. If the role is unchanged, no event is emitted, except
+   * when a candidate starts another election.
    */
   become(state: PeerState): void {
     const from = this.self.state;
@@ -415,7 +420,10 @@ export class RaftPeerSet extends OutputBuffer {
     return true;
   }
 
-  /** Records a former leader's reply, unless newer state has arrived since the request (D14). */
+  /**
+   * Records the state that a former leader returned when this node fetched it (D14). The reply is ignored if
+   * newer state for that peer arrived while the fetch was in flight.
+   */
   receivedPeer(from: string, peer: PeerSnapshot): void {
     if (endFetch(this.state, this.spelled(from))) this.update(reportedBy(from, peer));
   }

@@ -71,8 +71,9 @@ export class PeerTable {
   }
 
   /**
-   * Returns the recorded state of `ip`, or null. With `freshDues`, missing state is created immediately
-   * rather than on first use, so that random numbers are drawn in a deterministic order.
+   * Returns the recorded state of `ip`. If there is none, returns null, or a new state if the `freshDues`
+   * callback is set. That callback draws random numbers, so the state is created now rather than on first
+   * use, to keep the order of the draws deterministic.
    */
   #lastKnown(ip: string): RaftPeer | null {
     const place = this.membership.placeOf(ip);

@@ -46,8 +46,8 @@ export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'l
 
 /**
  * Returns how many more milliseconds this node must deny a vote or pre-vote to `ip`, or 0 if it need not
- * wait. This node may have promised a leader not to elect another node, may hold a lease itself, or may be in
- * its startup wait. `ip` may be this node itself.
+ * wait. This node must wait while it is bound by its promise to a leader not to elect another node, while it
+ * holds a lease itself, and during its startup wait. `ip` may be this node's own id.
  *
  * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a
  * flapping node and depose itself.

@@ -1,8 +1,9 @@
 /**
- * The protocol fixes that must all be disabled in a cluster that includes Nacos 1.x servers (section 5 of the
- * specification). Rule ids refer to section 2. D2, D4, D6, D9, D14 and D18 always apply.
+ * Flags for the protocol fixes that raftbeat adds to the Nacos protocol. All of these fixes must be disabled
+ * in a cluster that includes Nacos 1.x servers (section 5 of the specification). Rule ids such as D1 refer to
+ * section 2. Rules D2, D4, D6, D9, D14 and D18 have no flag, because they always apply.
  *
- * The flags only describe a rule set. raftbeat does not read them, so changing one has no effect.
+ * The flags only describe a rule set. raftbeat does not read them, so changing a flag has no effect.
  */
 export interface Rules {
   /** D1: a node adopts a higher term from any reply or accepted heartbeat. */
@@ -11,7 +12,10 @@ export interface Rules {
   readonly leases: boolean;
   /** D5: each term has one leader, and a heartbeat never overwrites a vote. */
   readonly oneLeaderPerTerm: boolean;
-  /** D7: a node can grant an unused vote in its current term, and a denial changes nothing. */
+  /**
+   * D7: a node can grant a vote request for its current term, unless it has already voted for another
+   * candidate. Denying a vote request does not change the node's state.
+   */
   readonly grantsUnspentVotes: boolean;
   /** D8: re-election in a new term counts as a leader change. */
   readonly termsTellLeadersApart: boolean;

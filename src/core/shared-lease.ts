@@ -26,8 +26,9 @@ export class SharedLease {
   }
 
   /**
-   * The total milliseconds passed to `wallClockGained`. Report this amount to each new core, so that the core
-   * uses the same lease time.
+   * How far lease time is ahead of the clock, in milliseconds. This is the sum of all amounts passed to
+   * `wallClockGained`. Pass it to each new core's `wallClockGained`, so that the core measures its lease on
+   * the same adjusted clock as this shared lease.
    */
   get aheadMs(): number {
     return this.#lease.state.aheadMs;

@@ -8,8 +8,9 @@ import type { Core } from './state.js';
 // This file decides which nodes may vote and campaign, including during an uncommitted membership change.
 
 /**
- * Whether this node is a voter in its latest member list, is not a learner, and has not stepped down
- * permanently after creating a second cluster by mistake.
+ * Whether this node may vote. It must be a voter in its latest member list, and must be neither a learner nor
+ * superseded. A node is superseded if it lost its store, created a second cluster by mistake, and then
+ * stepped down permanently in favor of the original cluster.
  */
 export function votes(core: Core): boolean {
   const phase = joinPhase(core);
@@ -41,9 +42,9 @@ export function pendingMemberEntries(core: Core, ip: string): readonly StoredMem
 }
 
 /**
- * If this node was a voter and its removal is uncommitted, returns its configuration from before the removal.
- * This node can still campaign, because it may be the only node with the full log. Its own vote does not
- * count.
+ * If this node was a voter and its removal is uncommitted, returns its member entry from before the removal.
+ * Until the removal commits, this node may still campaign, because it may be the only node with the full log.
+ * However, its own vote does not count toward the quorum.
  */
 function formerVoterEntry(core: Core): StoredMember | undefined {
   if (core.state.learner !== undefined) return undefined;

@@ -57,8 +57,9 @@ export async function follow(
 type Change = Pick<MembersRequest, 'action' | 'ip'>;
 
 /**
- * Returns the pending membership changes, most urgent first. A new leader counts `removeAfterMs` from zero
- * again for every member.
+ * Returns the pending membership changes, most urgent first. A member is due for removal once it has been
+ * missing from lookups for `removeAfterMs`. After a leader change, the new leader restarts this countdown for
+ * every member.
  */
 function pendingChanges(
   { ip: self, members }: RaftNode,

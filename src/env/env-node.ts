@@ -15,7 +15,8 @@ interface Wait {
 }
 
 /**
- * A node that reports configuration warnings when it starts, and can wait for the process that it replaces.
+ * A node that reports configuration warnings when it starts. If another process still holds the store or the
+ * port, as during `pm2 reload`, the node can wait for that process to stop.
  */
 export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];

@@ -62,8 +62,9 @@ export function planTransfers({ ip, able, steady, counts, led }: Leaderships): r
 
 function canReceive(host: RemoteFollower | undefined, groupDriver: GroupDriver): boolean {
   if (host === undefined || groupDriver.isSaving) return false;
-  // Skip a group whose job has failed on both this host and the receiver. Moving the group would make its
-  // leadership pass from host to host again.
+  // When a job fails, the group's leadership passes from host to host until every host has tried the job.
+  // Skip a group whose job has already failed on both this host and the receiver, because moving the group
+  // would start that rotation again.
   if (groupDriver.hasFailedJob && host.hasFailedJob(groupDriver.name)) return false;
   return !host.unconfirmed.has(groupDriver) && !host.hasJobFault(groupDriver.name);
 }

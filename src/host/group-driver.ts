@@ -96,8 +96,8 @@ export class GroupDriver extends Mailbox implements HeapItem {
   /** The host whose coalesced heartbeats cover this group, if any. */
   follows: RemoteLeader | null = null;
   /**
-   * The version that the list of led groups (`CoalescedHeartbeats.led`) had when this group was added. The
-   * value is 0 if this host does not lead the group.
+   * The version of the host's list of led groups (`CoalescedHeartbeats.led`) just after this group was added
+   * to that list. The value is 0 if this host does not lead the group.
    */
   ledVersion = 0;
   pendingRequests = 0;

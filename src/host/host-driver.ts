@@ -77,7 +77,7 @@ export class HostDriver implements RunningHost {
   #isStarted = false;
   #isStopping = false;
 
-  /** @param failed called when a save or an assertion failed; the driver has stopped */
+  /** @param failed a callback that runs after a save error or an assertion failure has stopped the driver */
   constructor(
     options: ResolvedHostOptions,
     counts: Counters,
@@ -140,8 +140,8 @@ export class HostDriver implements RunningHost {
     const groupDriver = this.groupDrivers.get(group);
     if (groupDriver === undefined) return null;
     groupDriver.deliver(resignTo());
-    // Wait for pending saves. Queued inputs cannot run until the saves finish, and a reopened group starts
-    // from the saved state.
+    // Wait for pending saves before closing the group, for two reasons. The group's queued inputs cannot run
+    // until the saves finish. Also, if the group is opened again later, it starts from the saved state.
     do await groupDriver.post(nothing).catch(nothing);
     while (groupDriver.isSaving && groupDriver.isRunning);
     this.#close(groupDriver);
@@ -277,8 +277,9 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Returns how many more groups may start an election. An election needs a quorum, so the limit is the free
-   * outbox capacity toward enough peers to form a quorum. The result is 0 during a shutdown.
+   * Returns how many more groups may start an election. An election needs room in the outboxes of enough
+   * peers to form a quorum. This method picks that many outboxes, preferring those with the most room, and
+   * returns the smallest free capacity among them. The result is 0 during a shutdown.
    */
   #electionCapacity(now: number): number {
     if (this.#isStopping) return 0;
@@ -361,8 +362,8 @@ export class HostDriver implements RunningHost {
   }
 
   /**
-   * Returns when the next election is due. While the outboxes are full, elections wait for a reply or the
-   * next heartbeat.
+   * Returns when the next election is due. While the outboxes are full, elections are postponed. The host
+   * checks again when it receives a reply or sends its next heartbeat.
    */
   #electionDue(): number {
     const due = this.#elections.first;

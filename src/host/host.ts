@@ -232,7 +232,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       rejoined: null,
       wasLookedUp: false,
     };
-    // This call cancels any rejoin that was requested since the previous `leave()`.
+    // An earlier `leave()` may still be in progress, and the application may have asked to rejoin the group
+    // since then. Cancel that rejoin, because the application is now leaving again.
     departure.rejoined?.rejectAll(notRunning('group'));
     departure.rejoined = null;
     departure.wasLookedUp = false;
@@ -351,8 +352,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   async #stopJobs(): Promise<void> {
     this.#isStopping = true;
-    // If one group has to wait for its jobs to end, make all groups wait for their jobs. While the host
-    // waits, it could be elected in a second group, where a job from an earlier term may still be running.
+    // If one group has to wait for its jobs to end, make every group wait for its jobs. During that wait, the
+    // host could be elected in a group that it does not lead now. A job from an earlier term may still be
+    // running in that group, and must also end before the host gives up leadership.
     const groups = [...this.#groups.values()];
     const drains = groups.some((group) => group.drainsOnStop);
     await Promise.all(groups.map((group) => group.beginStop(drains)));

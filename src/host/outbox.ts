@@ -42,10 +42,12 @@ const MAX_MESSAGES = 2;
 const TOO_MANY = new RaftError('BUSY', 'too many group requests are in flight');
 
 /**
- * Batches the requests of all groups to one host, and routes the replies back to their cores.
+ * Batches the requests that all groups send to one remote host, and routes each reply back to its group's
+ * core.
  *
- * A window limits the load to what that host can answer in time. Excess requests fail immediately and are
- * retried later. Otherwise thousands of simultaneous elections would make each other time out.
+ * A flow-control window limits the requests in flight to the number that the remote host can answer in time.
+ * Excess requests fail immediately and are retried later. Without the window, thousands of simultaneous
+ * elections would make each other time out.
  */
 export class Outbox {
   #hasFailed = false;
@@ -108,8 +110,9 @@ export class Outbox {
    * flight.
    */
   put(groupDriver: GroupDriver, request: GroupRequest, onSettled?: QueuedRequest['onSettled']): void {
-    // Silently drop a vote request to a host that is down. The candidate times out anyway, and after a crash,
-    // thousands of cores would each have to process the failure.
+    // Silently drop a vote request to a host that is down. The candidate does not need an error, because it
+    // times out anyway. If the requests failed with an error instead, one host's crash would make thousands
+    // of cores each process a failure.
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
     const isQuery = request.type === 'peer' && request.id !== undefined;
@@ -160,8 +163,9 @@ export class Outbox {
     this.#waiting = [];
     const opening = entries.filter(isOpening);
     const now = this.#host.now();
-    // Time in the queue counts toward the request's deadline, because a node with an empty store assumes that
-    // no vote request is older than one election timeout.
+    // Subtract the time spent in the queue from the request's timeout, so that a vote request cannot stay in
+    // flight for longer than one election timeout. A node that has lost its store relies on this limit: it
+    // waits one election timeout for old vote requests to drain before it rejoins.
     const leftMs = Math.floor(leaseMs(this.#host.options.timing) - (now - (this.#heldSince ?? now)));
     this.#heldSince = null;
     const capacity = Math.floor(this.capacityAt(now));

@@ -144,7 +144,8 @@ export class NodeDriver extends Mailbox {
 
   /**
    * Whether a peer has reported a failed job. Nacos servers cannot report job failures, so under the Nacos
-   * rules this is always true. As a result, a failing job is handed to each peer only once.
+   * rules this method always returns true. A peer that has tried a failing job therefore never appears to
+   * have recovered, and the job is handed to each peer only once.
    */
   peerHasFailedJob(ip: string): boolean {
     return this.core.peers.isNacos || this.#dispatcher.peersWithFailedJob.has(ip);

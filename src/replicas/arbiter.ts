@@ -47,8 +47,9 @@ export class Arbiter {
   #forwarded: LeaseEntry | null = null;
   #heartbeatTerm = -1;
   /**
-   * The term in which the node tried to acquire the lease, as long as no job has started in that term. The
-   * field is reset to null when the arbiter acknowledges the node's first heartbeat of the term.
+   * The term in which the node tried to acquire the lease. The field is reset to null when the arbiter
+   * acknowledges the node's first heartbeat of that term. While the field is set, no job has started in that
+   * term.
    */
   #unusedTerm: number | null = null;
   #isStopped = false;
@@ -94,8 +95,8 @@ export class Arbiter {
       throw new RaftError('UNREACHABLE', this.problem ?? 'the shared record was not updated');
     if (request.type !== 'beat') return reply;
     // The arbiter replies on behalf of all other replicas. It reports `jobFailed` until another replica asks
-    // to take over. Otherwise a leader whose job is failing could hand over to a replica on which the job
-    // fails too.
+    // to take over, which only a replica without a failed job does. This keeps a leader whose job is failing
+    // from handing over to a replica on which the job fails too.
     return {
       ...reply,
       term,

@@ -11,8 +11,9 @@ const KIND = 'raftbeat-lease';
 /** The lease that replicas store in the shared record to elect a leader. */
 export interface LeaseEntry {
   /**
-   * The state of the lease. A replica writes `vacant` if the record does not exist. All replicas must then
-   * wait for the `vacant` lease to expire, because an unknown replica may still hold the lease.
+   * The state of the lease. A replica that finds no record writes a `vacant` lease. All replicas must then
+   * wait for the `vacant` lease to expire, because the record may have been deleted while a leader still held
+   * its lease.
    */
   readonly state: 'held' | 'released' | 'vacant';
   /** A random id that the writing replica generated when it started. */

@@ -81,14 +81,16 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
 
 /**
  * Wraps a `SharedRecord` so that its first read also checks the privilege to update. Otherwise a replica
- * would notice a missing privilege only when it tries to become the leader. The wrapper has no connection of
- * its own, because the driver cannot reserve one.
+ * would notice a missing privilege only when it tries to become the leader.
+ *
+ * A `DedicatedRecord` normally has its own connection. This wrapper uses the client's pool instead, because
+ * the MongoDB driver cannot reserve a connection.
  */
 function checkingAccess(record: SharedRecord): DedicatedRecord {
   let isChecked = false;
   return {
     async read(options) {
-      // This swap needs the privilege to update, but never changes the document.
+      // Check the privilege to update by running a swap that never changes the document.
       if (!isChecked) await record.swap('', '', options);
       isChecked = true;
       return record.read(options);
@@ -99,9 +101,9 @@ function checkingAccess(record: SharedRecord): DedicatedRecord {
 }
 
 /**
- * Reads the document with the collection's own collation, which the `_id` index also uses. The read therefore
- * also finds a document whose `_id` is spelled differently but is equal under that collation. Such a document
- * would block the insert.
+ * Reads the document with the collection's own collation, which the `_id` index also uses. That collation may
+ * treat two different spellings of an `_id` as equal. A document with the other spelling would make `insert`
+ * fail with a duplicate key, so the read must find that document and report the conflict.
  */
 async function read(documents: Collection, _id: string, common: object): Promise<string | null> {
   const document = await documents.findOne({ _id }, { ...common, ...PRIMARY_READ });

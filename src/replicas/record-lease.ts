@@ -197,8 +197,8 @@ export class RecordLease {
   }
 
   /**
-   * Warns if the shared record was deleted or its term decreased. There is no warning if only a candidate's
-   * write was lost, because no job has run in the candidate's term.
+   * Warns if the shared record was deleted or its term decreased. A decrease causes no warning if the lost
+   * term belonged to a candidate that had not yet become the leader, because no job has run in that term.
    */
   #warnIfRolledBack({ state, term, candidate }: LeaseEntry): void {
     const ledTerm = this.#ledTerm;
@@ -215,8 +215,8 @@ export class RecordLease {
   }
 
   /**
-   * Runs one read or write of the shared record, with a time limit of half the election timeout. After a
-   * timeout, the leader then still has time to reconnect and renew its lease.
+   * Runs one read or write of the shared record, with a time limit of half the election timeout. If the call
+   * times out, the leader still has time to reconnect and renew its lease.
    */
   async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
     const { clock, timing, record } = this.#options;

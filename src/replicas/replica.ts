@@ -132,8 +132,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   /**
-   * The term while this replica is the leader, otherwise null. Tokens are large numbers, at least the Unix
-   * time in ms, so store them as `bigint`.
+   * The fencing token, which is the current term, or null if this replica is not the leader. A token is at
+   * least as large as the Unix time in ms, so store it as `bigint`.
    */
   get fencingToken(): number | null {
     return this.#node.fencingToken;

@@ -28,14 +28,18 @@ export class CoreElection implements Election {
     }
   }
 
-  /** A Nacos leader does not track acknowledgements, so every other voter counts as live. */
+  /**
+   * Returns the live voters that could succeed this leader. Under the Nacos rules every other voter counts as
+   * live, because a Nacos leader does not track acknowledgements.
+   */
   liveSuccessors(): readonly string[] {
     const { core } = this.#mailbox;
     return core.peers.isNacos ? core.peers.otherVoters : core.liveSuccessors();
   }
 
   /**
-   * The Nacos protocol has no leadership transfer, so a Nacos leader steps down and sits out one election.
+   * Transfers leadership. The Nacos protocol has no leadership transfer, so under the Nacos rules the leader
+   * instead steps down and does not campaign in the next election.
    */
   transfer(to?: string): Promise<unknown> {
     if (!this.#mailbox.core.peers.isNacos) return this.#mailbox.transferLeadership(to);

@@ -90,7 +90,8 @@ export class RpcClient {
     this.#startDeadline(open, this.#deadlineMs);
     const onReply = (from: string, reply: unknown): void => {
       this.#onReply(open, from, reply);
-      // The transport keeps listening for replies until the signal is aborted.
+      // Abort the signal once every peer has replied, because the transport keeps listening for replies until
+      // the signal is aborted.
       if (open.pending.size === 0) open.abort(ANSWERED);
     };
     try {

@@ -10,9 +10,11 @@ import type { State } from './state.js';
 const MAX_COMPARED_TICKS = 100;
 
 /**
- * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. Only the
- * follower knows that the runs were due. The follower reports the runs only after a leader has stored the
- * follower's cron expression and time zone. A node whose schedule is outdated therefore reports nothing.
+ * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. The
+ * follower must report these runs, because only the follower knows that they were due.
+ *
+ * The follower delays its report until a leader has stored the same cron expression and time zone. This delay
+ * prevents false reports from a node whose schedule differs from the leader's only because it is outdated.
  */
 export class AdoptionWatch {
   readonly #schedule: Registration;
@@ -47,8 +49,8 @@ export class AdoptionWatch {
   }
 
   /**
-   * Returns the first and last of this node's scheduled times that passed before the leader got the same cron
-   * expression and time zone. The leader does not run the job for those times.
+   * A follower can get a new cron expression or time zone before the leader does. The leader does not run the
+   * job for the scheduled times that pass in between. Returns the first and last of those times.
    */
   #tooEarly(firstMs: number, countedFromMs: number): readonly number[] {
     if (firstMs > countedFromMs) return [];

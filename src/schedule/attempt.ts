@@ -135,7 +135,8 @@ export class Attempt {
     const { clock, handoverMs, timing } = hooks.options;
     const from = clock.now() + Math.max(handoverMs, timing.leaderTimeoutMs);
     this.#hang = { from, fault: schedule.reports.hungFault(this.#run) };
-    // The timer of a hung job must not keep the process alive after a shutdown.
+    // Cancel the job's timeout. If the job hangs, that timer would otherwise keep the process alive after a
+    // shutdown.
     this.#cancelTimeout();
     this.#controller.abort(reason);
     onChange();

@@ -6,8 +6,9 @@ const DAY_MS = 86_400_000;
 const formats = new Map<string, Intl.DateTimeFormat>();
 
 /**
- * Whether `cron` has a fixed time in the last hour of a day. If daylight saving time skips a fixed time, the
- * run is moved. If the skipped time comes from a wildcard or a step, the run is dropped.
+ * Whether `cron` has a fixed time (no wildcard or step) in the last hour of a day. The distinction matters
+ * when daylight saving time skips that hour: a run at a fixed time is moved, whereas a run that comes from a
+ * wildcard or a step is dropped.
  */
 export function hasFixedLateTime(cron: string): boolean {
   const time = cron.split(' ').slice(0, -3);

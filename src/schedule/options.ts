@@ -27,8 +27,10 @@ export interface ScheduleOptions {
   /**
    * How many times a run may start, across all nodes. 1 means at most once.
    *
-   * @default 3. With the default, an attempt that is interrupted by a graceful handover counts only after the
-   *   next run has become due
+   * If this option is not set, attempts that were interrupted by a graceful handover do not count toward the
+   * limit until the next run is due.
+   *
+   * @default 3
    */
   readonly maxAttempts?: number | undefined;
   /**

@@ -167,8 +167,10 @@ export class Planner {
   }
 
   /**
-   * When this node's cron expression and time zone took effect. This is the earlier of two times: when this
-   * node registered the schedule, and their `firstSeenAtMs` in the state that was deleted or overwritten.
+   * The time at which this node's cron expression and time zone took effect. By default, this is when this
+   * node registered the schedule. If the stored state was deleted or overwritten, the lost state may have had
+   * the same expression and time zone with an earlier `firstSeenAtMs`. That earlier time is then used
+   * instead.
    */
   get #countsFromMs(): number {
     const { calendar, history } = this.#schedule;
@@ -255,9 +257,10 @@ export class Planner {
   }
 
   /**
-   * Warns that the stored time is in the future, and returns a decision to wait. Only an operator can tell
-   * which clock was wrong. If this node's clock is the slow one, moving `cursorMs` back would repeat finished
-   * runs.
+   * Handles a stored time that is ahead of this node's clock: logs a warning and returns a decision to wait.
+   * Either this clock is slow or the clock that stored the time was fast, and only an operator can tell
+   * which. The planner does not move `cursorMs` back, because that would repeat finished runs if this clock
+   * is slow.
    */
   #waitOutSkew(storedMs: number, now: number): Wait {
     const { reports, failoverMs } = this.#schedule;

@@ -137,8 +137,8 @@ export class RecordStore {
         this.#update(text, states);
         return new Set(valid);
       }
-      // Reload and retry. The leader of another group may have changed only its own schedules, which does not
-      // conflict with these writes.
+      // The swap failed, so reload the record and retry. The leader of another group may have updated its own
+      // schedules in the same record, and such an update does not conflict with these writes.
       await this.#load();
       if (this.#text === before) return new Set();
     }

@@ -4,9 +4,11 @@ import type { Run } from './state.js';
 type Limit = Pick<ResolvedSchedule, 'maxAttempts' | 'excusesHandovers'>;
 
 /**
- * Returns how many attempts `run` gets. Unless the application has set `maxAttempts`, handovers do not count,
- * so a rolling deploy cannot exhaust the attempts. After the next run has become due, handovers count as
- * failures. Otherwise a run that can never finish would block the schedule.
+ * Returns how many attempts `run` gets. An attempt that is interrupted by a leadership handover does not
+ * count toward the limit, so that a rolling deploy cannot exhaust the attempts. Such an attempt does count in
+ * two cases:
+ * - The application has set `maxAttempts`.
+ * - The next run is already due. Without this rule, a run that can never finish would block the schedule.
  */
 export function attemptLimit({ maxAttempts, excusesHandovers }: Limit, run: Run, isNextDue: boolean): number {
   return maxAttempts + (excusesHandovers && !isNextDue ? (run.handovers ?? 0) : 0);

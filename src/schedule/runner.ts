@@ -69,8 +69,8 @@ export class Runner implements Task {
   /** How many calls to `#step` in a row have failed, and since when. */
   #failures: { count: number; readonly since: number } | null = null;
   /**
-   * Set when a former leader has stopped trying to record its attempt. The node tries again if it is
-   * re-elected.
+   * Whether this node, after losing leadership, has stopped trying to store the result of its job attempt.
+   * The node tries to store the result again if it is re-elected.
    */
   #hasGivenUp = false;
   #releaseHandover: (() => void) | null = null;
@@ -128,8 +128,11 @@ export class Runner implements Task {
   }
 
   /**
-   * Describes a hung job that blocks this schedule, even if an earlier `schedule` call with the same name
-   * started the job. Returns null if there is no such job, or if a later call has taken over the name.
+   * Describes the hung job that blocks this schedule, or returns null if there is none.
+   *
+   * The application can call `schedule` more than once with the same name. Only the most recent of those
+   * schedules reports the hung job, even if an earlier schedule started the job. The earlier schedules return
+   * null.
    */
   fault(): JobFault | null {
     // Return early in the common case, because every heartbeat calls this for what may be thousands of
@@ -248,8 +251,9 @@ export class Runner implements Task {
   }
 
   /**
-   * Completes the handling of a write that took effect although its reply was lost. If there is no such
-   * write, this method stores the latest update to the attempt. Returns false if there was nothing to do.
+   * Records the progress of the attempt. An earlier write may have taken effect even though its reply was
+   * lost. If `state` shows that this happened, this method handles that write as a success. Otherwise it
+   * stores any unsaved update to the attempt. Returns false if there was nothing to do.
    */
   async #recordAttempt(state: State): Promise<boolean> {
     const attempt = this.#attempt;
@@ -320,7 +324,8 @@ export class Runner implements Task {
 
   async #start(claim: Run): Promise<void> {
     const schedule = this.#schedule;
-    // Yield to the pacer, because the writes that start thousands of runs can be committed at once.
+    // Wait for the pacer before starting the run. One commit can release thousands of runs at once, and
+    // starting them all in one event loop turn would let the lease expire.
     await schedule.shared.pacer.turn();
     const leader = this.#leader;
     const onChange = (): void => {

@@ -46,8 +46,8 @@ export interface Loss {
   readonly firstMs: number;
   readonly lastMs: number;
   /**
-   * Health stops showing these lost runs when a run that was due at or after this time succeeds, or when any
-   * manual run succeeds.
+   * The health report lists these lost runs until another run succeeds. That run must either be manual, or
+   * have been due at or after this time.
    */
   readonly clearedFromMs: number;
 }
@@ -126,8 +126,9 @@ export function resumeAfter({ definitions: [current], cursorMs }: State, id: str
 }
 
 /**
- * Returns `state` switched to the cron expression and time zone that `id` identifies. If they were also in
- * use recently, they keep their original `firstSeenAtMs`.
+ * Returns a copy of `state` whose current definition (a cron expression and time zone) is the one that `id`
+ * identifies. If the schedule switches back to a recently used definition, that definition keeps its original
+ * `firstSeenAtMs`.
  */
 export function withDefinition(state: State, id: string, seenAtMs: number, now: number): State {
   const recent = state.definitions
@@ -166,8 +167,9 @@ export function withRun(state: State, run: Run): State {
 }
 
 /**
- * Returns `state` updated with an attempt's result, or with the fact that its leader has begun a handover.
- * Returns null if the update is already stored or has been superseded.
+ * Returns `state` updated with `outcome`. The outcome is either the result of an attempt, or a note that the
+ * leader running the attempt has begun a handover. Returns null if the outcome is already stored or has been
+ * superseded.
  */
 export function withOutcome(state: State, outcome: Run): State | null {
   const { run } = state;

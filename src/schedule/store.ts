@@ -4,8 +4,8 @@ import type { CallLimit } from '../replicas/call-limit.js';
 import type { State } from './state.js';
 
 /**
- * A handle on the stored state of one schedule, used by a runner or a control. The value is undefined while
- * no state exists.
+ * A handle on the stored state of one schedule, used by the schedule's runner or by a `ScheduleControl`.
+ * While no state is stored, the handle reports the value undefined.
  */
 export interface StateStore {
   /**

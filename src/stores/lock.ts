@@ -78,10 +78,11 @@ export class FileLock {
   }
 
   /**
-   * Whether this instance still holds the lock. Every save waits for this check, so it normally makes one
-   * `stat` call. Reading the file would take four calls. However, NFS may answer `stat` from a cache. The
-   * file is therefore read anyway if the last read was so long ago that another process could have taken over
-   * the lock.
+   * Whether this instance still holds the lock. The check normally makes a single `stat` call instead of the
+   * four calls needed to read the lock file, because every save waits for the result.
+   *
+   * NFS may answer `stat` from a cache, which can hide a takeover. This method therefore also reads the file
+   * if enough time has passed since the last read for another process to have taken over the lock.
    */
   async isHeld(): Promise<boolean> {
     const isSameFile = (await ifExists(fileIdOf(this.#path))) === this.#fileId;
@@ -173,7 +174,10 @@ class Takeover {
     return new RaftError('STORE_IN_USE', `${this.#path} is held by process ${pid}: ${advice}`);
   }
 
-  /** Whether the owner still touches the file; null while it is too early to tell. */
+  /**
+   * A live owner updates the lock file's modification time periodically. Returns whether these updates are
+   * still happening, or null while it is too early to tell.
+   */
   async #isTouched({ token, beatMs }: LockOwner): Promise<boolean | null> {
     if (beatMs === null) return false;
     const startedAt = performance.now();

@@ -1,7 +1,7 @@
 /**
- * Matches the start of a key or value that `parseStored` must pad with spaces. A string needs padding if it
- * has at most ten characters. A string that starts with a space also needs padding, or it would be mistaken
- * for a padded string.
+ * Matches the start of a key or value that `parseStored` must pad with spaces. A string of at most ten
+ * characters is padded so that V8 does not intern it. A string that starts with a space is also padded,
+ * because `unpad` would otherwise mistake that space for padding.
  */
 const TO_PAD = /"(?:key|value)":"(?= |(?:[^"\\]|\\.){0,10}")/g;
 const PADDING = ' '.repeat(11);

@@ -67,9 +67,10 @@ function isNew(position: Position, { pools }: Problem, known: Map<string, number
 }
 
 /**
- * Returns the successor positions, most promising last. An operation that leaves the state unchanged is taken
- * greedily, because it cannot rule out any ordering of the rest. Writes with an unknown outcome are tried
- * last.
+ * Returns the successor positions in reverse order of priority, because the search takes them from the end of
+ * a stack. Writes with an unknown outcome have the lowest priority. If an operation leaves the state
+ * unchanged, only the position after that operation is returned, because such an operation cannot rule out
+ * any ordering of the remaining operations.
  */
 function nextPositions(position: Position, { steps, ranks, pools }: Problem): Position[] {
   const nexts: Position[] = [];

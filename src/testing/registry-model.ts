@@ -59,9 +59,10 @@ export interface KeyState {
   /** The highest timestamp that the key has had, or 0 if it was never written. */
   readonly timestamp: number;
   /**
-   * The timestamps that have been ruled out, or null if `timestamp` is exact. A newly created key can start
-   * at any timestamp above its earlier timestamps. Until a client observes the actual value, `timestamp` is
-   * therefore only a lower bound.
+   * Null if `timestamp` is exact. Otherwise `timestamp` is only a lower bound, and this field lists the
+   * higher timestamps that have been ruled out. The timestamp can be uncertain because a newly created key
+   * may start at any timestamp above those that it had before. It stays uncertain until a client observes the
+   * actual timestamp.
    */
   readonly except: readonly number[] | null;
 }

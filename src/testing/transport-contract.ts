@@ -201,8 +201,9 @@ const RULES: Rules = {
 };
 
 /**
- * The cases for behavior that a node never relies on. A node calls `start` and `stop` in the proper order,
- * and its `receive` never rejects.
+ * The cases that run only with the `strict` option. They test behavior that a node never relies on. For
+ * example, a node always calls `start` and `stop` in the proper order, and its `receive` function never
+ * rejects.
  */
 const STRICT_RULES: Rules = {
   'rejects an already aborted request without sending it': async ([a, b]) => {

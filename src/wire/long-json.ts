@@ -186,8 +186,9 @@ function isEscaped(text: string, at: number): boolean {
 }
 
 /**
- * Counts short strings and distinct property names. The hash is randomized so that collisions cannot be
- * forced.
+ * Counts the short strings and the distinct property names in a JSON document. Names are told apart by their
+ * hash. The hash function is randomized, so that an attacker cannot evade the limit on names by choosing
+ * names that collide.
  */
 class StringCounter {
   static readonly #factor = Math.floor(Math.random() * 2 ** 31) * 2 + 1;
@@ -198,8 +199,8 @@ class StringCounter {
   /** The start offset of the last string. */
   #from = 1;
   /**
-   * The end offset of the last string. The value is less than `#from` if there is no string that could be a
-   * property name.
+   * The end offset of the last string. It is less than `#from` before the first string has been added, and
+   * after `markAsKey` has counted the last string as a property name.
    */
   #to = 0;
 

@@ -11,7 +11,10 @@ import { MAX_KEY_LENGTH } from './data.js';
 import { REMOTE_ERROR_CODES, replyFields } from './error-reply.js';
 import { Fields, readPeer } from './fields.js';
 
-/** The maximum number of keys in a heartbeat. Nacos lists all keys, two per service. */
+/**
+ * The maximum number of keys in a heartbeat. A Nacos heartbeat lists every key in the registry, and each
+ * service has two keys.
+ */
 export const MAX_DATUMS = 100_000;
 
 /**

@@ -24,8 +24,9 @@ const directory = directoryOfRun();
 const members = await freeAddresses(3);
 const children: ChildProcess[] = [];
 try {
-  // The nodes shift their wall clocks. In the first run, the clocks reach 03:00 Berlin time soon after the
-  // election. The second run starts three days later.
+  // The schedules are due daily at 03:00 Berlin time. Each node shifts its wall clock to start at the given
+  // time. In the first run, the clocks reach 03:00 soon after the election. The second run starts three days
+  // later, so the schedules must catch up.
   const firing = await run('2027-01-04T01:59:40Z');
   const catchingUp = await run('2027-01-07T12:00:00Z');
   console.table({ firing, 'catching up': catchingUp });

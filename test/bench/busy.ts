@@ -37,7 +37,8 @@ const cluster = await startCluster('load');
 await measureThroughput(await leaderOf(cluster));
 for (const clients of values.clients.split(',')) await measureLeadership(cluster, Number(clients));
 await stop(cluster);
-// The trials run side by side, because a blocked handler uses no CPU.
+// Run the failover trials concurrently. They do not compete for CPU, because the `/block` request handler
+// blocks its event loop by sleeping.
 for (const clients of values.clients.split(',')) {
   const trials = Array.from({ length: Number(values.kills) }, (_, trial) =>
     measureFailover(Number(clients), trial),

@@ -35,7 +35,10 @@ export interface Member {
   report: Extract<Message, { readonly type: 'report' }> | null;
 }
 
-/** The member that received a signal, and the fencing token of the affected step. */
+/**
+ * The result of injecting a signal into the leader in the middle of a job step: the member that received the
+ * signal, and the fencing token of that step.
+ */
 interface Target {
   readonly member: Member;
   readonly fencingToken: number;

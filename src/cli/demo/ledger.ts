@@ -56,7 +56,7 @@ export class Ledger {
   }
 }
 
-/** The correct outcome of the step during which each signal arrives. */
+/** Maps each signal to the expected outcome of the job step that is running when the signal arrives. */
 const EXPECTED = { SIGTERM: 'done', SIGKILL: 'cut', SIGSTOP: 'refused' } as const;
 
 const OUTCOMES = {

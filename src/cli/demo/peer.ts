@@ -12,8 +12,9 @@ import { raise } from './signals.js';
 
 const STEP_MS = 100;
 /**
- * How much longer a job step lasts if a signal arrives during the step. If the shutdown did not wait for the
- * job, the long step would overlap with the next leader's first step.
+ * The extra time that a job step takes if a signal arrives during the step. The delay lets the demo show that
+ * a graceful shutdown waits for the job: without that wait, the step would overlap with the next leader's
+ * first step.
  */
 const LONG_STEP_MS = 400;
 

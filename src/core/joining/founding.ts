@@ -25,8 +25,8 @@ export interface FoundingState {
   readonly awaited: Map<string, number>;
   askDue: number;
   /**
-   * The deadline for voters that are not needed for a quorum. After this time, this node stops waiting for
-   * such voters, even if they respond.
+   * The time at which this node stops waiting for voters that a quorum does not need. The deadline applies
+   * even to a voter that is responding but has not saved its store yet.
    */
   endsAt: number;
 }
@@ -66,8 +66,9 @@ export class Founding {
   }
 
   /**
-   * The time between queries. This interval is shorter than the default `staggerMs`, so that the voters of a
-   * new cluster still campaign in rank order.
+   * The time between queries to the awaited voters. Waiting for the next query can delay this node's first
+   * campaign. The interval is therefore shorter than the default `staggerMs`, so that the voters of a new
+   * cluster still campaign in rank order.
    */
   get #intervalMs(): number {
     return this.#timing.requestTimeoutMs / 2;
@@ -90,17 +91,18 @@ export class Founding {
   }
 
   /**
-   * Returns how long a candidate in the first election should wait before it asks again. The result is
-   * positive only while a running voter has yet to save its store. This node enforces the wait because a
-   * candidate with `bootstrap` may be unaware of that voter.
+   * Returns how long a candidate in the first election should wait before it requests this node's pre-vote
+   * again. The result is positive only while some running voter has not yet saved its store. A candidate that
+   * uses `bootstrap` may not know about that voter, so this node enforces the wait by denying the pre-vote.
    */
   delayMs(now: number): number {
     return this.awaitedVoters(now).some(({ isRunning }) => isRunning) ? this.#intervalMs : 0;
   }
 
   /**
-   * Records a voter's reply. A node replies only after all its pending saves, so a reply without a recovery
-   * id proves that the voter has saved its store.
+   * Records a voter's reply. A voter includes `rejoinId` in its replies while it is recovering from an empty
+   * store, and it replies only after its pending saves have finished. A reply without `rejoinId` therefore
+   * proves that the voter has saved its store.
    */
   onPeerReply(from: string, { rejoinId }: PeerReply, now: number): void {
     if (rejoinId === undefined) this.state.awaited.delete(from);
@@ -109,9 +111,10 @@ export class Founding {
   }
 
   /**
-   * Stops waiting for voters that a quorum does not need. The time limit does not start until a quorum of
-   * voters have saved their stores. No election could succeed before that point, so a voter that starts
-   * before then can still take part in creating the cluster.
+   * Stops waiting for the remaining voters once a quorum of voters have saved their stores. A voter that does
+   * not respond is dropped immediately, and a running voter is dropped at the deadline `endsAt`. Until a
+   * quorum has saved, that deadline keeps moving forward: no election could succeed yet, so a voter that
+   * starts late can still take part in creating the cluster.
    */
   #giveUpOnSpareVoters(now: number): void {
     const { state } = this;

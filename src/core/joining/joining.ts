@@ -39,7 +39,8 @@ function currentFounding({ state, self, peers }: Core): Founding | null {
  * Returns the stored state to start from, or null if this node must start in the `empty` phase.
  *
  * In version 0.3.0, a voter of a new cluster became a learner if another voter restarted before the first
- * election. At term 0, such a node has never followed a leader, so it starts over.
+ * election. If a voter's store says that it is a learner at term 0, the voter has never followed a leader, so
+ * this function discards the stored state and returns null.
  */
 export function initialState(
   peers: RaftPeerSet,
@@ -156,14 +157,17 @@ function finishFounding(core: Core): void {
 }
 
 /**
- * Switches this node between learner and member after a membership change. A switch can happen when the new
- * member list names the store that this node must vote with, or suspends this node's vote.
+ * Switches this node between learner and member after a membership change. The member list can tie a node's
+ * vote to one specific store. This node becomes a learner if the new list suspends its vote or ties the vote
+ * to a different store. It becomes a member again once a list ties the vote to its own store, with no
+ * suspension.
  */
 export function onMembersChanged(core: Core, registry: Registry): void {
   const learner = registry.binding.onMembersChanged(core.state.learner);
-  // Save the new list before clearing the learner id, because a store may write its state before its data.
-  // Otherwise a crash could leave this node with an older list and no learner id. This node's new store would
-  // then be mistaken for the lost store.
+  // When this node stops being a learner, save the new member list before clearing the learner id. A store
+  // may write its state (which holds the learner id) before its data (which holds the list), so a crash
+  // during a combined save could leave the old list and no learner id. The node's new store would then be
+  // mistaken for the store that the node lost.
   if (learner === undefined && core.state.learner !== undefined) save(core);
   core.state.learner = learner;
 }

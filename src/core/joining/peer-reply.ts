@@ -12,13 +12,14 @@ import { storeIdentity } from '../voting-rights.js';
 export function peerReply(core: Core, now: number, id?: number, sender?: string): PeerReply {
   const { rejoin, learner, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
   const isNew = core.self.term === bootstrapTerm;
-  // Check whether the requesting process created the cluster together with this node. After the first
-  // election, this matters only with a registry: such a process cannot have lost any data, so it need not
-  // become a learner.
+  // Check whether the requesting process created the cluster together with this node. Such a process cannot
+  // have lost any data, so it need not become a learner, even though its store is empty. After the first
+  // election, the check matters only if the cluster has a registry.
   const isForFounder = (isNew || core.registry !== null) && id !== undefined && bootstrapPeerIds.includes(id);
   const isBlank = core.registry?.datums.last.seq === 0 && rejoin === null && learner === undefined;
-  // After a restart, this node no longer knows which processes created the cluster with it. At term 0, it can
-  // safely report any requester as one of them, because no data exists yet.
+  // After a restart, this node no longer knows which processes were its co-founders, the processes that
+  // created the cluster together with it. While this node is at term 0, no data exists yet, so it can safely
+  // report any requester as a co-founder.
   const vouches = isForFounder || (isBlank && core.self.term === 0 && id !== undefined);
   return {
     ...snapshot(core, now),

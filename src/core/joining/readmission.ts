@@ -28,11 +28,12 @@ export class Readmission {
   }
 
   /**
-   * Returns the id of the store to readmit. A store qualifies after it has been the only store to reply as
-   * `ip` for a whole election timeout.
+   * Returns the id of the new store with which the node `ip` may be readmitted as a voter. A store qualifies
+   * once the replies from `ip` have carried only that store's id for a whole election timeout.
    *
-   * Without this wait, starting a node briefly without its volume would replace the node's intact store with
-   * an empty store. A two-node cluster would then never have a quorum again.
+   * Counterexample without this wait: a node is started briefly without its volume. The leader readmits the
+   * node with its empty store, so the intact store on the volume may no longer vote. A two-node cluster would
+   * then never have a quorum again.
    *
    * @param sentAt the send time of the heartbeat that the learner has just acknowledged
    */

@@ -42,9 +42,9 @@ export interface RejoinState {
  *
  * The node waits one election timeout before its first query, so that messages in flight can drain.
  *
- * Counterexample: node C campaigns in term 5. Node A votes for C, and then loses its store. Node A queries
- * node B before C's vote request reaches B, so A does not learn of term 5. Node A can now vote for B, and
- * both B and C win term 5.
+ * Without this wait, two nodes could win the same term. Suppose that node C campaigns in term 5. Node A votes
+ * for C, and then loses its store. Node A queries node B before C's vote request reaches B, so A does not
+ * learn of term 5. Node A can now vote for B, and both B and C win term 5.
  */
 export class Rejoin {
   /**
@@ -118,8 +118,9 @@ export class Rejoin {
   }
 
   /**
-   * Remembers the term of a rejected request, so that fencing tokens keep rising even if the sender later
-   * loses its store too.
+   * Remembers the term of a request that this node rejected while recovering from an empty store. The sender
+   * may later lose its own store and forget that term. Remembering the term here ensures that fencing tokens
+   * keep rising even then.
    */
   noteTerm({ ip, term }: PeerSnapshot): void {
     if (this.#rules.peers.isListed(ip)) this.state.seenTerm = Math.max(this.state.seenTerm, term);
@@ -171,8 +172,9 @@ export class Rejoin {
 
   /**
    * Returns the earliest time at which recovery can finish. Before losing its store, this node may have
-   * promised a leader not to elect another node for longer than its own election timeout. At least one
-   * responder made the same promise, so waiting for the longest reported duration is safe.
+   * promised a leader not to elect another node, and that promise may last longer than this node's election
+   * timeout. At least one of the peers that replied made the same promise. It is therefore safe to wait for
+   * the longest promise that any peer reported.
    */
   #recoverDue(): number {
     const { peers, timing } = this.#rules;
@@ -190,9 +192,10 @@ export class Rejoin {
     const { peers, rejoin, registry } = this.#rules;
     if (this.state.answers.size === peers.otherVoters.length) return true;
     const needed = peers.voters.length - peers.majorityCount() + 1;
-    // With a registry, count only the peers that created the cluster together with this process. A reply from
-    // a voter without data does not prove that no data exists. A leader may have committed a write using only
-    // this node's old store and a third node.
+    // With a registry, count only the peers that created the cluster together with this process. Any other
+    // voter's reply is not enough, even if that voter has no data, because data may still exist elsewhere.
+    // For example, before this node lost its store, a leader may have committed a write that reached only
+    // this node and a third node.
     const counts = ({ empty, founder }: PeerReply): boolean =>
       empty === false && (registry === undefined || founder === true);
     return rejoin !== 'strict' && this.#replies().filter(counts).length >= needed;
@@ -230,9 +233,9 @@ export function isFoundingRecord({ term, voteFor }: Pick<PeerSnapshot, 'term' | 
 }
 
 /**
- * Whether the responder has never seen an election. The nodes of a new cluster save a used vote at term 0,
- * which does not count as an election. Otherwise restarting one of them would make the new cluster look like
- * an established cluster.
+ * Whether the responder has never seen an election. Before the first election, each node of a new cluster
+ * saves term 0 with its vote marked as used. This saved state does not count as having seen an election. If
+ * it did, restarting one of those nodes would make the new cluster look like an established cluster.
  */
 function isUnused(reply: PeerReply): boolean {
   return reply.empty !== false || isFoundingRecord(reply);

@@ -5,11 +5,12 @@ import { promisedForMs } from '../promise.js';
 import type { Core } from '../state.js';
 
 /**
- * Rejects a heartbeat from another cluster. A voter that creates a cluster alone gives it a random id, so a
- * different id reveals another cluster. There are two exceptions:
- * - If this node created the sender's cluster, lost its store and created a second one, it steps down
- *   permanently and keeps its data.
- * - If the sender is the only voter in this node's member list, no other leader is possible. This node then
+ * Rejects a heartbeat from another cluster. A voter that creates a cluster alone gives the cluster a random
+ * id, so a heartbeat with a different id comes from another cluster. In two cases, such a heartbeat is not
+ * rejected:
+ * - This node created the sender's cluster, lost its store and then created a second cluster. This node steps
+ *   down permanently and keeps its data.
+ * - The sender is the only voter in this node's member list, so no other leader is possible. This node
  *   follows the sender, but does not accept the sender's data.
  */
 export function checkFounder(core: Core, { peer, founder }: Beat): void {

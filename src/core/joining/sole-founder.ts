@@ -24,8 +24,9 @@ export function drawFounderId(term: number, random: () => number): number {
  */
 export class SoleFounder {
   /**
-   * Set on an observer if the latest heartbeat from its only voter came from a second cluster. The value is
-   * that voter's node id. The observer must not accept that cluster's data.
+   * Set on an observer whose cluster has only one voter, if that voter has lost its store and founded a
+   * second cluster, as shown by the voter's latest heartbeat. The value is the voter's node id. The observer
+   * must not accept the second cluster's data.
    */
   secondFounder: string | undefined;
   readonly #datums: Datums;
@@ -59,8 +60,8 @@ export class SoleFounder {
   }
 
   /**
-   * If this node lost its store and created a second cluster by mistake, the id of the original cluster's
-   * leader.
+   * The id of the original cluster's leader. It is set only if this node lost its store and created a second
+   * cluster by mistake.
    */
   get supersededBy(): string | undefined {
     const entry = this.#read();
@@ -71,8 +72,8 @@ export class SoleFounder {
 
   /**
    * Whether a heartbeat proves that this node founded the sender's cluster, lost its store, and then founded
-   * a second cluster. The result is false for a readmitted node. Its current store has not founded any
-   * cluster, so the node cannot tell which cluster came first.
+   * a second cluster. The result is false if this node has been readmitted to a cluster. A readmitted node
+   * cannot tell which cluster came first, because no cluster was founded with its current store.
    */
   mustYieldTo({ ip, id }: Founder): boolean {
     const entry = this.#read();
@@ -106,7 +107,8 @@ export class SoleFounder {
   }
 
   /**
-   * Records in the log that this node has stepped down in favor of the original cluster's `leader`, so that
+   * Called when this node has lost its store, created a second cluster by mistake, and then heard from
+   * `leader`, which leads the original cluster. Records in the log that this node has stepped down, so that
    * it does not lead again after a restart.
    */
   yieldTo(leader: string, term: number): void {

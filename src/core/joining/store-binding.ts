@@ -4,8 +4,8 @@ import type { StoredMember } from '../registry/members.js';
 import type { StoreIdentity } from '../registry/messages.js';
 
 /**
- * The store id of a node for which the member list has never named a store, such as one of the cluster's
- * initial nodes.
+ * The store id that a node has until the member list assigns a store id to that node. For example, the
+ * cluster's initial nodes have this id.
  */
 export const ORIGINAL_STORE = 0;
 
@@ -19,8 +19,9 @@ export class StoreBinding {
   /** This node's store id according to the member list; undefined if the node is not a member. */
   #store: number | undefined;
   /**
-   * The members that may vote only with one specific store, or not at all until their readmission completes.
-   * They are cached because they are searched for every reply. The list is usually empty.
+   * The members whose votes are restricted: each of them either may vote only with one specific store, or may
+   * not vote until its readmission completes. The list is cached because it is searched for every reply. It
+   * is usually empty.
    */
   #bound: readonly StoredMember[] = [];
 
@@ -37,9 +38,10 @@ export class StoreBinding {
   }
 
   /**
-   * Whether a reply from `ip` may count toward a quorum. The store check prevents a double vote. Without the
-   * check, an old process of node C that is still running could vote for node A, while C's new process votes
-   * for node B in the same term.
+   * Whether a reply from `ip` may count toward a quorum. If the member list ties the node to one store, only
+   * replies from that store count, which prevents a double vote. Suppose that node C was restarted with a new
+   * store while its old process kept running. Without the check, the old process could vote for node A, and
+   * the new process for node B, in the same term.
    */
   counts(ip: string, { learner, store }: StoreIdentity): boolean {
     if (learner !== undefined) return false;
@@ -49,8 +51,8 @@ export class StoreBinding {
   }
 
   /**
-   * Handles a new member list. If the list names another store for this node, this node becomes a learner.
-   * Otherwise, accepting the list would make this node vote under the other store's id.
+   * Handles a new member list. If the list assigns this node a store id that is not the id of its own store,
+   * this node becomes a learner. If it remained a voter, it would vote under the id of a different store.
    *
    * @returns this node's learner id from now on, or undefined if it is not a learner
    */

@@ -94,9 +94,10 @@ export class NacosDatums {
    */
   readonly #writes = new Map<number, PendingWrite>();
   /**
-   * For each rolled-back key, its timestamp before the failed writes. Failed writes inflate the local
-   * timestamp. Without this record, a later leader's write would look older than the local value, and this
-   * node would never fetch it.
+   * Maps each key whose writes failed and were rolled back to the timestamp that the key had before those
+   * writes. A rollback on the leader leaves the local timestamp higher than before, so `#isNewer` compares
+   * against this earlier timestamp instead. Otherwise, a later leader's write would look older than the local
+   * value, and this node would never fetch that write.
    */
   readonly #rolledBack = new Map<string, number>();
   readonly #missing = new MissingDatums();
@@ -480,9 +481,9 @@ export class NacosDatums {
   }
 
   /**
-   * Records why a commit failed. The publish still waits for its timeout, as in Nacos. If the publish failed
-   * early, a client's rapid retries could raise a deposed leader's term above the new leader's term. The
-   * deposed leader would then delete the new leader's writes.
+   * Records why a commit failed, but lets the publish wait for its timeout, as in Nacos. Every publish raises
+   * the leader's term. If publishes failed early, a client that retries rapidly could raise a deposed
+   * leader's term above the new leader's term. The deposed leader would then delete the new leader's writes.
    */
   #onCommitFailed(from: string, { source }: NacosCommit, error: RaftError): void {
     const write = this.#writes.get(source.term);

@@ -15,8 +15,9 @@ export interface NacosDatum {
 export interface NacosGet {
   readonly keys: readonly string[];
   /**
-   * The requester's record of the leader. The term in this record may change before the reply arrives. Only
-   * the requester uses this field.
+   * The leader's state as the requesting node knows it. The requester keeps this object so that it can read
+   * the leader's term when the reply arrives; that term may have changed in the meantime. The receiver does
+   * not use this field.
    */
   readonly leader?: { readonly term: number };
 }

@@ -41,9 +41,9 @@ export class MissingDatums {
   }
 
   /**
-   * Records that the voter `from` also lacks `key`. If a quorum lacks a datum, the write was never
-   * acknowledged, so this node stops waiting for the datum. Otherwise a leader that crashed during a publish
-   * could leave no node eligible for election.
+   * Records that the voter `from`, like this node, lacks `key`. Once a quorum lacks the datum, this node
+   * stops waiting for it, because the write cannot have been acknowledged. If nodes waited forever, a leader
+   * that crashed during a publish could leave no node eligible for election.
    */
   absentAt(from: string, key: string, majority: number): void {
     const missing = this.#missing.get(key);

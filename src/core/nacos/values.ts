@@ -1,7 +1,7 @@
 /**
- * Validates a datum before it is published. A Nacos server parses each value into Java classes. If parsing
- * fails, the server discards the whole batch that it fetched. The write could still succeed, because the
- * raftbeat nodes alone may form a quorum.
+ * Validates a datum before it is published. A Nacos server parses each value into Java classes, and if one
+ * value fails to parse, the server discards the whole batch that it fetched. Without this validation, a write
+ * of such a value could still succeed, because the raftbeat nodes alone may form a quorum.
  */
 import { RaftError } from '../errors.js';
 import { fitsUrl, isInstanceListKey, isKnownKey } from './keys.js';

@@ -85,8 +85,9 @@ export class ChangeQueue {
   }
 
   /**
-   * Appends a change if it can commit, and returns whether it did.
-   * @throws RaftError if the change is invalid or its wait is over
+   * Appends a change if the change can commit now. Returns false if the change must keep waiting.
+   * @throws RaftError if the change is invalid, or if it still cannot be appended on the last attempt
+   *   (`isLastChance`)
    */
   #tryAppend({ write, since }: QueuedChange, term: number, isLastChance: boolean): boolean {
     const obstacle = this.#planner.obstacleTo(write.change, since, isLastChance);

@@ -207,8 +207,8 @@ export class Datums {
 
   /**
    * Returns the member `ip` as it appears in each of `memberLists`. The result is empty unless a membership
-   * change is pending. An uncommitted removal can be lost if the leader fails, so the removed node may still
-   * be needed for a quorum.
+   * change is pending. The older lists still matter during a change: an uncommitted removal can be lost if
+   * the leader fails, so the removed node may still be needed for a quorum.
    */
   standings(ip: string): readonly StoredMember[] {
     if (!this.isChangingMembers) return [];

@@ -23,9 +23,13 @@ export class FollowerStatus {
   }
 
   /**
-   * Records a reply, even if it acknowledges an older heartbeat than the previous reply did. The last reply
-   * to arrive decides whether the follower is a learner, so the send time must come from that same reply.
-   * Otherwise a delayed reply from a store that has since been wiped would be mistaken for a fresh reply.
+   * Records the send time of the heartbeat that a reply acknowledges, even if an earlier reply acknowledged a
+   * newer heartbeat. The last reply to arrive decides whether the follower is a learner, so the recorded send
+   * time must come from that same reply.
+   *
+   * Counterexample: a follower sends a reply, loses its store, and replies to a newer heartbeat as a learner.
+   * The first reply is delayed and arrives last. If the leader kept the newer send time, it would mistake the
+   * reply from the lost store for a fresh reply.
    */
   onReply(ip: string, sentAt: number): void {
     this.acknowledged.set(ip, sentAt);

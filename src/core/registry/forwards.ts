@@ -14,9 +14,10 @@ interface Forward {
 /**
  * Deduplicates forwarded writes, which the network may deliver twice (section 4, writes).
  *
- * Outcomes are cached until this node next becomes the leader. A write addressed to another term gets
- * `OUTCOME_UNKNOWN`, because an earlier process with this node id may have been the leader in that term and
- * applied the write.
+ * Outcomes are cached until this node next becomes the leader. Each forwarded write names the term of the
+ * leader that it was sent to. If that is not the last term in which this process was the leader, the write
+ * gets `OUTCOME_UNKNOWN`. The reason is that an earlier process with this node id may have been the leader in
+ * that term and applied the write.
  */
 export class Forwards {
   readonly #output: (answer: AnswerOutput) => void;

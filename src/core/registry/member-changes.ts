@@ -76,12 +76,14 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Returns the reason why `change` cannot be appended yet, or null. A member list takes effect when it is
-   * appended, and only a quorum of that list can commit it or elect the next leader. Without that quorum, the
-   * change could never be undone.
+   * Returns the reason why `change` cannot be appended yet, or null. A quorum of the new member list must be
+   * available first. The list takes effect as soon as it is appended, and only a quorum of that list can
+   * commit it or elect the next leader. If the list were appended without that quorum, the change could never
+   * be undone.
    *
-   * @param isLastChance whether the wait is over. After the wait, an observer may be promoted even if it is
-   *   still down, provided that the other voters form a quorum
+   * @param isLastChance whether the change has waited as long as it may, so that this is its last attempt. On
+   *   the last attempt, an observer may be promoted even if it is still down, provided that the other voters
+   *   form a quorum
    * @throws RaftError in the same cases as `listAfter`
    */
   obstacleTo(change: MemberChange, since: number, isLastChance: boolean): RaftError | null {
@@ -137,9 +139,10 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Returns null if an available successor has caught up, and an error otherwise. The error delays the
-   * leader's removal, which could not commit without a successor anyway. It is better to wait before
-   * appending the removal, because the leader can still accept writes at that stage.
+   * Checks whether this leader may append its own removal. Returns null if an available successor has caught
+   * up. Otherwise returns an error, which makes the leader wait. The removal could not commit without a
+   * successor anyway. Waiting before the append is better than waiting after it, because the leader rejects
+   * writes once it has appended its removal.
    */
   #laggingSuccessor(present: readonly StoredMember[]): RaftError | null {
     const minSeq = this.#registry.datums.base.seq;
@@ -192,8 +195,8 @@ export class MemberChangePlanner {
   #nextEntry(ip: string, sentAt: number): StoredMember | undefined {
     const { datums, binding, readmission } = this.#registry;
     if (readmission === null) return undefined;
-    // Finish a readmission in progress without waiting for the node that is being readmitted, so that a dead
-    // node cannot block the readmission of others.
+    // If a member is already suspended, finish its readmission without waiting for a reply from that member.
+    // Otherwise a member that died during its readmission would block the readmission of others.
     if (binding.suspended !== undefined) return readmission.bind(binding.suspended);
     const store = readmission.eligibleStore(ip, sentAt);
     if (store === undefined || !this.#hasCaughtUp(ip, datums.membersRevision.seq)) return undefined;
@@ -202,8 +205,8 @@ export class MemberChangePlanner {
   }
 
   /**
-   * Whether `ip` is a learner whose store id differs from the store id that the member list gives for it. If
-   * the ids match, the node is a learner only because it has not received that list yet.
+   * Whether `ip` is a learner whose store is not the store that the member list names for `ip`. A learner
+   * with the named store is excluded, because it is a learner only until it receives that member list.
    */
   #hasOtherStore(ip: string): boolean {
     const bound = findMember(this.#registry.datums.memberList, ip)?.learner;

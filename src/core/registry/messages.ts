@@ -53,8 +53,9 @@ export interface BeatDataReply {
 /** An ordered list of writes forwarded to the leader. */
 export interface WritesRequest {
   /**
-   * The voter that created the sender's cluster, if it did so alone. If the receiver is that voter, but has
-   * since lost its store and created a second cluster, it rejects the request.
+   * The voter that created the sender's cluster. Set only if a single voter created the cluster alone. If
+   * that voter later loses its store, it may create a second cluster by mistake. It then uses this field to
+   * recognize and reject requests from the original cluster.
    */
   readonly founder?: Founder;
   /** A random id of the sending process, used for deduplication. */

@@ -38,8 +38,9 @@ export class PinnedBase {
   }
 
   /**
-   * The sequence number of the pinned snapshot, or Infinity if no snapshot is pinned. A follower that is
-   * catching up needs all later batches.
+   * The sequence number of the pinned snapshot, or Infinity if no snapshot is pinned. The leader tries to
+   * keep the batches after this number, because a follower that downloads the snapshot needs those batches
+   * next.
    */
   get keepSince(): number {
     return this.#state.pinned?.revision.seq ?? Infinity;

@@ -139,9 +139,9 @@ export class Registry {
       reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
     });
     this.founder = new SoleFounder(datums, peers.self.ip);
-    // The stored log may contain committed batches that are not applied yet. A node that has given up the
-    // second cluster that it created by mistake must apply them now, because no leader will ever send it a
-    // commit point.
+    // A node that lost its store may have created a second cluster by mistake, and then stepped down
+    // permanently when it found the original cluster. No leader will ever send such a node a commit point.
+    // Apply its stored log now, because the log may contain committed batches that are not applied yet.
     if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
@@ -176,8 +176,8 @@ export class Registry {
     this.#replication.begin();
     this.followers.clear();
     this.#forwards.begin(term);
-    // Reset `savedSeq`, because an election winner has saved its entire log. The previous value may refer to
-    // batches that were since truncated.
+    // Set `savedSeq` to the end of the log, because a node that wins an election has already saved its entire
+    // log. The previous value cannot be kept, because it may refer to batches that have since been truncated.
     this.state.savedSeq = this.datums.last.seq;
     this.state.ownSince = this.state.savedSeq + 1;
     if (this.datums.members !== null)
@@ -221,12 +221,14 @@ export class Registry {
   }
 
   #rejectChange({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
-    // Record a failed dry run as the request's outcome, so that a duplicate of the request is not applied
-    // later.
+    // A leader that is asked to remove itself may first try the change as a dry run. If the dry run of a
+    // forwarded request fails, record the failure as the request's outcome. Otherwise a duplicate of the
+    // rejected request could be applied later.
     if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
     // A newer leader could have a different member list, so confirm leadership before rejecting.
     if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
-    // A forwarded request may be delivered twice, and both copies must get the same answer.
+    // Throw only for a local request. A forwarded request may be delivered twice, so its error goes through
+    // `#forwards`, which gives both copies the same answer.
     else if (mayThrow && forward === undefined) throw error;
     else this.#forwards.answered({ type: 'answer', id, result: error });
   }
@@ -237,7 +239,8 @@ export class Registry {
   }
 
   /**
-   * @internal Records that this node has permanently stepped down in favor of `leader`, which leads the
+   * @internal Records that this node has permanently stepped down in favor of `leader`. This happens if this
+   *   node founded a cluster, lost its store and founded a second cluster, while `leader` still leads the
    *   original cluster. The node applies its whole log, because no leader will ever send it a commit point.
    */
   yieldTo(leader: string, term: number): void {

@@ -25,8 +25,8 @@ export interface Addressed {
 }
 
 /**
- * Tracks each follower's progress on the leader, to decide what to send and what to commit (section 4,
- * replies; commit).
+ * Runs on the leader and tracks each follower's progress, to decide what to send and what to commit (see
+ * "Replies" and "Commit" in section 4).
  */
 export class Replication {
   readonly #datums: Datums;
@@ -73,8 +73,8 @@ export class Replication {
   /** Records a follower's reply in the current term. */
   answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
     const progress = this.#of(ip);
-    // Reset the follower's progress, because its new store does not hold the batches that its previous store
-    // acknowledged.
+    // If the follower's store id or learner status has changed, the follower may have a new store. Reset its
+    // progress, because a new store does not hold the batches that the previous store acknowledged.
     if (progress.isLearner !== isLearner || progress.store !== store) {
       progress.match = 0;
       progress.from = Math.min(progress.from, Math.max(0, this.#datums.last.seq - 1));
@@ -91,7 +91,9 @@ export class Replication {
       progress.busyUntil = IDLE;
     } else if (match.seq <= this.#datums.base.seq || this.#datums.holds(match)) {
       progress.match = Math.max(progress.match, match.seq);
-      // A reply to a plain heartbeat does not acknowledge the batches in flight.
+      // Stop waiting for the batches in flight only if this reply shows that the follower has advanced.
+      // Otherwise the reply may belong to a heartbeat that carried no batches, and the batches may still be
+      // on their way.
       if (match.seq > progress.from) progress.busyUntil = IDLE;
       progress.from = Math.max(progress.from, match.seq);
     }

@@ -45,8 +45,8 @@ export class Snapshot {
   }
 
   /**
-   * Lists the next key. Keys that were removed since the snapshot are missing from the live map, so they are
-   * listed last.
+   * Lists the next key of the live map. Keys that were removed after the snapshot was taken are no longer in
+   * that map, so this method lists them from `former` once it reaches the end of the map.
    */
   #listNext(): void {
     const { done, value } = this.#keys.next();

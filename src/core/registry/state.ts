@@ -31,8 +31,8 @@ export interface RegistryProgress {
 }
 
 /**
- * A linearizable read or a no-op write. Its result would be stale on a deposed leader, so leadership is
- * confirmed first.
+ * A linearizable read, or a write that changes nothing. The leader confirms that it is still the leader
+ * before it answers, because a deposed leader could return a stale result.
  */
 export interface Read {
   readonly id: number;

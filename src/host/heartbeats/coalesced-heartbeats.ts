@@ -7,8 +7,8 @@ import { RemoteFollower } from './remote-follower.js';
 import { RemoteLeader } from './remote-leader.js';
 
 /**
- * How many groups the host delivers an incoming heartbeat to before it yields to I/O. With a lower limit, the
- * host would reply to the heartbeat too late.
+ * How many groups the host delivers an incoming heartbeat to before it yields to I/O. The host replies only
+ * after it has finished all deliveries, so a lower limit would add more yields and make the reply too late.
  */
 const MAX_AT_ONCE = 2_000;
 
@@ -19,14 +19,15 @@ const MAX_AT_ONCE = 2_000;
 const SPARE_CHANGES = 100_000;
 
 /**
- * A heartbeat counts as large if it announces more than this many newly led groups. Waiting for the reply to
- * a large heartbeat is cheaper than announcing those groups again.
+ * A heartbeat counts as large if it announces more than this many newly led groups. While a large heartbeat
+ * is in flight to a follower, the host sends that follower no extra heartbeat to announce further groups. The
+ * extra heartbeat would repeat every unacknowledged announcement, so waiting for the reply is cheaper.
  */
 const MANY_CHANGES = 50;
 
 /**
  * A host counts as down after this many consecutive failed heartbeats. A single failure is not enough,
- * because an election may still need that host.
+ * because vote requests to a host that is down are dropped, and an election may need that host's vote.
  */
 const DOWN_AFTER_FAILURES = 3;
 
@@ -119,8 +120,10 @@ export class CoalescedHeartbeats {
 
   /**
    * Adds a group that this host has just won to the `led` list, and sends an extra heartbeat in a microtask.
-   * The extra heartbeat skips peers that are failing or still processing a large heartbeat. The reason is
-   * that every heartbeat repeats all unacknowledged list changes, and a crash can cause thousands of changes.
+   *
+   * After a crash, this host can win thousands of groups, and every heartbeat repeats all unacknowledged
+   * changes to the list. To avoid sending those changes many times, the extra heartbeat skips peers that are
+   * failing or still processing a large heartbeat.
    */
   addLed(groupDriver: GroupDriver): void {
     if (groupDriver.ledVersion > 0 || groupDriver.core.peers.self.state !== 'LEADER') return;
@@ -175,8 +178,9 @@ export class CoalescedHeartbeats {
    */
   async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
-    // Read the clock before this heartbeat gets a sequence number. Reading the clock may detect a clock jump,
-    // and the jump handler gives the cores every heartbeat that already has a sequence number.
+    // Read the clock before this heartbeat gets a sequence number. If the read detects a clock jump, the jump
+    // handler treats every numbered heartbeat as having arrived before the jump, and delivers it to the
+    // cores. This heartbeat must not be among them.
     const now = this.#host.now();
     const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
     // Read the version of the leader's group list now. Another heartbeat may change the list while groups are
@@ -201,8 +205,8 @@ export class CoalescedHeartbeats {
   }
 
   /**
-   * Stops counting the heartbeats of `leader` for `group`. The group's core first receives the heartbeats
-   * that have already arrived.
+   * Stops treating the coalesced heartbeats from `leader` as heartbeats for `group`. First brings the group's
+   * core up to date with the heartbeats that have already arrived.
    */
   #detach(leader: RemoteLeader, group: string): void {
     const groupDriver = this.#host.groupDrivers.get(group);
@@ -256,7 +260,12 @@ export class CoalescedHeartbeats {
     groupDriver.follows = leader;
   }
 
-  /** @param now when leases were last checked for expiry; the heartbeat must not carry a later time */
+  /**
+   * Sends one heartbeat to `follower`.
+   *
+   * @param now the time at which the leases were last checked for expiry. The heartbeat's `sentAt` must not
+   *   be later than this time
+   */
   #sendTo(follower: RemoteFollower, now: number): void {
     const { lease, requests, options } = this.#host;
     const { ip, timing } = options;

@@ -26,8 +26,9 @@ export class IdleGroups {
   }
 
   /**
-   * Lets a group use a shared deadline instead of its own until its next input, if the group qualifies. The
-   * caller must first pass any skipped heartbeats to the group's core.
+   * If the group qualifies, switches it from its own deadline to a shared deadline. The group uses the shared
+   * deadline until it receives its next input. The caller must first pass any skipped heartbeats to the
+   * group's core.
    */
   tryAdd(groupDriver: GroupDriver, now: number): boolean {
     const isConfirmed =

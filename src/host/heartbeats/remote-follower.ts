@@ -4,9 +4,9 @@ import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
 
 /**
- * A heartbeat carries changes to the list of groups that its sender leads. This is their maximum total size,
- * in UTF-16 code units. This limit keeps a heartbeat below the 1 MiB message limit, whatever characters the
- * group names contain.
+ * The maximum total size of the group changes in one heartbeat, in UTF-16 code units. Each change announces
+ * that the sender has started or stopped leading a group. The limit keeps a heartbeat below the 1 MiB message
+ * limit, whatever characters the group names contain.
  */
 const MAX_TEXT = 2 ** 18;
 /**
@@ -41,8 +41,8 @@ export class RemoteFollower {
   /** When the reply to the latest acknowledged heartbeat arrived. */
   repliedAt: number = -Infinity;
   /**
-   * The sequence number of the follower's latest reply. This host numbers all incoming heartbeats and replies
-   * with one counter.
+   * The sequence number that this host assigned to the follower's latest reply. Incoming heartbeats and
+   * incoming heartbeat replies take their numbers from the same counter.
    */
   sequence = 0;
   /**
@@ -122,8 +122,9 @@ export class RemoteFollower {
   }
 
   /**
-   * Handles a reply, and returns whether it counts as an acknowledgement. A reply counts if it reports the
-   * version of the list of led groups that was sent, and is not older than the previous reply.
+   * Handles a reply, and returns whether it counts as an acknowledgement. Each heartbeat carries a version of
+   * the list of groups that this host leads. A reply counts if it reports the same version as its heartbeat,
+   * and is not older than the previous reply.
    */
   onReply(
     { process, sentAt, version, faulty = [], failed = [] }: BeatsReply,

@@ -19,8 +19,8 @@ export class RemoteLeader {
   /** When the leader's latest heartbeat arrived, on the local clock. */
   receivedAt: number = -Infinity;
   /**
-   * The sequence number of the leader's latest heartbeat. This host numbers all incoming heartbeats and
-   * replies with one counter.
+   * The sequence number that this host assigned to the leader's latest heartbeat. Incoming heartbeats and
+   * incoming heartbeat replies take their numbers from the same counter.
    */
   sequence = 0;
   /** The election timeout that the leader's heartbeats carry. */

@@ -92,8 +92,9 @@ export class LeaseRecord implements SharedRecord {
   async #checkAccess({ signal, timeoutMs = Infinity }: RecordCallOptions): Promise<void> {
     const deadline = performance.now() + Math.min(DENIAL_GRACE_MS, timeoutMs / 2);
     for (;;) {
-      // A blank Lease is enough for the dry run, because the server authorizes a request before validating
-      // it. The server requires the `create` permission only if there is no Lease yet.
+      // Check write permission with a dry-run PUT. The request can carry a blank Lease, because the API
+      // server checks permissions before it validates the body. The server requires the `create` permission
+      // only if the Lease does not exist yet.
       const write = await this.#api.put(newLease(this.#address.name), signal, { isDryRun: true });
       const reply = isDenied(write) ? write : await this.#api.get(signal);
       if (!isDenied(reply)) return;

@@ -99,7 +99,9 @@ function withHolder(spec: NonNullable<Lease['spec']>, entry: LeaseEntry): NonNul
   return {
     ...spec,
     holderIdentity,
-    // Add one second, because client-go notices a renewal only when `renewTime` changes by a whole second.
+    // Add one second to the duration, so that client-go does not take over a Lease that is still held.
+    // client-go compares `renewTime` in whole seconds, so it can miss a renewal that happens within the same
+    // second as the previous renewal.
     leaseDurationSeconds: Math.ceil(entry.timeoutMs / 1_000) + 1,
     renewTime: now,
     ...(isAcquired && { acquireTime: now, leaseTransitions }),

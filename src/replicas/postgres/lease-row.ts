@@ -14,15 +14,20 @@ const LOOKUP_TIMEOUT_MS = 1_000;
 
 /**
  * Opens the connections through which a replica accesses the row of its lease. These connections normally run
- * the pool's `verify` hook, which can select another schema or role. raftbeat 0.3.0 did not run the hook, so
- * a 0.3.0 replica may still be using a lease that the hook would hide. If such a lease exists, this class
- * skips the hook too, because moving the lease would elect a second leader.
+ * the pool's `verify` hook, which can select another schema or role.
+ *
+ * raftbeat 0.3.0 did not run the hook, so a 0.3.0 replica may still be using a lease in a schema other than
+ * the one that the hook selects. If such a lease exists, this class also skips the hook and uses that lease.
+ * Using a separate lease in the hook's schema would elect a second leader.
  */
 export class LeaseRow {
   readonly #pool: Pool;
   readonly #name: string;
   readonly #table: Table;
-  /** The schema of an existing lease that a connection can find only if it skips the `verify` hook. */
+  /**
+   * Set if the lease already exists, but a connection that runs the pool's `verify` hook would not find it.
+   * The value is the schema that contains the lease. Once this field is set, new connections skip the hook.
+   */
   #unverifiedSchema: string | null = null;
 
   constructor(pool: Pool, name: string, table: Table) {

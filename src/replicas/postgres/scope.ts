@@ -5,11 +5,12 @@ import { PoolBorrower } from './pool-borrower.js';
 import { Table } from './table.js';
 
 /**
- * Groups the `SharedRecord` objects that have the same pool and one `schema` option. The first dedicated
- * lease connection to find the table determines the schema for all of these records. That schema is reliable,
- * because the application cannot have changed the search path of a dedicated connection. The schema is not
- * shared if the pool has an `acquire` listener or a `verify` hook. Such a listener or hook can select another
- * schema on purpose, and raftbeat 0.3.0 may have stored rows in the other schema.
+ * Groups the `SharedRecord` objects that have the same pool and the same `schema` option. These records share
+ * one schema: the schema in which a lease's dedicated connection first finds the table. That lookup is
+ * reliable, because the application cannot have changed the search path of a dedicated connection.
+ *
+ * The schema is not shared if the pool has an `acquire` listener or a `verify` hook. Such a listener or hook
+ * can select another schema on purpose, and raftbeat 0.3.0 may have stored rows in the other schema.
  */
 export class Scope {
   readonly #pool: Pool;

@@ -12,8 +12,11 @@ const LOCK_SHARE = 0.4;
  *
  * The returned SQL is sent as one message and runs as one implicit transaction. A paused client therefore
  * cannot keep the transaction open. The SQL also leaves no session state behind, so it works in PgBouncer's
- * transaction mode. Such a message cannot have parameters, so values are passed as literals. A parameterized
- * statement would not work, because it waits for a table lock before it can set any timeout.
+ * transaction mode.
+ *
+ * Pass values as literals, because a message with several statements cannot have parameters. Setting the
+ * timeouts inside a single parameterized statement would not work, because that statement would wait for a
+ * table lock before it could set them.
  */
 export function bounded(statement: string, timeoutMs: number = DEFAULT_TIMEOUT_MS): string {
   return [

@@ -37,14 +37,16 @@ export class DuplicateIdDetector {
     this.#rpc = new RpcClient(transport, clock, DEADLINE_MS);
     this.#id = Math.floor(random() * 2 ** 48);
     const request = { type: 'peer', id: this.#id } as const;
-    // A host accepts `peer` requests only inside a batch, and replies to the batch even if it has no such
-    // group.
+    // On a host, wrap the probe in a batch, because a host accepts `peer` requests only inside a batch. The
+    // group `raftbeat:probe` does not need to exist: a host replies to the batch even if the group is
+    // unknown.
     this.#probe = isHost ? { type: 'groups', requests: [{ group: 'raftbeat:probe', request }] } : request;
   }
 
   /**
-   * Must be called with the id of every inbound `peer` request. The Nacos wire format has no id, so a request
-   * without an id is assumed to be the probe.
+   * Must be called with the `id` field of every inbound `peer` request, so that the detector can tell whether
+   * its own probe reached this node. The Nacos wire format has no `id` field, so a request without that field
+   * is assumed to be the probe.
    */
   onPeerRequest(id: number = this.#id): void {
     if (id === this.#id) this.#hasProbeArrived = true;

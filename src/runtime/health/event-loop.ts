@@ -83,8 +83,8 @@ export class EventLoopMonitor {
     const { leaderTimeoutMs, heartbeatMs } = this.#timing;
     const longestMs = Math.max(...turns);
     const typicalMs = (sum(turns) - longestMs) / Math.max(1, turns.length - 1);
-    // Assume the worst case in two ways. The block began a whole sampling interval before the timer was due,
-    // and a heartbeat was just about to be sent.
+    // Make two worst-case assumptions: the event loop was already blocked a whole sampling interval before
+    // the timer was due, and a heartbeat was about to be sent when the blocking began.
     const blockMs = longestMs + this.#intervalMs;
     const isBlocked = longestMs > JITTER_MS && blockMs >= leaseMs(this.#timing) - heartbeatMs;
     const renewalMs = TURNS_PER_RENEWAL * typicalMs;

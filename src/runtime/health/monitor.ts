@@ -66,8 +66,8 @@ export class HealthMonitor {
   /**
    * Starts the health checks. Call this after the transport has started.
    *
-   * @param promisedMs the longest time for which this node, according to its store, has agreed with a leader
-   *   not to vote for another node. After startup, the node waits at least this long before it votes
+   * @param promisedMs the longest time for which this node has promised a leader not to vote for another
+   *   node. The value comes from the store. After startup, the node waits at least this long before it votes
    */
   start(promisedMs: number): void {
     const { clock, timing } = this.#options;

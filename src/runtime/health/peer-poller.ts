@@ -11,9 +11,10 @@ export type PollResult =
   | { readonly status: null; readonly problem: PeerProblem };
 
 /**
- * Asks peers for their state while an election is overdue. Election traffic alone cannot explain the delay. A
- * denied vote carries no reason, and some nodes send no requests at all (observers, witnesses and nodes that
- * lost their store). The core never sees these replies.
+ * Polls peers for their state when an election is overdue, to find out why no leader has been elected.
+ * Election messages alone do not show the cause: a denied vote carries no reason, and some nodes send no
+ * requests at all (observers, witnesses and nodes that lost their store). The replies to the polls are never
+ * passed to the core.
  */
 export class PeerPoller {
   readonly #clock: Clock;

@@ -38,8 +38,8 @@ function findSurvivors(
 }
 
 /**
- * Whether the member's store shows that the cluster uses a registry, so that `recover` can detect the
- * registry.
+ * Whether the member's store shows that the cluster uses a registry. The `recover` command can detect a
+ * registry only from such a store.
  */
 export function hasRegistryState(member: MemberStatus): boolean {
   return hasData(member) || member.noVote === 'lostData';

@@ -59,7 +59,10 @@ export class RpcStats {
     link.roundTripMs = ms;
   }
 
-  /** Records a request that got no reply. `NOT_RUNNING` means a local stop, which is not the peer's fault. */
+  /**
+   * Records a request that got no reply. A `NOT_RUNNING` error is not recorded against the peer, because that
+   * error means that this node has stopped.
+   */
   unanswered(to: string, type: RequestType, error: Failure, now: number): void {
     const sent = this.#sentOf(type);
     if (error.code === 'TIMEOUT') sent.timedOut++;

@@ -15,8 +15,9 @@ export class IdleWarnings {
   readonly #options: JobRunnerOptions;
   readonly #failed: FailedJobs;
   /**
-   * The time until which hung jobs are not reported: `handoverMs` after this node's election. The cause of a
-   * hang, such as a database outage, often ends just before the election, so the job may be about to finish.
+   * The time until which hung jobs are not reported: `handoverMs` after this node's election. A job from this
+   * node's earlier leadership may still be hanging, for example because of a database outage. Such an outage
+   * often ends just before the election, so the job may be about to finish.
    */
   readonly #graceUntil: number;
   readonly #quietUntil = new WeakMap<JobFault, number>();

@@ -91,8 +91,8 @@ export class JobRunner {
   readonly #failed = new FailedJobs();
   readonly #calls = new Set<Call>();
   /**
-   * The `whileLeader` jobs among the tasks. They are kept separately, because there can be thousands of
-   * schedules.
+   * The tasks that are `whileLeader` jobs. This separate set lets the runner check the jobs without iterating
+   * over the other tasks, which can include thousands of schedules.
    */
   readonly #jobs = new Set<Job>();
   readonly #leaderWaiters = new Waiters<PeerSnapshot>();
@@ -137,9 +137,9 @@ export class JobRunner {
   }
 
   /**
-   * Whether this node has a failed `retry` job that has not succeeded since. The result becomes false once
-   * the job appears to have succeeded on a peer, and stays false until this node is the leader again (see
-   * `Turns`).
+   * Whether a `retry` job has failed on this node and has not succeeded here since. If the job later appears
+   * to succeed on a peer (see `Turns`), the result is false from then until this node becomes the leader
+   * again.
    */
   get hasFailedJob(): boolean {
     for (const job of this.#jobs) if (job.hasFailed) return this.#failover.turns.has(this.#options.ip);
@@ -226,9 +226,9 @@ export class JobRunner {
   }
 
   #onElected(term: number): void {
-    // If this node is re-elected before its transfer request is answered, the handover is over. If the
-    // handover is still waiting for jobs, it continues instead, and later transfers leadership in the new
-    // term.
+    // This node can be re-elected during a handover. If the node has already sent its transfer request and is
+    // waiting for the reply, end the handover. A handover that is still waiting for jobs continues, and later
+    // transfers leadership in the new term.
     if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
     if (!this.#owner.isLeader()) return;
     const leadership = new Leadership(term, () => this.#owner.isLeader());

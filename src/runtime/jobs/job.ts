@@ -12,9 +12,9 @@ const MIN_BACKOFF = 2;
 const MAX_BACKOFF = 20;
 
 /**
- * A failed `retry` job is reported as faulty for at most this many backoff periods. A node that has become a
- * follower does not run the job, so no successful retry can clear the report. Without this limit, load
- * balancing would never move the group back to that follower.
+ * How long a failed `retry` job is reported as faulty at most, in backoff periods. A successful retry clears
+ * the report, but a node that has become a follower no longer retries the job. Without this limit, that
+ * follower would report the fault forever, and load balancing would never move the group back to it.
  */
 const FAULT_LIFETIME = 10;
 

@@ -9,8 +9,8 @@ interface Invocation {
    */
   handoverCalls: number;
   /**
-   * Set if a handover did not wait for this job. The callback runs if the job is still running after its
-   * `stop()`, `resign()` or similar calls have settled.
+   * A handover does not wait for a job that has itself called `stop()`, `resign()` or a similar method. In
+   * that case, this callback is set. It runs if the job is still running after those calls have settled.
    */
   onOverlap?: (() => void) | undefined;
 }
@@ -111,8 +111,9 @@ export class RunningJobs {
   }
 
   /**
-   * Records that a handover did not wait for the jobs that `exemptCaller` has exempted. `onOverlap` is called
-   * for each such job that keeps running after its call has settled.
+   * Records that a handover did not wait for the jobs that `exemptCaller` has exempted. A job is exempt while
+   * its own call to `stop()`, `resign()` or a similar method is pending. `onOverlap` is called for each
+   * exempt job that keeps running after that call has settled.
    */
   skipExempt(onOverlap: () => void): void {
     for (const invocation of this.#running)

@@ -73,8 +73,9 @@ export interface JobOwner {
   isLeader(): boolean;
   leaseLeftMs(): number;
   /**
-   * Returns the waiters for a start that was requested but has not begun, or null. Calls such as
-   * `whileLeader` wait on this object until the start begins.
+   * A requested start can be delayed, for example by a stop that is still in progress. During that delay,
+   * this method returns an object on which calls such as `whileLeader` wait until the start begins. Otherwise
+   * it returns null.
    */
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` is known to have a failed or hung job. */

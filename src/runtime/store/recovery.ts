@@ -6,9 +6,12 @@ import { Datums } from '../../core/registry/datums.js';
 import { decodeMembers, encodeMembers, MEMBERS_KEY } from '../../core/registry/members.js';
 
 /**
- * An upper bound on the changes that this store may have missed: ten thousand per second for three years.
- * Recovery normally raises a counter to the wall clock time. If the counter has already reached that value,
- * recovery adds this number instead.
+ * An upper bound on the number of changes that this store may have missed: ten thousand per second for three
+ * years.
+ *
+ * Recovery must raise each counter (term, sequence number or timestamp) above any value on a lost node. It
+ * normally sets the counter to the wall clock time. If the counter is already at least that high, recovery
+ * adds this constant to the counter instead.
  */
 const MISSED = 2 ** 40;
 

@@ -109,8 +109,9 @@ class GroupLog {
   }
 
   /**
-   * Loads and rewrites the log. Rewriting makes an unsynced last save durable, and fences off a process that
-   * lost the lock but still has the old file open.
+   * Loads and rewrites the log. The rewrite makes the last save durable if that save was never synced. It
+   * also replaces the file, which fences off any process that has lost the lock but still has the old file
+   * open.
    *
    * @throws RaftError `STORE_CORRUPT`, `STORE_MISMATCH` or `STORE_TOO_NEW`, leaving the log unchanged
    */

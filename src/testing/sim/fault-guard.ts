@@ -49,10 +49,11 @@ export class FaultGuard {
   }
 
   /**
-   * Whether this node may stay down permanently. A quorum of intact voters must remain. A voter is intact if
-   * it was never wiped, or if it has recovered from its wipe. Normally, an intact voter counts even while it
-   * considers itself empty or a learner. With `bootstrap`, a voter in either of these states does not count,
-   * because the cluster may have formed without that voter.
+   * Whether this node may stay down permanently. That is allowed only if a quorum of intact voters remains. A
+   * voter is intact if it was never wiped, or if it has recovered from its wipe.
+   *
+   * An intact voter may still consider itself empty or a learner. Such a voter normally counts toward the
+   * quorum. With `bootstrap` it does not count, because the cluster may have formed without that voter.
    */
   mayAbandon(machine: Machine): boolean {
     const { options, machines } = this.#state;

@@ -130,8 +130,8 @@ export class GroupChecker {
     this.terms.onSent(name, { term, voteFor }, from.stored, before);
     this.elections.checkTermExists(name, term);
     this.#recordPromise(from.ip, ip, leaderTimeoutMs, arrival);
-    // Allow a higher term, because the term may have advanced while the batched reply waited for other
-    // groups.
+    // Allow the member's current term to be higher than the heartbeat's term. A host sends one reply for all
+    // groups, so this group's term may have advanced while the reply was waiting for the other groups.
     const isShown = from.isOpen && !process.isStopping;
     this.#checkFollowsTerm(from, term, isShown ? Math.min(peer.term, term) : term, arrival);
   }
@@ -160,8 +160,9 @@ export class GroupChecker {
   }
 
   /**
-   * Cancels the node's pre-vote round. A host batches its replies, so it may have handled the request well
-   * before it sends the reply. On a host, a round that began after the request arrived therefore stays open.
+   * Cancels the node's pre-vote round after the node has accepted a heartbeat or granted a vote. On a
+   * `RaftHost`, only a round that began before that request arrived is canceled. A host batches its replies,
+   * so it may handle the request and then start a new round before it sends the reply.
    */
   #cancelPreVoteRound(from: GroupMember, { at }: Arrival): void {
     this.elections.cancelPreVoteRound(from, this.group === '' ? this.#now : at);

@@ -5,8 +5,9 @@ import type { Machine, Process } from './state.js';
 import type { SimNode } from './subjects.js';
 
 /**
- * The range of the pause between membership calls. Long pauses are needed because some faults are skipped
- * while a membership change may be pending.
+ * The shortest and longest pause between membership calls. The simulator skips some faults, such as disk
+ * wipes, while a membership change may be pending. Some pauses must therefore be long, so that those faults
+ * can still occur.
  */
 const MIN_PAUSE_MS = 2;
 const MAX_PAUSE_MS = 12_000;

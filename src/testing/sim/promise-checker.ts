@@ -9,8 +9,8 @@ interface VotePromise {
   readonly holder: string;
   readonly until: number;
   /**
-   * The arrival number (`Arrival.order`) of the heartbeat since which the voter has supported this leader
-   * without a gap.
+   * The arrival number (`Arrival.order`) of the heartbeat that began the voter's current unbroken period of
+   * support for this leader.
    */
   readonly since: number;
   /** The arrival number (`Arrival.order`) of the latest heartbeat. */

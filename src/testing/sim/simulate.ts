@@ -54,7 +54,8 @@ const TIMELINE_LIMIT = 2_000;
  * Runs real nodes on virtual time, injects faults, and checks the invariants in {@link CheckName}. The same
  * options give the same run on any machine, including in a browser.
  *
- * Run simulations sequentially. They share no state, but each one waits for the microtask queue to drain.
+ * Run simulations sequentially. They share no state, but each simulation repeatedly waits for the process's
+ * microtask queue to drain, so concurrent simulations would wait for each other.
  */
 export async function simulate(options: SimOptions): Promise<SimReport> {
   const { seed, hours = 0.01, traces = false, clockError = CLOCK_DRIFT, nodes = RaftNode } = options;

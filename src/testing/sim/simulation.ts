@@ -144,8 +144,9 @@ export class Simulation {
   }
 
   /**
-   * Restarts a machine that an `abandon` fault has kept down. A machine that runs a second cluster is
-   * restarted with an empty member list, which is how an operator would repair it.
+   * Brings a machine back into the cluster. If an `abandon` fault has kept the machine down, it is simply
+   * restarted. If the machine started a second cluster after its disk was wiped, it is restarted with an
+   * empty member list, which is how an operator would repair it.
    */
   async repair(machine: Machine): Promise<void> {
     const { blockedBy } = machine;

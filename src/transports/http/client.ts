@@ -114,8 +114,9 @@ export class RawHttpClient<Options extends RawHttpClientOptions = RawHttpClientO
       const onAbort = (): void => {
         const error = aborted(to, signal.reason);
         reject(error);
-        // A request without a socket has sent nothing, so it can be closed. The agent passes the request's
-        // connection attempt on to the next request.
+        // If the aborted request has no socket yet, it has sent nothing, so it can be destroyed at once. A
+        // connection that is still being opened for it is not wasted, because the HTTP agent gives that
+        // connection to the next request.
         if (closeOnAbort || request.socket === null) fail(error);
         else permit.markOverdue(() => fail(error));
       };

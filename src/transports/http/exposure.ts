@@ -17,8 +17,8 @@ export function exposedAddressOfServer(server: Server): string | null {
 }
 
 /**
- * Like `exposedAddressOfServer`, but for one connection. A transport that is mounted as a handler does not
- * know its server.
+ * Like `exposedAddressOfServer`, but checks a single connection. This variant is for a transport that is
+ * mounted as a request handler, because such a transport has no reference to its server.
  */
 export function exposedAddressOfSocket(socket: Socket): string | null {
   const { localAddress, localPort, authorized } = socket as Partial<TLSSocket>;

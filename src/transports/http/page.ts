@@ -123,7 +123,8 @@ function policyOf(html: string): string {
 
 function hashOf(html: string, tag: string): string {
   const content = html.slice(html.indexOf(`<${tag}>`) + tag.length + 2, html.indexOf(`</${tag}>`));
-  // Browsers normalize line endings before they hash, and a Windows checkout has CRLF.
+  // Convert line endings to LF, as browsers do before they compute the hash. In a Windows checkout, the page
+  // has CRLF line endings.
   const normalized = content.replaceAll(/\r\n?/g, '\n');
   return `sha256-${createHash('sha256').update(normalized).digest('base64')}`;
 }

@@ -91,7 +91,8 @@ class OwnServer implements HttpListener {
       this.#server.on('error', (cause) => {
         reject(new RaftError('UNREACHABLE', `cannot listen on ${host}:${port}: ${cause.message}`, { cause }));
       });
-      // If the host is omitted, Node listens on `::` too, but falls back to 0.0.0.0 on a system without IPv6.
+      // Omit the host instead of passing `::`. Node then still listens on `::`, but can fall back to 0.0.0.0
+      // on a system without IPv6.
       const at = host === '::' ? { port } : { host, port };
       // Without `exclusive`, node:cluster workers would share the port and receive each other's
       // requests.
@@ -129,8 +130,8 @@ function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
 const UNKNOWN_UPGRADE = { code: 'BAD_REQUEST', message: 'no WebSocket endpoint at this path' } as const;
 
 /**
- * Each shared server has a single `emit` wrapper, because several transports may be mounted on the server and
- * removed in any order.
+ * Maps each application server to the `SharedServer` that wraps its `emit` method. All transports mounted on
+ * a server share that one wrapper, so that they can be removed in any order.
  */
 const sharedServers = new WeakMap<Server | TlsServer, SharedServer>();
 
@@ -188,8 +189,8 @@ class SharedServer {
   }
 
   /**
-   * Node emits `upgrade` only if there is a listener. Otherwise it treats upgrades as ordinary
-   * requests.
+   * Keeps an `upgrade` listener on the server for as long as any mounted transport accepts upgrades. Without
+   * a listener, Node does not emit `upgrade`, and treats upgrades as ordinary requests.
    */
   #listenForUpgrades(): void {
     this.#server.off('upgrade', this.#onUpgrade);

@@ -11,8 +11,9 @@ import type { RaftRequest } from '../../core/messages.js';
 export const CONTENT_TYPE = 'application/vnd.raftbeat+json';
 
 /**
- * The header that names the intended recipient. If the recipient's address now belongs to another node, the
- * other node rejects the request. Otherwise that node's vote could be counted twice.
+ * The header that names the intended recipient. A node rejects a request that names another node, which can
+ * happen after an address has been reassigned. Without this check, a node could vote both under its own id
+ * and in place of the intended recipient, and its vote would be counted twice.
  */
 export const TO_HEADER = 'x-raftbeat-to';
 

@@ -12,8 +12,9 @@ import { writeRequest } from './requests.js';
 export { NacosDatumFiles } from '../../stores/nacos-files.js';
 
 /**
- * The limit on URL plus headers, as Nacos's startup script sets it. A Nacos server fetches 50 keys in one
- * URL, however long they are.
+ * The maximum size of a request's URL and headers together. This is the same limit that the Nacos startup
+ * script sets. It must be large, because a Nacos server requests 50 keys in a single URL, no matter how long
+ * the keys are.
  */
 const MAX_HEADER_BYTES = 512 * 1024;
 

@@ -116,7 +116,10 @@ const CODES_BY_MESSAGE: readonly (readonly [RegExp, RaftErrorCode])[] = [
 /** Error messages are truncated to this many characters. */
 const MAX_TEXT_LENGTH = 1_000;
 
-/** Nacos wraps the message as `caused: <message>;` or prefixes it with the exception class. */
+/**
+ * Converts a failed Nacos response to an error reply. Nacos wraps the error message as `caused: <message>;`
+ * or prefixes it with the exception class, so this function strips that extra text.
+ */
 function readError({ status, body }: NacosResponse): ErrorReply {
   const text = body.slice(0, MAX_TEXT_LENGTH);
   const message =

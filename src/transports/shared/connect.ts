@@ -59,8 +59,9 @@ export async function connect(
 }
 
 /**
- * Starts a timeout and returns a function that cancels it. Pending I/O is handled before the socket is
- * destroyed, because the delay may be due to this process's own blocked event loop.
+ * Destroys the socket after `ms`, and returns a function that cancels this timeout. When the timer fires,
+ * pending I/O is handled first, because the socket may only seem slow after this process's own event loop was
+ * blocked.
  */
 function destroyAfter(socket: net.Socket, ms: number): () => void {
   let immediate: NodeJS.Immediate | undefined;

@@ -182,8 +182,8 @@ export class Link extends RpcChannel {
   }
 
   /**
-   * Runs `handle` now, unless this event loop turn has reached `BATCH_SIZE`. In that case, queues `handle` in
-   * arrival order.
+   * Runs `handle` now, unless `BATCH_SIZE` messages have already been handled since this connection last
+   * yielded to the event loop. In that case, queues `handle` to run later, in arrival order.
    */
   #runInOrder(handle: () => void): void {
     if (this.#handledInBatch === BATCH_SIZE) {

@@ -9,8 +9,8 @@ const MIN_BACKOFF_MS = 20;
 const MAX_BACKOFF_MS = 250;
 
 /**
- * The connection limit, which is more than any cluster needs. Without a secret, any client can open
- * connections.
+ * The connection limit, which is more than any cluster needs. A limit is necessary because, if no secret is
+ * configured, any client can open connections.
  */
 const MAX_LINKS = 2_000;
 
@@ -83,7 +83,8 @@ export class Links {
     if (isBetter) this.#open.set(nodeIdKey(ip), link);
     const better = isBetter ? link : former;
     const other = isBetter ? former : link;
-    // After one round trip, the peer has switched to the preferred connection too.
+    // Close the superseded connection only after a round trip on the preferred connection. By then, the peer
+    // has also switched to the preferred connection.
     if (other !== null && shouldClose(better, other)) better.whenCaughtUp(() => other.retire());
     for (const { resolve } of this.#dialStates.get(nodeIdKey(ip))?.waiting ?? []) resolve(better);
     this.#dialStates.delete(nodeIdKey(ip));

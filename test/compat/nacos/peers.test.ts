@@ -3,8 +3,8 @@ import { type Kind, META, MixedCluster } from './cluster.js';
 import { Publishers } from './publishers.js';
 
 /**
- * Each publish adds 100 to the term. The test tolerates a smaller difference between the nodes' terms,
- * because a Nacos peer that is down can miss an election, which adds only 1.
+ * Each publish adds 100 to the term. The test allows the nodes' terms to differ by less than this step,
+ * because a Nacos peer can miss an election while it is down. An election adds only 1 to the term.
  */
 const TERM_STEP = 100;
 

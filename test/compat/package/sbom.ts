@@ -22,7 +22,8 @@ try {
   mkdirSync(folder);
   for (const file of ['package.json', 'package-lock.json'])
     copyFileSync(join(ROOT, file), join(folder, file));
-  // `npm sbom --omit=dev` would also drop any runtime package that a dev dependency uses too.
+  // Delete the dev dependencies instead of using `npm sbom --omit=dev`. That flag would also drop any runtime
+  // package that a dev dependency uses too.
   npm('pkg', 'delete', 'devDependencies');
   npm('install', '--package-lock-only', '--offline', '--ignore-scripts');
   process.stdout.write(npm('sbom', '--package-lock-only', '--sbom-format=cyclonedx', '--sbom-type=library'));

@@ -143,7 +143,10 @@ export class OriginalDatums {
     return null;
   }
 
-  /** Nacos's service layer deletes instance lists through a separate path. */
+  /**
+   * Models a removal through Nacos's service layer. On a follower, that layer deletes an instance list
+   * locally instead of forwarding the removal to the leader.
+   */
   #serviceRemove(key: string, proxyReply: ProxyReply | undefined): null {
     const { leader } = this.#world;
     if (!isInstanceListKey(key) || leader?.ip === this.#world.local)
@@ -181,8 +184,9 @@ export class OriginalDatums {
   }
 
   /**
-   * Moves the local term toward the leader's `term`. If a fetch response arrives while there is no leader,
-   * Nacos fails silently.
+   * Moves the local term toward the leader's `term`: adds `TERM_STEP` if the local term is at least that far
+   * behind, and otherwise copies `term`. The copy needs a known leader. If a fetch response arrives while
+   * there is no leader, Nacos skips the copy without reporting an error.
    */
   #followTerm(local: WorldPeer, term: number, hasLeader: boolean): void {
     const { leader } = this.#world;

@@ -293,8 +293,9 @@ class Original {
   }
 
   /**
-   * Stores the datums that were fetched from the leader. Nacos may update an outdated copy of the local peer;
-   * with deviation D14, the current object is updated.
+   * Stores the datums that were fetched from the leader. The object that represents the local peer may have
+   * been replaced since the heartbeat that triggered the fetch. In that case, Nacos updates the outdated
+   * object, whereas deviation D14 updates the current object.
    */
   #fetched(body: unknown, { remote, local }: BeatParties): void {
     const self = this.#self;

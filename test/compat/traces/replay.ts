@@ -35,8 +35,9 @@ import { isBeingAsked, isNewest, type Pending, type World } from './world.js';
 
 const TICK_MS = 500;
 /**
- * The time at which a replay starts. It is large enough to absorb the rounding error of a random draw, so
- * that deadlines are whole ms.
+ * The time at which a replay starts. A deadline is the current time plus a random delay, and that delay may
+ * have a tiny floating-point error. The start time is large enough that the addition rounds the error away,
+ * so deadlines are whole ms.
  */
 const START_MS = 1_000_000;
 /** How long Nacos waits for a quorum. */

@@ -23,13 +23,19 @@ export interface Pending {
   isForgotten: boolean;
 }
 
-/** The sender and receiver of a heartbeat. These objects may since have been replaced. */
+/**
+ * The peer objects that represented the sender and the receiver of a heartbeat when it arrived. `World.peers`
+ * may since have replaced them with new objects.
+ */
 export interface BeatParties {
   readonly remote: WorldPeer;
   readonly local: WorldPeer;
 }
 
-/** A recorded Nacos state, including object identity where the recording reveals it. */
+/**
+ * A recorded Nacos state. Where the recording shows that two references pointed to the same Java object, such
+ * as `leader` and its entry in `peers`, they point to the same object here too.
+ */
 export interface World {
   readonly local: string;
   readonly standalone: boolean;

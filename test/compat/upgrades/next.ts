@@ -64,8 +64,8 @@ class NextTransport implements Transport {
 }
 
 /**
- * Returns a node class that emulates a future version and counts the replies to its unknown requests in
- * `rejections`.
+ * Returns a node class that emulates a future version, which sends some requests that the current version
+ * does not understand. The replies to those requests are counted in `rejections`.
  */
 export function nextVersion(rejections: Rejections): new (options: RaftNodeOptions) => RaftNode {
   return class extends RaftNode {

@@ -73,8 +73,9 @@ async function removeDuringReadmission(cluster: VirtualCluster): Promise<Strande
 
 /**
  * Leaves a cluster permanently without a leader, by stopping and wiping its first leader. The network drops
- * all heartbeats to the nodes in `unreached`. This is necessary with a registry: one heartbeat would let the
- * last node finish joining, and the cluster could then elect a new leader.
+ * all heartbeats to the nodes in `unreached`. With a registry, the node that starts last must be in
+ * `unreached`: a single heartbeat would let that node finish joining, and the cluster could then elect a new
+ * leader.
  */
 async function firstLeaderStopsEarly(
   cluster: VirtualCluster,
@@ -144,8 +145,7 @@ async function addAll(cluster: VirtualCluster, leader: RaftNode, ips: readonly s
 async function advisedNode(cluster: VirtualCluster): Promise<string> {
   const named = () => [...new Set([...cluster.health.matchAll(ADVICE)].map(([, ip = '']) => ip))];
   await cluster.until('the advice to recover', () => named().length > 0);
-  // Give the other nodes time to advise too, because they may still be in the waiting period that follows a
-  // start.
+  // Give the other nodes time to report their recovery advice too. They may still be in their startup wait.
   await cluster.advance(2 * L);
   expect(named(), cluster.health).toEqual([expect.toBeOneOf([...cluster.nodes.keys()])]);
   const [ip] = named();

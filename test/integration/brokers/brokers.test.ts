@@ -130,7 +130,8 @@ function rules({ program, newClient, publishRaw }: Medium): void {
       await transport.stop();
       await close();
     });
-    // Both `setImmediate` callbacks run in the same event loop phase, so no reply is read between them.
+    // Start the transport, and block the event loop before the broker's reply can be read. No I/O is
+    // processed between the two `setImmediate` callbacks, because they run in the same event loop phase.
     const started = new Promise((resolve) => setImmediate(() => resolve(transport.start('a', answerPeer))));
     setImmediate(() => blockEventLoop(5_100));
     await expect(started).resolves.toBeUndefined();

@@ -22,8 +22,8 @@ const MAX_START_DELAY_MS = 1_500;
 const [MIN_FAULT_MS, MAX_FAULT_MS] = [200, 3_500];
 
 /**
- * The maximum delay of a healthy link. A round trip includes four link delays, so it takes at most a tenth of
- * the election timeout.
+ * The maximum delay of a healthy link between a host and the switch. A request and its reply each cross two
+ * links, so a round trip takes at most a tenth of the election timeout.
  */
 const MAX_LINK_DELAY_MS = LEADER_TIMEOUT_MS / 40;
 

@@ -22,8 +22,8 @@ async function cpuStarvation(): Promise<ChaosResult> {
       ms: 60_000,
       transport: 'http',
       recoveryBoundMs: 30_000,
-      // The faults are listed explicitly, because adding a fault would change the sequence that the seed
-      // selects.
+      // List the faults explicitly instead of using the default of all faults. With the default, adding a new
+      // kind of fault to the test suite would change the sequence that this seed produces.
       faults: [
         'SIGKILL',
         'SIGKILL of a quorum',

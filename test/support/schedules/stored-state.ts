@@ -36,7 +36,8 @@ export class ScheduleRecord extends MemoryRecord {
 }
 
 /**
- * Returns another process's first attempt at the run that is due at `seconds`. By default it has succeeded.
+ * Builds the stored record of a run that is due at `seconds`, as if another process had made the first
+ * attempt. By default, that attempt has succeeded.
  */
 export function storedRun(seconds: number, change: Partial<Run> = {}): Run {
   const ms = wallMs(seconds);

@@ -69,7 +69,10 @@ export function namesOf(count: number): readonly string[] {
   return Array.from({ length: count }, (_, at) => `g${at}`);
 }
 
-/** Collects the messages in the current test that revealed unsaved state. */
+/**
+ * Collects the messages that a host sent during the current test before it had saved the state that they
+ * contain.
+ */
 const tooEarly: string[] = [];
 
 /**

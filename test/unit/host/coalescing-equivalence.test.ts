@@ -100,8 +100,9 @@ class Pair {
       this.both((host) => host.core.tick(this.now));
     }
     this.now = until;
-    // Check whether the lazy core's lease has expired before a reply can extend the lease.
-    // CoalescedHeartbeats does the same.
+    // The next step may be a reply that extends the lease. If the lazy core's deadline has passed, deliver
+    // its deferred inputs first, so that the reply cannot hide an expired lease. CoalescedHeartbeats also
+    // checks for expired leases before it handles a reply.
     if (this.state === 'LEADER' && this.#lazy.core.nextDeadline() <= until) this.#catchUp();
     if (step.does === 'beat') this.#beat(step.from, this.#term + step.terms);
     else if (step.does === 'answer') this.#answer(step.from, step.agoMs);
@@ -215,7 +216,10 @@ class Pair {
     expect(this.#observe(this.#lazy, input)).toEqual(this.#observe(this.#eager, input));
   }
 
-  /** Delivers deferred inputs in member order rather than arrival order, as a host does. */
+  /**
+   * Delivers the deferred inputs to the lazy core. Like a real host, this method delivers them in the order
+   * of the member list, not in the order in which they arrived.
+   */
   #catchUp(): void {
     for (const from of [B, C] as const) this.#deferred.get(from)?.(this.#lazy);
     this.#deferred.clear();

@@ -260,7 +260,8 @@ describe('publish()', () => {
   });
 
   test('rejects with OUTCOME_UNKNOWN if the leader fails to save the write', async () => {
-    // With releaseOnDisconnect, a read stays pending until other nodes have replied.
+    // The test also needs a read that is still pending when the save fails. Enable `releaseOnDisconnect`,
+    // because it makes a read wait until other nodes have replied.
     const { cluster, leader } = await registryCluster({ releaseOnDisconnect: true });
     const read = leader.node.readDatum('k');
     read.catch(() => {});

@@ -44,7 +44,8 @@ describe("a peer's reply", () => {
 
   test('is attributed to the peer that was asked, even if the reply claims a different node id', async () => {
     const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
-    // Every peer claims the same id, so counting by claimed id would not reach a quorum.
+    // Make every node except A claim the same false id in its replies. A candidate that counted votes by the
+    // claimed id would never reach a quorum.
     cluster.network.treat((_from, to) => ({
       does: 'carry',
       alter: (reply) => (to === A ? reply : { ...(reply as PeerSnapshot), ip: 'nobody:1' }),

@@ -26,7 +26,7 @@ test("a timer can still be cancelled after running for more than Node's limit of
 });
 
 test.each(Object.entries({ RaftNode, RaftHost }))(
-  'a %s emits no premature warning when its timing options are set to their maximum',
+  'with its timing options at their maximum, a %s logs no warning right after it starts',
   async (_, Subject) => {
     const durations = { leaderTimeoutMs: MAX_MS, randomMs: MAX_MS, staggerMs: MAX_MS, handoverMs: MAX_MS };
     const warn = vi.fn();

@@ -201,7 +201,11 @@ export class ScenarioCluster {
 
   readonly #answered = new WeakSet<RaftRequest>();
 
-  /** Times out a request for a peer's state. The core does not need to be told about other lost requests. */
+  /**
+   * Starts the timeout for a request that asks for a peer's state. If no reply arrives in time, the sender's
+   * core is told that the request failed. Other request types have no such timeout here, because the core
+   * does not need to know when they are lost.
+   */
   #awaitPeer(sender: Process, to: string, request: RaftRequest): void {
     const ring = (): void => {
       this.#alarms.splice(this.#alarms.indexOf(alarm), 1);

@@ -205,8 +205,9 @@ export class Process extends CoreWithDisk {
 }
 
 /**
- * Returns a random number generator whose first `draws` results identify the process. All later results are
- * 0, so that times are whole numbers.
+ * Returns a stand-in for the random number generator. Its first `draws` results are derived from the
+ * process's `number`, so that each process generates different ids. All later results are 0, so that timeouts
+ * have no jitter and stay whole numbers.
  */
 function numbersThenZero(number: number, draws: number): () => number {
   let left = draws;

@@ -165,7 +165,8 @@ test('when a shutdown aborts a job and the job throws, the run is retried after 
   await cluster.restart(0);
   void cluster.add();
   await cluster.runTo(25);
-  // If a finished attempt still received the `abort` event, that would indicate a memory leak.
+  // Only the second attempt, which was running at the shutdown, may receive the `abort` event. If a finished
+  // attempt also received the event, that would indicate a memory leak.
   expect(aborted).toEqual([2]);
   expect(cluster.ticks()).toEqual([10, 20, 20]);
   expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(1);

@@ -104,9 +104,9 @@ const SAVE = [
   'close directory',
 ];
 /**
- * The steps of a save on Linux, which needs fewer steps than other platforms. A node must save its vote
- * before replying, so each step delays the reply by one event loop iteration. The two `open` steps run
- * concurrently, so they count as one.
+ * The steps of a save on Linux, which needs fewer steps than other platforms. The number of steps matters
+ * because a node must save its vote before replying, and each step delays the reply by one event loop
+ * iteration. The two `open` steps run concurrently, so together they take only one iteration.
  */
 const LINUX_SAVE = [
   'check state.lock',

@@ -465,7 +465,8 @@ describe('The HTTP server', () => {
     await arrival;
     abort.abort();
     await asked;
-    // If the response were still tracked, stop() would start a grace timer.
+    // Make another request, to give the server time to notice that the first client has disconnected. If the
+    // server still tracked the response to that client, stop() would start a timer to wait for the response.
     await vi.waitFor(async () => expect((await send(ip, '/nothing')).status).toBe(404), PATIENCE_MS);
     const timers = vi.spyOn(globalThis, 'setTimeout');
     await transport.stop();

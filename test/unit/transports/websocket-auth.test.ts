@@ -89,7 +89,8 @@ describe('When WebSocketTransport has a secret', () => {
 
   test('a replayed handshake is rejected even after the cache of seen handshakes has rotated', async () => {
     const b = await peer({ secret: SECRET, authWindowMs: 1_000 });
-    // Without a long uptime, the replay would be rejected for predating startup instead.
+    // Fake a long uptime. Otherwise the node would reject the replayed handshake as signed before startup,
+    // and the test would not exercise the replay cache.
     vi.spyOn(performance, 'now').mockReturnValue(performance.now() + 3_600_000);
     const start = Date.now();
     const clock = vi.spyOn(Date, 'now');
@@ -117,8 +118,8 @@ describe('When WebSocketTransport has a secret', () => {
     proxy.passed = (data) => {
       call = Buffer.concat([call, data]);
     };
-    // Set the dialing node's clock ahead, so that its handshake appears to be signed after the other node's
-    // restart.
+    // This test restarts node `b` and then replays a handshake that node `a` sent before the restart. Set the
+    // clock ahead while `a` signs the handshake, so that its timestamp is later than the restart.
     vi.spyOn(Date, 'now').mockReturnValueOnce(Date.now() + 5_000);
     await a.ask(b.ip);
     await b.transport.stop();

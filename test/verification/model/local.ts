@@ -128,7 +128,8 @@ export const FIELDS: {
     ...(['others', 'voters', 'requiredAcks', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
     ...(['aheadMs', 'lostAt', 'majoritySentAt'] as const),
   ],
-  // Without a registry no reply makes a node a learner, and all nodes have the same member list.
+  // The model omits `existingClusterReply`, which is set only with a registry, and `unlistedBy`, which stays
+  // empty because all nodes have the same member list.
   rejoin: ['answers', 'startedAt', 'askDue', 'seenTerm', 'existingClusterReply', 'unlistedBy'],
 };
 

@@ -103,9 +103,8 @@ export class MessageSets {
   }
 
   /**
-   * Removes obsolete messages from a set, and returns the id of the resulting set. `owner` is the sender of
-   * the messages. The parameter `what` holds flags, such as `END_ROUND`, for the phases that `peer` has just
-   * ended.
+   * Removes the messages from `owner` that became obsolete when `peer` ended a phase, and returns the id of
+   * the resulting set. `what` is a bit mask of the ended phases, such as `END_ROUND`.
    */
   ended(id: number, owner: number, peer: number, what: number): number {
     const key = ((id * 8 + owner) * 8 + peer) * 16 + what;

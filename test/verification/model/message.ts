@@ -42,8 +42,9 @@ export const ALL = 7;
 export const CODES = 8192;
 
 /**
- * Encodes a message as an integer. `age` is the number of time units on the leader's clock since the
- * heartbeat was sent. In a run where messages expire, `age` is instead the time since this message was sent.
+ * Encodes a message as an integer. Normally only heartbeats and their acknowledgements have an `age`: the
+ * number of time units on the leader's clock since the heartbeat was sent. In a run where messages expire,
+ * every message has an `age`, which is the time since that message was sent.
  */
 export function message(kind: number, term: number, to: number = ALL, age = 0): number {
   return (kind << 9) | (term << 6) | (to << 3) | age;

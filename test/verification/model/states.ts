@@ -388,7 +388,10 @@ function firstAlike(at: number, { voters, longer }: Bounds): number {
   return longer > 0 && at > 0 ? 1 : 0;
 }
 
-/** Returns all permutations within symmetry classes, starting with the identity. */
+/**
+ * Returns every permutation of the node indexes that exchanges only interchangeable nodes, that is, nodes in
+ * the same symmetry class. The identity permutation comes first.
+ */
 function renamingsOf(firstAlike: readonly number[]): readonly (readonly number[])[] {
   return permutations(firstAlike.length).filter((to) =>
     to.every((place, at) => firstAlike[place] === firstAlike[at]),

@@ -252,10 +252,10 @@ class Run {
   }
 
   /**
-   * Extends the lease as a `RaftHost` does for a group that skips heartbeat replies, but under worst-case
-   * assumptions. The model assumes that the acknowledgement reached the host at once. It also assumes that an
-   * expired lease ran out only just now, before anything observed the expiry. Every late acknowledgement can
-   * therefore extend the lease.
+   * On a `RaftHost`, the core of an idle group does not see every heartbeat reply, so the host extends the
+   * group's lease for it. This method models that extension under two worst-case assumptions. First, the
+   * acknowledgement reached the host at once. Second, an expired lease ran out only just now, before anything
+   * observed the expiry. Every late acknowledgement can therefore extend the lease.
    */
   #extendLease(from: string, sentAt: number): void {
     const { peers, timing, state } = this.#core;

@@ -3,7 +3,10 @@ import { resolve } from 'node:path';
 import { Script } from 'node:vm';
 import { build } from 'esbuild';
 
-/** Every bundle also exports a loader for this module, so that the runner can clean up after a test. */
+/**
+ * The path of the module that holds the tests' cleanup functions. Every bundle includes that module and
+ * exports a loader for it, so that the runner can clean up after a test.
+ */
 export const CLEANUPS = resolve('test/support/cleanups.ts');
 
 /**

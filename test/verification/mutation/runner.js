@@ -43,7 +43,8 @@ class Runner {
   }
 
   init() {
-    // Late errors from one mutant must not fail the tests of the next mutant.
+    // Ignore uncaught exceptions, so that a late error from one mutant cannot fail the tests of the next
+    // mutant.
     process.on('uncaughtException', () => {});
   }
 
@@ -90,7 +91,8 @@ class Runner {
         Object.assign(mutation, active),
       );
     }
-    // A mutant without a test filter is static: its code runs while the tests load.
+    // A mutant without a test filter is static, meaning that the mutated code runs while the tests are being
+    // loaded. Reload the tests with the mutant active.
     try {
       return await this.#verdict(await load(compiled, this.#paths, active), active);
     } catch ({ message }) {

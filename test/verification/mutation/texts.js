@@ -17,7 +17,10 @@ const TELLS = new Set([
   'Fields',
 ]);
 
-/** These error messages are part of the Nacos protocol, so they are mutated like any other code. */
+/**
+ * The error messages that are not excluded from mutation. Their wording is part of the Nacos protocol, so
+ * they are mutated like any other code.
+ */
 const FIXED = [
   'can not find peer: ',
   'invalid state from master, state: ',

@@ -50,9 +50,12 @@ interface SimNode extends JobMember {
 const ignore = (): void => {};
 
 /**
- * Runs randomly misbehaving jobs and API calls, and checks three guarantees through the public API: jobs
- * never overlap, a leader always reports a job that it is not running, and one failing job does not make the
- * cluster unavailable. A quorum always stays connected, so every change of leader is a planned handover.
+ * Runs randomly misbehaving jobs and API calls, and checks three guarantees through the public API:
+ * - Jobs never overlap.
+ * - If a job is not running on the leader, the leader always reports the problem.
+ * - One failing job does not make the cluster unavailable.
+ *
+ * A quorum always stays connected, so every change of leader is a planned handover.
  */
 export class JobSimulation {
   readonly violations: string[] = [];
@@ -142,8 +145,8 @@ export class JobSimulation {
     if (this.#restarting === null) {
       this.#restarting = node;
       node.jobs = [];
-      // Virtual timers run outside the caller's async context, so the new jobs are not nested in the calling
-      // job.
+      // Restart the node from a virtual timer, which runs outside the caller's async context. The caller may
+      // be a job, and the restarted node's jobs must not be nested in that job.
       const [clock] = this.#cluster.world.hosts;
       clock?.setTimer(() => this.#start(node), this.#delay(2 * L));
       clock?.setTimer(() => (this.#restarting = null), HANDOVER_MS + 3 * L);
@@ -193,7 +196,8 @@ export class JobSimulation {
     }
     if (behavior === 'publish') {
       await this.#sleep(this.#delay(L));
-      // A group has no registry, so emit an event to make a listener run from inside the job.
+      // Trigger an application listener from inside the job. Publishing to the registry does that, but a
+      // group has no registry, so a group emits an `error` event instead.
       if (registry === undefined) raft.emit('error', new RaftError('JOB_FAILED', 'a step failed'));
       else await registry.publish('progress', run.token).catch(ignore);
     }

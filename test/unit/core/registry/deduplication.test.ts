@@ -52,14 +52,11 @@ test.each([
   { term: 4, outcome: 'may be a duplicate' },
   { term: 5, outcome: 'is new' },
   { term: 6, outcome: 'may be a duplicate' },
-])(
-  'when the leader is in term 5 and a forwarded write has term $term, the write $outcome',
-  ({ term, outcome }) => {
-    const { forwards, answers } = leader();
-    expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
-    expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
-  },
-);
+])('the leader of term 5 assumes that a write forwarded in term $term $outcome', ({ term, outcome }) => {
+  const { forwards, answers } = leader();
+  expect(forwards.isRepeated(1, forward(1, 1, term))).toBe(outcome === 'may be a duplicate');
+  expect(answers).toEqual(outcome === 'may be a duplicate' ? ['1 OUTCOME_UNKNOWN'] : []);
+});
 
 test('a process that has never been the leader treats every forwarded write as a possible duplicate', () => {
   const answers: string[] = [];

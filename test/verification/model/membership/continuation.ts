@@ -9,16 +9,19 @@ const ELECTION_LIMIT = 20;
 const STEP_MS = TIMING.leaderTimeoutMs / 4;
 
 /**
- * Runs cores without faults: the clock advances, timers fire, and every message arrives at once. A node that
- * has no core in this run counts as down. Unlike the search, this run has real pre-votes and leases,
- * followers refuse to vote while their leader may hold a lease, and terms and logs are unbounded. A liveness
- * check must allow exactly what reality allows.
+ * Checks liveness by running the cores onward from a state that the model checker has reached. The run has no
+ * faults: the clock advances, timers fire, and every message arrives at once. A node that has no core in this
+ * run counts as down.
+ *
+ * The run avoids the simplifications of the model checker's search, because a liveness check must allow
+ * exactly the behavior of a real cluster. Pre-votes and leases are real, followers refuse to vote while their
+ * leader may hold a lease, and terms and logs are unbounded.
  */
 export class Continuation {
   readonly #cores: ReadonlyMap<string, RaftCore>;
   /**
-   * The clock starts after every lease has expired. A current leader therefore passes the check only if it
-   * could be re-elected after a brief pause.
+   * The virtual time. It starts at a point when every lease has already expired, as if the cluster had paused
+   * briefly. A node that was the leader must therefore be re-elected in order to pass the liveness check.
    */
   #now = NOW + TIMING.leaderTimeoutMs;
 

@@ -46,7 +46,10 @@ export interface ProcessState {
   /** The member lists in the process's log, oldest first. The configured list is at position 0. */
   readonly memberLists: readonly MemberList[];
   readonly queuedChange: MemberChange | null;
-  /** An id that is shared by all states that behave alike after any lease has expired. */
+  /**
+   * An id for this state that ignores everything a leader forgets when it steps down. States with the same id
+   * therefore behave identically once any lease has expired.
+   */
   readonly afterLease: number;
   /**
    * The log, encoded as the term of each batch. Each term has only one leader, so the term and position

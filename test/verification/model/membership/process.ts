@@ -193,7 +193,10 @@ export class Process {
     return this.#drain();
   }
 
-  /** Starts an election. Every pre-vote is granted, because pre-votes only ever prevent an election. */
+  /**
+   * Starts an election. The model grants every pre-vote, because denying a pre-vote could only prevent the
+   * election.
+   */
   #campaign(): void {
     const { core } = this;
     if (core.self.state === 'LEADER') {

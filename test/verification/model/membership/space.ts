@@ -9,8 +9,9 @@ import { NODES } from './setting.js';
 
 const NONE = -1;
 
-// These constants are indexes into a state vector. The first four elements are the processes of nodes A, B
-// and C, and the old process that survives a wipe.
+// These constants are indexes into a state vector. Elements 0 to 2 are the processes of nodes A, B and C. A
+// wipe can leave the wiped node's old process running beside the new process, and element 3 is that old
+// process.
 const SURVIVOR = 3;
 const DELAYED = 4;
 /** If the delayed message is a reply, the value at this index is the process that awaits the reply. */
@@ -223,7 +224,8 @@ class MembershipSpace implements Space {
     const { isEmpty, origin } = this.#process(at);
     if (isEmpty) this.next[at] = this.#table.start({ ...origin, store: origin.store + NEXT_START });
     else this.#step(at, this.#input({ type: 'restart' }));
-    // A reply travels on the connection of its request, which the restart closes.
+    // Drop any delayed reply to the restarted node. A reply uses the same connection as its request, and the
+    // restart closes that connection.
     if (this.next[DELAYED_FOR] === at) this.next.set([NONE, NONE], DELAYED);
     return true;
   }
@@ -290,8 +292,8 @@ class MembershipSpace implements Space {
     const { wipes, survivor, registry } = this.#bounds;
     const count = this.#entry(SPENT.wipes);
     const at = NODES.indexOf(wipes[count] ?? '');
-    // Without a registry any number of stores may be empty, provided that a running process has heard from
-    // the last leader.
+    // Without a registry, the model may wipe any number of stores. However, each wipe is allowed only if
+    // another running process has heard from the last leader, and therefore still knows that leader's term.
     const isTermKnown = NODES.some(
       (_, other) => other !== at && this.#process(other).heardTerm >= this.#lastWonTerm,
     );
@@ -327,7 +329,8 @@ class MembershipSpace implements Space {
     if (this.#bounds.start === 'growing' && origin.ip !== 'a')
       return 'S2: a new node leads beside the running cluster';
     if ((this.#entry(WON) & (1 << term)) !== 0) return 'S1: a term is won twice';
-    // A delayed vote can complete an outdated election, whose winner never gains a lease.
+    // Check that terms increase only if no message has been delayed. A delayed vote can complete an election
+    // for an outdated term, but the winner of that election never gains a lease.
     if (term < this.#lastWonTerm && this.next[SPENT.delays] === 0) return 'the fencing token decreases';
     if (this.#bounds.start === 'empty' && this.#entry(WON) === 0) this.#recordFounders();
     this.next[WON] = this.#entry(WON) | (1 << term);
@@ -337,8 +340,9 @@ class MembershipSpace implements Space {
   }
 
   /**
-   * Records the cluster's original members at its first election. A node with an empty store counts too,
-   * unless the node was wiped or `bootstrap` formed the cluster without it.
+   * Records the cluster's original members at its first election. Every node whose store is not empty counts.
+   * A node with an empty store also counts, unless the node was wiped, or the run uses `bootstrap`, which
+   * lets the cluster form without that node.
    */
   #recordFounders(): void {
     for (const [at, ip] of NODES.entries()) {

@@ -2,7 +2,8 @@ import type { RaftCore } from '../../../../src/core/core.js';
 import { queuedChange } from './fingerprint.js';
 import { NOW } from './setting.js';
 
-// The clock of the search stands still, so time passes by moving deadlines instead.
+// The clock never advances during the search, so these functions simulate the passage of time by moving
+// deadlines.
 
 /**
  * Makes every periodic timer due, and ends the node's promise not to elect another leader. A leader keeps a
@@ -24,9 +25,9 @@ export function expireTimers(core: RaftCore): void {
 }
 
 /**
- * Expires the `bootstrap` grace period, or the timeout of a queued membership change. These timers get a move
- * of their own. If they were always due like the other timers, a node would always stop waiting before it had
- * heard from all its peers.
+ * Expires the `bootstrap` grace period, or the timeout of a queued membership change. The search treats this
+ * expiry as a separate move, whereas `expireTimers` makes the other timers due all at once. If `expireTimers`
+ * expired these two timers as well, a node would always stop waiting before it had heard from all its peers.
  */
 export function stopWaiting(core: RaftCore): void {
   const { state, registry } = core;

@@ -23,9 +23,9 @@ export interface RegistryBounds {
   /** How much data fits into one message. */
   readonly messageSize: number;
   /**
-   * Whether to include messages and moves that only matter to a buggy core. For example, a lease may expire
-   * with no other effect, or a node may learn of a higher term. Both moves only reduce what a correct node
-   * can do.
+   * Whether to explore messages and moves that matter only if the core has a bug. These are obsolete messages
+   * and two extra moves: a lease expires with no other effect, or a node learns of a higher term. A correct
+   * core can be checked without these moves, because they only reduce what a correct node can do.
    */
   readonly keepDead: boolean;
   /** See `Bounds.waypoints`. */

@@ -8,8 +8,9 @@ import type {
 import type { Revision } from '../../../../src/core/revision.js';
 
 /**
- * The content of a message. The only rejection is `gone`, which means that the requested snapshot is no
- * longer available. Other rejections only carry a term, and the model lets any node learn any saved term.
+ * The content of a message. The only rejection that the model includes is `gone`, which means that the
+ * requested snapshot is no longer available. The protocol's other rejections are left out, because they only
+ * carry a term, and the model already lets any node learn any saved term.
  */
 export type Content =
   | { readonly kind: 'vote'; readonly term: number; readonly revision: Revision }

@@ -68,7 +68,8 @@ export class RegistryNodes {
   }
 
   /**
-   * Builds a real core from `node`, with its timers due. No recent heartbeat prevents the core from voting.
+   * Builds a real core from `node`, with its timers due. The core is free to vote, as if it had not received
+   * a heartbeat recently.
    */
   core(node: RegistryNode): RaftCore {
     const { owner, term, voteFor, base, since, batches } = node;

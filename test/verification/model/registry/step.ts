@@ -231,7 +231,10 @@ class Run {
     this.#core.write([{ id, key, value: removes ? null : `"${id}"`, ifTimestamp }], NOW);
   }
 
-  /** Grants all pre-votes, because they can only keep a peer from campaigning. */
+  /**
+   * Makes every peer grant this node's pre-vote. The model can leave out denied pre-votes, because a denial
+   * would only keep the node from campaigning.
+   */
   #winPreVotes(): void {
     const { owner } = this.#node;
     for (const [at, ip] of this.#model.nodes.names.entries()) {
