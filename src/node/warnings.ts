@@ -107,7 +107,8 @@ export class NodeWarnings {
   }
 
   /**
-   * Warns when the registry reaches half of its size limit, and again each time the registry doubles in size.
+   * Warns when the registry reaches half of its size limit or half of `LARGE_DATA_SIZE`, and again each time
+   * the registry doubles in size.
    */
   #checkSize(): void {
     const { maxDataSize = Number.MAX_SAFE_INTEGER } = this.#options.registry ?? {};

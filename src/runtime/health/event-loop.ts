@@ -21,8 +21,8 @@ const QUIET_MS = 60_000;
  * Detects event loop delay that threatens a lease: one long block, or many slow iterations.
  *
  * A timer samples the loop five times per election timeout. When the timer fires late, the monitor also times
- * the next event loop iterations, to tell the two kinds of delay apart. They call for very different election
- * timeouts.
+ * the next event loop iterations, to tell the two kinds of delay apart. The two kinds call for very different
+ * election timeouts.
  */
 export class EventLoopMonitor {
   readonly #clock: Clock;

@@ -88,7 +88,8 @@ const STATUSES: Readonly<Partial<Record<string, number>>> = {
 } satisfies Partial<Record<RaftErrorCode, number>>;
 
 /**
- * Maps an error code to an HTTP status for proxies and operators. Peers read the code in the body.
+ * Maps an error code to an HTTP status for proxies and operators. Peers read the error code from the body
+ * instead.
  */
 export function statusOf(code: string): number {
   return (Object.hasOwn(STATUSES, code) && STATUSES[code]) || 500;

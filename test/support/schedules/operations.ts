@@ -119,8 +119,8 @@ export class Operations {
     const losses = this.#service.problems.filter(({ message }) => /gave up on|skipped the/.test(message));
     for (const { at, message, instance } of losses) {
       const hasStopped = (this.#lives.get(instance)?.until ?? 0) < START + at + 2 * L;
-      // A lost run may never be seen in the health report, because a successful run clears it from the
-      // report. This includes a success that a former leader records late.
+      // A successful run clears a lost run from the health report, so the test might not see the loss. A
+      // success that a former leader records late also clears the loss.
       const isCleared = [...this.#completed].some(
         ([tick, time]) => tick >= rangeIn(message)[0] && time <= at + 2 * L,
       );

@@ -76,7 +76,7 @@ test('ten rolling restarts with wiped stores keep every acknowledged write, prov
   for (const ip of [A, B, C]) expect(cluster.node(ip).keys()).toEqual(keys.toSorted());
 });
 
-test('when two voters lose their stores, the leader restores their votes one at a time', async () => {
+test('when two voters lose their stores, the leader restores their voting rights one at a time', async () => {
   const cluster = await running({ members: [FIRST, B, C, D, E] });
   await cluster.start([D, E]);
   const seen = new Set<string>();

@@ -87,7 +87,7 @@ describe('a lease', () => {
     expect([lease.highestTerm, state.warnings]).toEqual([6, []]);
   });
 
-  test('leaves no timer behind after a call, and makes no calls after it is closed', async () => {
+  test('leaves no timer running after a database call, and makes no database calls once it is closed', async () => {
     const { lease, record, state, see } = setUp();
     await see({});
     expect(state.timers).toBe(0);

@@ -20,8 +20,8 @@ test('the simulator detects a health report that overstates failuresTolerated', 
 });
 
 // The simulator normally ends every fault before it checks health, but this test leaves the faults in place.
-// The test then fails `failuresTolerated` more nodes and expects a leader. Finally, it fails one more node
-// and expects no leader.
+// It then takes down another `failuresTolerated` nodes and expects a leader. Finally, it takes down one more
+// node and expects no leader.
 test.each(Array.from({ length: 40 }, (_, seed) => seed))(
   'failuresTolerated predicts how many more node failures the cluster survives (seed %i)',
   async (seed) => {
