@@ -33,6 +33,9 @@ interface PartResult extends Outcome {
 /** Windows has no `nice`. */
 const LOW_PRIORITY = process.platform === 'win32' ? '' : 'nice ';
 
+/** A test that runs at low priority can take several times as long as it does alone. */
+const LONG_TIMEOUT = '--testTimeout 900000';
+
 const tests = (...folders: readonly string[]): string =>
   `vitest run --config test/vitest.config.ts --project slow ${folders.map((folder) => `test/${folder}`).join(' ')}`;
 
@@ -140,7 +143,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'deterministic fault simulation on virtual time',
     minutes: 1,
     isDeterministic: true,
-    commands: [tests('verification/simulation')],
+    commands: [`${tests('verification/simulation')} ${LONG_TIMEOUT}`],
   },
   traces: { about: 'replay of recorded Nacos traces', minutes: 1, commands: [tests('compat/traces')] },
   nacos: {
@@ -152,7 +155,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'bounded model checking of small clusters',
     minutes: 2,
     isDeterministic: true,
-    commands: [tests('verification/model')],
+    commands: [`${tests('verification/model')} ${LONG_TIMEOUT}`],
   },
   'seeded-bugs': {
     about: 'seeded bugs that the simulator, the model checker or a scenario must detect',
