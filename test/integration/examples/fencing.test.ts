@@ -140,22 +140,22 @@ function fencingTests({ start, open }: (typeof KINDS)[number]): void {
   test('when a paused leader resumes after a failover, its write is rejected', async () => {
     const ips = await freeAddresses(3);
     runs.push(...ips.map((ip) => runExample('fencing.ts', [ip, ips.join(), store.url])));
-    const writer = (others: readonly Run[]): Promise<Run> =>
-      until(
-        () => others.find(({ output }) => output.includes('wrote line 1')) ?? null,
-        () => `a report in\n${others.map(({ output }) => output).join('---\n')}`,
-      );
-    const first = await writer(runs);
-    await until(
-      () => /working on line \d+\n$/.test(first.output),
-      () => `work in\n${first.output}`,
+    const report = await newReport();
+    const outputs = () => runs.map(({ output }) => output).join('---\n');
+    // On a busy machine, the first leader can lose its short lease, so pause whichever node is working now.
+    const paused = await until(
+      () => runs.find(({ stdout }) => /wrote line \d+\nworking on line \d+\n$/.test(stdout)) ?? null,
+      () => `work in\n${outputs()}`,
     );
-    first.signal('SIGSTOP');
-    await writer(runs.filter((run) => run !== first));
-    first.signal('SIGCONT');
-    const [, refused] = await first.says(/rejected: token (\d+) is stale/);
-    const { token } = (await (await newReport()).read()) ?? { token: 0 };
-    expect(token).toBeGreaterThan(Number(refused));
+    paused.signal('SIGSTOP');
+    const staleToken = Number([...paused.stdout.matchAll(/elected with fencing token (\d+)/g)].at(-1)?.[1]);
+    await until(
+      async () => ((await report.read())?.token ?? 0) > staleToken,
+      () => `a write from the next leader in\n${outputs()}`,
+    );
+    paused.signal('SIGCONT');
+    await paused.says(new RegExp(`rejected: token ${staleToken} is stale`));
+    expect((await report.read())?.token).toBeGreaterThan(staleToken);
   });
 }
 
