@@ -37,8 +37,8 @@ export function isPromisedTo(core: Core, ip: string): boolean {
 }
 
 /**
- * Returns how long the receiver of a heartbeat must not elect another node: the longer of the two nodes'
- * election timeouts.
+ * Returns how long the receiver of a heartbeat must not elect another node. This is the longer of the two
+ * nodes' election timeouts.
  */
 export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'leaderTimeoutMs'>): number {
   return Math.max(timing.leaderTimeoutMs, leaderTimeoutMs);

@@ -19,7 +19,7 @@ import { mayVote, storeIdentity } from './voting-rights.js';
 export function answerVote(core: Core, vote: Vote): VoteReply {
   const { peer, transfer = false, revision = NO_REVISION } = vote;
   if (!mayVote(core, vote)) return voteReply(core, false);
-  // Before comparing terms, check whether this node has promised its leader not to elect another node: a
+  // Before comparing terms, check whether this node has promised its leader not to elect another node. A
   // follower of a healthy leader must not even move to a candidate's higher term. Otherwise one node with a
   // flaky connection could depose the leader repeatedly.
   const promisedMs = promisedForMs(core, peer.ip, transfer);
