@@ -2,26 +2,10 @@ import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+import { withLateMember } from '../../support/virtual/late-member.js';
+import type { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 forbidUnhandledRejections();
-
-/** Bootstraps a registry on nodes A and B, then starts node C late and advances time by `ms`. */
-async function withLateMember(ms = 3 * L): Promise<NodeCluster> {
-  const random = smallNumbers();
-  const cluster = new NodeCluster([A, B, C], {
-    stored: null,
-    bootstrap: true,
-    registry: true,
-    readmit: false,
-    random,
-  });
-  await Promise.all([A, B].map((ip) => cluster.node(ip).start()));
-  await cluster.until(() => cluster.leaders.length === 1);
-  await cluster.node(C).start();
-  await cluster.advance(ms);
-  return cluster;
-}
 
 const warnings = (cluster: NodeCluster, ip: string): readonly string[] =>
   cluster.peer(ip).events.filter((event) => event.startsWith('warning'));

@@ -3,8 +3,9 @@ import { describe, expect, test } from 'vitest';
 import { RaftController } from '../../../src/node/controller.js';
 import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.js';
 import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { withLateMember } from '../../support/virtual/late-member.js';
 import { LOSE, type Treatment } from '../../support/virtual/network.js';
-import { electedCluster, NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.js';
 import { beat } from '../../support/virtual/requests.js';
 
 forbidUnhandledRejections();
@@ -165,18 +166,7 @@ describe('metrics()', () => {
   });
 
   test("reports a node's learner status both on the learner and on the leader", async () => {
-    const random = smallNumbers();
-    const cluster = new NodeCluster([A, B, C], {
-      stored: null,
-      bootstrap: true,
-      registry: true,
-      readmit: false,
-      random,
-    });
-    await Promise.all([A, B].map((ip) => cluster.node(ip).start()));
-    await cluster.until(() => cluster.leaders.length === 1);
-    await cluster.node(C).start();
-    await cluster.advance(3 * L);
+    const cluster = await withLateMember();
     const leader = cluster.leaders[0] ?? '';
     expect([A, B, C].map((ip) => cluster.node(ip).metrics().learning)).toEqual([false, false, true]);
     const { peers } = cluster.node(leader).metrics();

@@ -249,36 +249,24 @@ describe('when a node restarts, a registry listener', () => {
     }
   });
 
-  test('receives only the changed keys after the node catches up from a snapshot', async () => {
-    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
-    const [follower] = followers;
-    const calls = listen(follower.node);
-    await cluster.settle(leader.node.publish('gone', 1));
-    await cluster.advance(H);
-    await cluster.settle(follower.node.stop());
-    await cluster.settle(leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
-    await cluster.settle(follower.node.start());
-    await cluster.advance(2 * L);
-    expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
-    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
-  });
-
-  test('learns which keys were removed while the node was down, even if the node catches up from a snapshot', async () => {
-    const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
-    const [follower] = followers;
-    follower.store.fold = () => {};
-    const calls = listen(follower.node);
-    await cluster.settle(leader.node.publish('gone', 1));
-    await cluster.advance(H);
-    await cluster.settle(follower.node.stop());
-    await cluster.settle(leader.node.remove('gone'));
-    for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
-    await cluster.settle(follower.node.start());
-    await cluster.advance(2 * L);
-    expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
-    expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
-  });
+  test.each([true, false])(
+    'receives only changed and removed keys after the node catches up from a snapshot (store compacts its log: %s)',
+    async (compacts) => {
+      const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
+      const [follower] = followers;
+      if (!compacts) follower.store.fold = () => {};
+      const calls = listen(follower.node);
+      await cluster.settle(leader.node.publish('gone', 1));
+      await cluster.advance(H);
+      await cluster.settle(follower.node.stop());
+      await cluster.settle(leader.node.remove('gone'));
+      for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
+      await cluster.settle(follower.node.start());
+      await cluster.advance(2 * L);
+      expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
+      expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
+    },
+  );
 
   test.each([
     ['succeeded', (store: TestStore) => store.release()],
