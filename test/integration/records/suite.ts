@@ -69,8 +69,10 @@ export function recordSuite(
       for (const wallOffsetMs of [-3_600_000, 0, 3_600_000, 0])
         await fleet.start(1, { wallOffsetMs, cleanupMs: 300 });
       let { pid: leader } = await fleet.nextLeader();
+      let faultAt = 0;
       for (const signal of ['SIGKILL', 'SIGSTOP', 'SIGTERM'] as const) {
-        const [previous, faultAt] = [leader, nowMs()];
+        const previous = leader;
+        faultAt = nowMs();
         await fleet.signal([previous], signal);
         leader = await expectFailover(fleet, faultAt);
         if (signal === 'SIGSTOP') await fleet.signal([previous], 'SIGCONT');
@@ -81,8 +83,12 @@ export function recordSuite(
           expect((await fleet.nextLeader(faultAt)).at).toBeGreaterThan(ended.at);
       }
       // Wait until the follower has seen the current term. The follower's clock is skewed, so it could
-      // otherwise reuse a fencing token after the record is deleted.
-      await fleet.find('makeLeader', ({ pid, text }) => pid !== leader && text === String(leader));
+      // otherwise reuse a fencing token after the record is deleted. Ignore events from before the last
+      // fault, because the same process may have been the leader in an earlier term.
+      await fleet.find(
+        'makeLeader',
+        ({ pid, at, text }) => at > faultAt && pid !== leader && text === String(leader),
+      );
       const deletedAt = nowMs();
       await remove(fleet.settings.name);
       await expectFailover(fleet, deletedAt);
