@@ -24,6 +24,7 @@ import { DisconnectWatch } from './disconnect-watch.js';
 import type { NacosChange } from './nacos/data.js';
 import { NacosRegistry } from './nacos/registry.js';
 import type { ResolvedOptions } from './options.js';
+import { departingLeaderOf } from './registry/departing-leader.js';
 import { PendingCalls } from './registry/pending-calls.js';
 
 const debug = createDebug('raftbeat:node');
@@ -41,6 +42,8 @@ export interface DriverHooks {
   readonly nacosLacks: (message: string) => void;
   /** Called when the node finds that it has lost its data and cannot vote (`RaftCore.isLearner`). */
   readonly becameLearner: () => void;
+  /** Called when `NodeDriver.isLeaderDeparting` has changed. */
+  readonly departureChanged: () => void;
   /** The node's jobs. A leadership transfer waits for them to end. */
   readonly jobs: JobRunner;
   /** Called after a failed save or assertion has stopped the driver. */
@@ -69,6 +72,8 @@ export class NodeDriver extends Mailbox {
   readonly calls: PendingCalls = new PendingCalls((input) => this.post(input));
   readonly #disconnectWatch: DisconnectWatch;
   readonly #timer: DeadlineTimer;
+  /** Whether the leader's removal is pending; see `departingLeaderOf`. Read-only outside this class. */
+  isLeaderDeparting = false;
 
   constructor(core: RaftCore, options: ResolvedOptions, hooks: DriverHooks, counts: Counters) {
     super(core);
@@ -258,6 +263,10 @@ export class NodeDriver extends Mailbox {
 
   protected override changed(): void {
     if (!this.isSaving) this.#timer.set(this.core.nextDeadline());
+    const isLeaderDeparting = departingLeaderOf(this.core) !== undefined;
+    if (isLeaderDeparting === this.isLeaderDeparting) return;
+    this.isLeaderDeparting = isLeaderDeparting;
+    this.deferEvent(() => this.#hooks.departureChanged());
   }
 
   protected override persist(output: DurableOutput): Promise<void> {

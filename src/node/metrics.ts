@@ -10,6 +10,7 @@ import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { NodeDriver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
+import { departingLeaderOf } from './registry/departing-leader.js';
 
 export interface NodeState {
   readonly options: ResolvedOptions;
@@ -89,6 +90,7 @@ function viewOf(
     jobFaults,
     supersededBy: core.supersededBy,
     followsWithoutData: core.followsWithoutData,
+    departingLeader: departingLeaderOf(core),
   };
 }
 

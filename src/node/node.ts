@@ -427,7 +427,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     const { leader } = this;
     if (leader?.ip === ip) this.#jobs.onLeader(leader);
     this.#monitor = monitor;
-    monitor.setLeaderless(this.leader === null);
+    this.#updateLeaderless();
     monitor.start(stored?.promisedMs ?? 0);
   }
 
@@ -473,9 +473,18 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   #onCoreEvent<Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]): void {
-    if (name === 'makeLeader' || name === 'leaderLost') this.#monitor?.setLeaderless(name === 'leaderLost');
     this.#view.onEvent(name, event);
+    if (name === 'makeLeader' || name === 'leaderLost') this.#updateLeaderless();
     (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
+  }
+
+  /**
+   * Tells the monitor whether there is a leader. A leader that is being removed does not count, because it
+   * runs no jobs.
+   */
+  #updateLeaderless(): void {
+    const hasLeader = this.#view.hasAnnouncedLeader && this.#driver?.isLeaderDeparting === false;
+    this.#monitor?.setLeaderless(!hasLeader);
   }
 
   #warn(code: RaftWarning['code'], message: string): void {
@@ -504,6 +513,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       nacosChanged: (change) => this.emit('nacosDatum', change),
       nacosLacks: (message) => this.#warn('NACOS_LACKS', message),
       becameLearner: () => this.#warnings.onLearner(),
+      departureChanged: () => this.#updateLeaderless(),
       jobs: this.#jobs,
       failed: (error) => this.#failed(error),
     };

@@ -37,6 +37,11 @@ export class LeaderView {
     if (source === null) this.#announced = null;
   }
 
+  /** Whether the latest leader event was `makeLeader`. Unlike `leader`, this stays true during a handover. */
+  get hasAnnouncedLeader(): boolean {
+    return this.#announced !== null;
+  }
+
   get leader(): PeerSnapshot | null {
     return this.#announced?.ip === this.#ip && !this.isLeader() ? null : this.#announced;
   }

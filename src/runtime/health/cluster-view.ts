@@ -29,6 +29,8 @@ export interface ClusterView {
    * voter and has lost its store.
    */
   readonly followsWithoutData?: string | undefined;
+  /** The id of the leader, if its removal from the cluster is pending. Such a leader runs no jobs. */
+  readonly departingLeader?: string | undefined;
 }
 
 export interface HealthInput extends ClusterView {

@@ -1,3 +1,4 @@
+import { canLead } from '../../core/registry/members.js';
 import { compareRevisions } from '../../core/revision.js';
 import type { ClusterView, HealthInput, Votes } from './cluster-view.js';
 import { idsOf, isUnreachable, type MemberStatus } from './member-status.js';
@@ -10,13 +11,14 @@ interface Diagnosis {
 }
 
 /**
- * Finds the reason why there is no leader. The advice never suggests recovery while any peer reports a
- * leader, because recovery can lose writes.
+ * Finds the reason why there is no leader. The advice never suggests recovery while any peer reports another
+ * node as the leader, because recovery can lose writes.
  */
 export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   const { self, peers, isHost, supersededBy } = view;
   const { voters, available, nonVoting, quorum } = votes;
   if (supersededBy !== undefined) return { cause: supersededText(self.ip, supersededBy), advice: [] };
+  if (view.departingLeader === self.ip) return diagnoseDeparture(view, votes);
   if (voters.length === 0)
     return {
       cause: `${self.ip} has not joined a cluster yet`,
@@ -52,6 +54,21 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   return {
     cause: 'An election is pending',
     advice: isHost ? ['If this persists, check that every host has opened the same groups'] : [],
+  };
+}
+
+/** Diagnoses a leader that has appended its own removal, and is waiting for it to commit. */
+function diagnoseDeparture(view: ClusterView, votes: Votes): Diagnosis {
+  const removed = `${view.self.ip} is being removed`;
+  const successors = idsOf(votes.available.filter(canLead));
+  if (successors.length > 0)
+    return { cause: `${removed}, and is waiting for ${successors.join(' or ')} to catch up`, advice: [] };
+  return {
+    cause: `${removed}, and no available voter can succeed it`,
+    advice: [
+      ...adviseStart(votes.voters.filter(canLead)),
+      `If no voter with a priority above 0 can return with its store, ${describeRecovery(view, votes)}`,
+    ],
   };
 }
 

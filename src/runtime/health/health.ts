@@ -40,19 +40,20 @@ export function redactJobErrors<Reply extends { readonly health: Health }>(reply
  * unavailable.
  */
 export function healthOf(input: HealthInput): Health {
-  const { role, headline, self, peers, jobFaults, followsWithoutData } = input;
+  const { role, headline, self, peers, jobFaults } = input;
   const assess = { leader: assessAsLeader, follower: assessAsFollower, leaderless: assessWithoutLeader }[
     role
   ];
   const { failuresTolerated, missing, nonVoting, sentences } = assess(input);
-  const stale = followsWithoutData === undefined ? [] : [staleObserverText(self.ip, followsWithoutData)];
+  const leaderProblems = describeLeaderProblems(input);
   return {
-    ok: role !== 'leaderless' && missing.length === 0 && nonVoting.length === 0 && stale.length === 0,
+    ok:
+      role !== 'leaderless' && missing.length === 0 && nonVoting.length === 0 && leaderProblems.length === 0,
     text: [
       headline,
       ...describeDelay([self, ...peers]),
       ...sentences,
-      ...stale,
+      ...leaderProblems,
       ...describeJobFaults(jobFaults),
     ].join('. '),
     failuresTolerated,
@@ -61,6 +62,21 @@ export function healthOf(input: HealthInput): Health {
     eventLoopDelay: self.eventLoopDelay ?? null,
     jobFaults,
   };
+}
+
+/** Describes the cases in which this node knows a leader, but the cluster is not working normally. */
+function describeLeaderProblems({
+  self,
+  role,
+  followsWithoutData,
+  departingLeader,
+}: HealthInput): readonly string[] {
+  if (followsWithoutData !== undefined) return [staleObserverText(self.ip, followsWithoutData)];
+  if (role !== 'follower' || departingLeader === undefined) return [];
+  return [
+    `${departingLeader} is being removed, so no job runs`,
+    `If this persists, see the health of ${departingLeader}`,
+  ];
 }
 
 function assessAsLeader(input: HealthInput): Assessment {

@@ -68,11 +68,13 @@ function noVoteReason({ rejoining, votes }: VotingStatus): NoVoteReason | null {
 
 /** Finds a difference in configuration that makes a responsive peer useless in an election. */
 function findMismatch(
-  { memberIds, members, votes }: VotingStatus,
+  { memberIds, members, votes, leader }: VotingStatus,
   peer: MemberStatus,
   self: MemberStatus,
 ): Omit<PeerProblem, 'sinceMs'> | null {
-  if (memberIds?.some((ip) => isSameNodeId(ip, self.ip)) === false)
+  // A peer that follows this node need not list it, because this node may be a leader that is being removed.
+  const isFollower = typeof leader === 'string' && isSameNodeId(leader, self.ip);
+  if (!isFollower && memberIds?.some((ip) => isSameNodeId(ip, self.ip)) === false)
     return { code: 'UNKNOWN_PEER', message: `it lists ${memberIds.join(', ')}` };
   const voters = [self, peer].filter(({ observer }) => !observer);
   const demoted = members?.find(

@@ -1,0 +1,13 @@
+import type { RaftCore } from '../../core/core.js';
+
+/**
+ * Returns the leader's id if this node's log holds an uncommitted removal of the leader. Such a leader still
+ * sends heartbeats, but runs no jobs. With priority 0 voters, this lasts until a successor has caught up.
+ */
+export function departingLeaderOf({ peers, datums }: RaftCore): string | undefined {
+  const ip = peers.leader?.ip;
+  if (ip === undefined || peers.isVoter(ip)) return undefined;
+  // A node that is catching up can have an old member list in which the leader is not a voter yet, so check
+  // that the leader was a voter before the pending change.
+  return datums?.standings(ip).some(({ observer }) => !observer) ? ip : undefined;
+}
