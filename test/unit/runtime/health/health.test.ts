@@ -86,6 +86,7 @@ describe("a leader's health report", () => {
 describe('when there is no leader, the health report', () => {
   const at = (seq: number) => ({ revision: { term: 1, seq } });
   const eventLoopDelay = { delayMs: 300, suggestedTimeoutMs: 5_000 };
+  const departing = { self: up('a', { observer: true }), departingLeader: 'a' };
 
   test.each<[RegExp, suggestsRecovery: boolean, Partial<HealthInput>]>([
     [/addPeer\('a'\)/, false, { self: up('a', { observer: true }) }],
@@ -107,6 +108,12 @@ describe('when there is no leader, the health report', () => {
       { self: up('a', at(1)), peers: [{ ...witness('b'), ...at(2) }, down('c')] },
     ],
     [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
+    [/waiting for b or c to catch up/, false, { ...departing, peers: [up('b'), up('c'), witness('d')] }],
+    [
+      /no available voter can succeed it.*reconnect b\./,
+      true,
+      { ...departing, peers: [down('b'), { ...down('c'), priority: 0 }, witness('d')] },
+    ],
     [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
     [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
   ])('explains the cause (expected text: %s)', (cause, suggestsRecovery, input) => {
