@@ -1,8 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
+import { MAX_PRIORITY } from '../core/membership.js';
 import type { MembersRequest } from '../core/messages.js';
 import { unelectableWarning } from '../node/registry/warnings.js';
+import type { Fields } from '../wire/fields.js';
 import { decodeVotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';
 import { fetchState, fetchView, sendAdminCommand } from './client.js';
@@ -33,6 +35,7 @@ const OPTIONS = {
   'secret-file': { type: 'string' },
   list: { type: 'boolean', default: false },
   add: { type: 'string', multiple: true },
+  priority: { type: 'string' },
   promote: { type: 'string', multiple: true },
   remove: { type: 'string', multiple: true },
 } as const;
@@ -45,6 +48,7 @@ ${SECRET_HELP}
 
   --list            list the members with their roles and priorities; needs neither a secret nor a registry
   --add ID          add a running node as an observer, which replicates the data but does not vote
+  --priority N      with --add, the node's election priority; 0 never leads (default: 1)
   --promote ID      make an observer a voter once it has caught up
   --remove ID       remove a member; it need not be running
 ${SECRET_FILE_HELP}
@@ -59,6 +63,7 @@ Exit codes: 0: the members were listed or the change was committed; 1: the comma
     const [url, more] = positionals;
     if (url === undefined || more !== undefined)
       throw usageError("members: expected one URL (any member's address)");
+    const priority = readPriority(values);
     if (values.list) {
       if (values.add ?? values.promote ?? values.remove)
         throw usageError('members: --list cannot be combined with a change');
@@ -69,7 +74,9 @@ Exit codes: 0: the members were listed or the change was committed; 1: the comma
     const { name, ip } = readChange(values);
     const { action, done } = CHANGES[name];
     const address = readAddress(url);
-    await change(address, clientOptions, { type: 'members', action, ip });
+    const command = { type: 'members', action, ip, ...(priority === undefined ? {} : { priority }) } as const;
+    const reply = await change(address, clientOptions, command);
+    if ((priority ?? 1) !== 1 && !reply.has('priority')) throw priorityIgnored(ip, url);
     if (name === 'remove') await warnIfUnelectable(address, clientOptions, ip);
     console.log(values.json ? JSON.stringify({ [name]: ip }) : `${ip} ${done}`);
     return 0;
@@ -95,12 +102,19 @@ async function change(
   address: Address,
   clientOptions: ClientOptions,
   command: MembersRequest & { readonly type: 'members' },
-): Promise<void> {
+): Promise<Fields> {
   const end = performance.now() + clientOptions.timeoutMs;
   const always = (): boolean => true;
   // Retry this read after any error, because the node may still be starting and a read changes nothing.
   const { ip } = await retryUntil(end, always, () => fetchView(address, clientOptions));
-  await retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
+  return retryUntil(end, isSafeToRetry, () => sendAdminCommand(address, clientOptions, ip, command));
+}
+
+function priorityIgnored(ip: string, url: string): RaftError {
+  return new RaftError(
+    'UNSUPPORTED',
+    `${ip} was added with priority 1, because ${url} runs a version without --priority; remove it, and add it through an upgraded node`,
+  );
 }
 
 /**
@@ -152,4 +166,12 @@ function readChange(values: Partial<Record<keyof typeof CHANGES, string[]>>) {
         'change one member at a time',
     );
   return change;
+}
+
+function readPriority({ add, priority }: { add?: string[]; priority?: string }): number | undefined {
+  if (priority === undefined) return undefined;
+  if (add === undefined) throw usageError('members: --priority requires --add');
+  if (!/^\d+$/.test(priority) || Number(priority) > MAX_PRIORITY)
+    throw usageError(`members: --priority must be an integer from 0 to ${MAX_PRIORITY}, got '${priority}'`);
+  return Number(priority);
 }

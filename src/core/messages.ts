@@ -185,6 +185,8 @@ export interface ResignRequest {
 export interface MembersRequest {
   readonly action: 'addPeer' | 'promote' | 'removePeer';
   readonly ip: string;
+  /** The new member's priority, for `addPeer`. @default 1 */
+  readonly priority?: number;
 }
 
 /** Any protocol request or admin command. */

@@ -59,7 +59,9 @@ export interface Watch {
 }
 
 /** Handlers for the admin commands that change the membership. */
-export type MemberChanges = Readonly<Record<MembersRequest['action'], (ip: string) => Promise<void>>>;
+export type MemberChanges = Readonly<
+  Record<MembersRequest['action'], (ip: string, options?: { readonly priority?: number }) => Promise<void>>
+>;
 
 /** Validates untrusted inbound requests and routes them to the core. */
 export class RaftController {
@@ -151,7 +153,7 @@ export class RaftController {
       leader: knownLeader(core, now)?.ip ?? null,
       isLeader: core.isLeader(now),
       ...lease(core, now),
-      ...(core.datums === null ? {} : { revision: core.datums.last }),
+      ...(core.datums === null ? {} : { revision: core.datums.last, isLearner: core.isLearner }),
       rejoining: core.rejoining,
       votes: core.votes,
       peers: core.peers.allPeers().map((peer) => peer.snapshot()),
@@ -251,9 +253,14 @@ export class RaftController {
     };
   }
 
-  async #changeMembers({ action, ip }: MembersRequest): Promise<MembersReply> {
+  async #changeMembers({ action, ip, priority }: MembersRequest): Promise<MembersReply> {
     const refusal = 'membership changes at run time require the registry option';
-    await requireFeature(this.#changes, refusal)[action](ip);
+    const changes = requireFeature(this.#changes, refusal);
+    if (action === 'addPeer' && priority !== undefined) {
+      await changes.addPeer(ip, { priority });
+      return { changed: true, priority };
+    }
+    await changes[action](ip);
     return { changed: true };
   }
 }

@@ -181,7 +181,7 @@ function readChange(fields: Fields): MemberChange {
   return {
     action,
     ip,
-    ...(fields.has('priority') ? { priority: fields.integer('priority', MAX_PRIORITY) } : {}),
+    ...readPriority(fields),
     ...(fields.has('learner') ? { learner: fields.integer('learner') } : {}),
   };
 }
@@ -199,4 +199,8 @@ function readJson(fields: Fields): string {
 
 export function readRevision(fields: Fields): Revision {
   return { term: fields.integer('term'), seq: fields.integer('seq') };
+}
+
+export function readPriority(fields: Fields): { readonly priority?: number } {
+  return fields.has('priority') ? { priority: fields.integer('priority', MAX_PRIORITY) } : {};
 }

@@ -20,6 +20,7 @@ import {
   readFounder,
   readListedKey,
   readMember,
+  readPriority,
   readRevision,
   readWrites,
 } from './data.js';
@@ -91,7 +92,7 @@ export function decodeRequest(raw: unknown): RaftRequest {
     case 'resign':
       return fields.has('to') ? { type, to: fields.ip('to') } : { type };
     case 'members':
-      return { type, action: readAction(fields), ip: fields.ip('ip') };
+      return { type, action: readAction(fields), ip: fields.ip('ip'), ...readPriority(fields) };
     case 'nacosGet':
     case 'nacosCommit':
     case 'nacosDelete':

@@ -98,6 +98,11 @@ export interface StateReply {
   readonly rejoining: boolean;
   /** Whether the node considers itself a voter. False for observers and for nodes that lost their data. */
   readonly votes: boolean;
+  /**
+   * Whether the node started with an empty store and is waiting for a leader to admit it. Absent without a
+   * registry, and in older versions.
+   */
+  readonly isLearner?: boolean;
   /** The last known state of every member. */
   readonly peers: readonly PeerSnapshot[];
   /** The members with their roles; absent in older versions. */
@@ -117,6 +122,8 @@ export interface ResignReply {
 /** The reply to a `members` request. It is sent after the change has committed. */
 export interface MembersReply {
   readonly changed: true;
+  /** Repeats the request's `priority`. Older versions ignore that field, and do not repeat it. */
+  readonly priority?: number;
 }
 
 /** Any reply from a node or host. */

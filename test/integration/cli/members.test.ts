@@ -2,6 +2,7 @@ import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
 import { freeAddresses } from '../../support/ports.js';
+import { Previous } from '../../support/previous-release.js';
 import { until } from '../../support/runs.js';
 import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
@@ -93,5 +94,32 @@ test('`raftbeat members --remove` warns if no remaining voter can become the lea
   expect(await raftbeat(['members', ips[1]!, '--remove', ips[0]!], WITH_SECRET)).toMatchObject({
     code: 0,
     stderr: expect.stringContaining(`warning: ${ips[0]} was the last voter with a priority above 0`),
+  });
+});
+
+/** Starts a single node and a joining node, and runs `raftbeat members --add` with priority 0. */
+async function addWithPriority(Node = RaftNode, Transport = HttpTransport) {
+  const [first = '', second = ''] = await freeAddresses(2);
+  const create = (ip: string, members: string[]) =>
+    new Node({ ip, members, transport: new Transport({ secret: SECRET }), registry: true });
+  const [leader, joiner] = [create(first, [first]), create(second, [])];
+  cleanups.push(() => Promise.all([leader.stop(), joiner.stop()]));
+  await Promise.all([leader.elect(), joiner.start()]);
+  const result = await raftbeat(['members', first, '--add', second, '--priority', '0'], WITH_SECRET);
+  return { ...result, priority: leader.members.find(({ ip }) => ip === second)?.priority };
+}
+
+test('`raftbeat members --add` gives the node the priority in --priority', async () => {
+  expect(await addWithPriority()).toMatchObject({ code: 0, stderr: '', priority: 0 });
+});
+
+test('`raftbeat members --add` fails if an older version has ignored --priority', async () => {
+  using previous = new Previous();
+  const { RaftNode: OldNode } = await previous.import<typeof import('raftbeat')>('.');
+  const { HttpTransport: OldTransport } = await previous.import<typeof import('raftbeat/http')>('./http');
+  expect(await addWithPriority(OldNode, OldTransport)).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('was added with priority 1'),
+    priority: 1,
   });
 });
