@@ -89,8 +89,18 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
     ...findings.flatMap((it) => (it.view === null ? `${it.url}: ${it.problem}` : [])),
     ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
     ...views.filter((view) => view.leader === null).map((view) => noLeaderProblem(view, leading)),
+    ...views.filter(isDepartingLeader).map(departureProblem),
   ];
   return { leader, problems, health: (leading ?? newestFirst[0])?.health ?? null };
+}
+
+/** Whether the node is a leader that has appended its own removal. */
+function isDepartingLeader({ isLeader, votes }: View): boolean {
+  return isLeader && votes === false;
+}
+
+function departureProblem({ ip }: View): string {
+  return `${ip} is being removed, so no job runs`;
 }
 
 /**
@@ -107,7 +117,8 @@ function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefi
 function agreementOfVoters(findings: readonly Finding[]): Agreement {
   const statuses = findings.flatMap(({ status }) => status ?? []);
   const voters = new Set(votersOf(statuses).map(nodeIdKey));
-  const nodes = agreementOf(findings.filter(({ view }) => view !== null && voters.has(nodeIdKey(view.ip))));
+  const isRelevant = (view: View): boolean => voters.has(nodeIdKey(view.ip)) || isDepartingLeader(view);
+  const nodes = agreementOf(findings.filter(({ view }) => view !== null && isRelevant(view)));
   const problems = [...nodes.problems, ...voterProblems(statuses)];
   const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;
   const informed = statuses.find(({ health }) => typeof health?.failuresTolerated === 'number');
@@ -126,7 +137,10 @@ function allRespond(health: ReportedHealth | null): boolean {
   return health?.missing === undefined ? health?.ok !== false : health.missing.length === 0;
 }
 
-/** Queries the remaining members, using the member list from the first reply. */
+/**
+ * Queries the remaining members, using the member list from the first reply. That list omits the leader while
+ * the leader is being removed, so the leader is added to it.
+ */
 async function queryOthers(
   addresses: readonly Address[],
   given: readonly Finding[],
@@ -140,7 +154,8 @@ async function queryOthers(
       nodeIdKey,
     ),
   );
-  const others = (given[first]?.status?.memberIds ?? []).filter(
+  const { memberIds, leader } = given[first]?.status ?? {};
+  const others = [...new Set([...(memberIds ?? []), ...(leader ? [leader] : [])])].filter(
     (ip) => !queried.has(nodeIdKey(ip)) && parseEndpoint(ip) !== null,
   );
   return Promise.all(others.map((ip) => query({ ...address, url: ip, endpoint: ip }, clientOptions)));

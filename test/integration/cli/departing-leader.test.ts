@@ -1,0 +1,45 @@
+import { RaftNode, type RaftRequest, type RequestOptions } from 'raftbeat';
+import { HttpTransport } from 'raftbeat/http';
+import { expect, test } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
+import { cleanups, raftbeat } from './kit.js';
+
+test("`raftbeat state` fails and prints the leader's health while the leader's removal is pending", async () => {
+  const ips = await freeAddresses(4);
+  const members = ips.map((ip, index) => ({ ip, priority: index < 2 ? 1 : 0 }));
+  let deprived: string | null = null;
+  /** Does not deliver registry data to the node `deprived`. */
+  class LossyTransport extends HttpTransport {
+    override request(to: string, request: RaftRequest, options: RequestOptions) {
+      const isLost = to === deprived && request.type === 'beat' && request.data?.batches?.length;
+      return isLost ? Promise.reject(new Error('lost')) : super.request(to, request, options);
+    }
+  }
+  async function start(ip: string): Promise<RaftNode> {
+    const transport = new LossyTransport();
+    const node = new RaftNode({ ip, members, transport, registry: true, leaderTimeoutMs: 2_000 });
+    cleanups.push(() => node.stop());
+    await node.start();
+    return node;
+  }
+  const nodes = await Promise.all(ips.map(start));
+  const { ip } = await nodes[0]!.waitForLeader();
+  const [leader, successor, witness] = (ip === ips[0] ? nodes : [nodes[1], nodes[0], nodes[2]]) as RaftNode[];
+  await leader!.publish('k', 1);
+  await expect.poll(() => successor!.getDatum('k')).not.toBeNull();
+
+  // The successor loses its store before it receives the removal. It then responds, but cannot vote.
+  deprived = successor!.ip;
+  void leader!.removePeer(ip).catch(() => {});
+  await expect.poll(() => witness!.members).toHaveLength(3);
+  await successor!.stop();
+  deprived = null;
+  await (await start(successor!.ip)).waitForLeader();
+
+  for (const args of [[ip], [witness!.ip], ['--voters', witness!.ip], ['--local', ip]])
+    expect(await raftbeat(['state', ...args]), args.join(' ')).toMatchObject({
+      code: 1,
+      stdout: expect.stringContaining(`There is no leader. ${ip} is being removed`),
+      stderr: expect.stringContaining(`${ip} is being removed, so no job runs`),
+    });
+});
