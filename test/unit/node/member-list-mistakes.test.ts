@@ -1,3 +1,4 @@
+import { MemoryStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import type { RaftError } from '../../../src/core/errors.js';
 import { RaftNode } from '../../../src/node/node.js';
@@ -52,6 +53,21 @@ describe('a single-node cluster', () => {
     const transport = new MemoryNetwork().transport();
     await using run = await startNodes([{ ip: 'a:1', transport }]);
     expect(run.warnings).toMatchObject([{ code: 'NO_MEMBERS', message: expect.stringContaining('a:1') }]);
+  });
+
+  test('does not warn about a missing list of members if its registry has stored one', async () => {
+    const options = {
+      ip: 'a:1',
+      transport: new MemoryNetwork().transport(),
+      registry: true,
+      store: new MemoryStore(),
+    };
+    {
+      await using first = await startNodes([options]);
+      await first.nodes[0]?.elect();
+    }
+    await using second = await startNodes([options]);
+    expect(second.warnings).toEqual([]);
   });
 
   test.each([{ members: ['a:1'], transport: new MemoryNetwork().transport() }, {}])(

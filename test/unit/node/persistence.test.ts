@@ -2,6 +2,7 @@ import { type PeerReply, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, H, L, LATENCY } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
+import { Deployment } from '../../support/virtual/deployment.js';
 import { NodeCluster, type Peer } from '../../support/virtual/node-cluster.js';
 import { beat, vote } from '../../support/virtual/requests.js';
 
@@ -396,4 +397,14 @@ test('a node starts from its stored state', async () => {
   expect(cluster.network.sent).toEqual([]);
   await cluster.until(() => cluster.leaders.length === 1);
   expect(cluster.node(cluster.leaders[0]!).fencingToken).toBe(42);
+});
+
+test('a node starts with a stored registry that is too large to copy in one step', async () => {
+  const cluster = new Deployment({ members: [A], registry: true }).keepStores();
+  await cluster.start([A]);
+  const node = cluster.node(await cluster.leader());
+  await cluster.settle(Promise.all(Array.from({ length: 2_500 }, (_, key) => node.publish(`k${key}`, key))));
+  await cluster.settle(node.publish('last', 1));
+  await cluster.start([A]);
+  expect(cluster.node(await cluster.leader()).keys()).toHaveLength(2_501);
 });
