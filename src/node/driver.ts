@@ -24,8 +24,8 @@ import { DisconnectWatch } from './disconnect-watch.js';
 import type { NacosChange } from './nacos/data.js';
 import { NacosRegistry } from './nacos/registry.js';
 import type { ResolvedOptions } from './options.js';
-import { departingLeaderOf } from './registry/departing-leader.js';
 import { PendingCalls } from './registry/pending-calls.js';
+import { departingLeaderOf } from './registry/removals.js';
 
 const debug = createDebug('raftbeat:node');
 

@@ -10,7 +10,7 @@ import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { NodeDriver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
-import { departingLeaderOf } from './registry/departing-leader.js';
+import { departingLeaderOf, ownRemovalOf } from './registry/removals.js';
 
 export interface NodeState {
   readonly options: ResolvedOptions;
@@ -80,6 +80,7 @@ function viewOf(
       problem: null,
       noVote: core.rejoining ? 'emptyStore' : core.isLearner ? 'lostData' : null,
       revision: core.datums?.last ?? null,
+      removal: ownRemovalOf(core),
     },
     peers: others.map((peer) => ({
       ...member(peer.ip),

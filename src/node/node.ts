@@ -34,7 +34,7 @@ import { type DriverHooks, NodeDriver } from './driver.js';
 import { createReceive } from './inbound.js';
 import { metricsOf } from './metrics.js';
 import { type NacosChange, NacosData } from './nacos/data.js';
-import { type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
+import { listsOnlyItself, type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry/client.js';
 import { unelectableWarning } from './registry/warnings.js';
 import {
@@ -496,6 +496,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       kind: this.#options.rules === 'nacos' ? 'nacos' : 'node',
       members: () => this.#peers.members,
       hasRegistry: this.#options.registry !== undefined,
+      listsOnlyItself: listsOnlyItself(this.#options),
       awaited: () => this.#driver?.core.awaitedVoters ?? [],
       health: () => this.metrics().health,
       warn: (warning) => this.emit('warning', warning),

@@ -1,4 +1,5 @@
 import { checkOption, RaftError } from '../core/errors.js';
+import { Membership } from '../core/membership.js';
 import { REGISTRY_LIMITS, type RegistryLimits } from '../core/registry/limits.js';
 import { RULES, type RulesName } from '../core/rules.js';
 import type { WithAnyLogger } from '../runtime/health/logger.js';
@@ -172,4 +173,10 @@ function resolveRegistry(
 function fitToTransport(limits: RegistryLimits, { maxRequestBytes }: Transport): RegistryLimits {
   const max = Math.floor((maxRequestBytes ?? Infinity) / 3) - MESSAGE_FRAME_BYTES;
   return { ...limits, maxMessageSize: Math.max(1, Math.min(limits.maxMessageSize, max)) };
+}
+
+/** Whether the `members` option names this node as the only voter. */
+export function listsOnlyItself({ ip, members }: ResolvedOptions): boolean {
+  const { voters } = Membership.of(members);
+  return voters.length === 1 && voters[0]?.ip === ip;
 }

@@ -23,6 +23,7 @@ export interface VotingStatus {
   readonly leader: string | null;
   readonly rejoining: boolean;
   readonly votes: boolean | null;
+  readonly isLearner: boolean | null;
   readonly startupWaitMs: number;
   readonly revision: Revision | null;
   readonly memberIds: readonly string[] | null;
@@ -46,6 +47,7 @@ export function decodeVotingStatus(raw: unknown): VotingStatus {
     leader: fields.has('leader') ? fields.ip('leader') : null,
     rejoining: fields.has('rejoining') && fields.boolean('rejoining'),
     votes: fields.has('votes') ? fields.boolean('votes') : null,
+    isLearner: fields.has('isLearner') ? fields.boolean('isLearner') : null,
     startupWaitMs: fields.has('startupWaitMs') ? fields.integer('startupWaitMs') : 0,
     revision: fields.has('revision') ? readRevision(fields.object('revision')) : null,
     memberIds: members?.map(({ ip }) => ip) ?? peerIds,

@@ -1,7 +1,7 @@
 import { canLead } from '../../core/registry/members.js';
 import { compareRevisions } from '../../core/revision.js';
 import type { ClusterView, HealthInput, Votes } from './cluster-view.js';
-import { idsOf, isUnreachable, type MemberStatus } from './member-status.js';
+import { hasData, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
 import { describeRecovery, hasRegistryState } from './recovery-advice.js';
 import { supersededText } from './warnings.js';
 
@@ -33,7 +33,10 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   if (follower !== undefined)
     return {
       cause: `${follower.ip} reports ${follower.leader} as the leader, but this node is not following it`,
-      advice: self.observer ? [`If this persists, see the health of ${follower.leader}`] : [],
+      advice:
+        self.observer || follower.noVote === 'removed'
+          ? [`If this persists, see the health of ${follower.leader}`]
+          : [],
     };
   const waiting = diagnoseFirstStart(view);
   if (waiting !== null) return waiting;
@@ -132,7 +135,8 @@ function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
   const start = adviseStart(voters);
   // Suggest `bootstrap` only if the cluster may be new. If the cluster already exists, `bootstrap` could
   // create a second cluster.
-  const mayBeNew = voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
+  const mayBeNew =
+    !hasData(view.self) && voters.every((voter) => voter.noVote === 'emptyStore' || isUnreachable(voter));
   if (mayBeNew) return [...start, describeFirstStart(view.isHost)];
   return start.length === 0
     ? []

@@ -128,9 +128,11 @@ function assessWithoutLeader(input: HealthInput): Assessment {
 }
 
 function adviseReadmission(nonVoting: readonly MemberStatus[]): readonly string[] {
-  if (!nonVoting.some(({ noVote }) => noVote === 'lostData')) return [];
+  const learners = nonVoting.filter(({ noVote }) => noVote === 'lostData');
+  if (learners.length === 0) return [];
+  const add = learners.every(({ priority }) => priority === 1) ? '--add' : '--add with its --priority';
   return [
-    'If readmission does not happen automatically, run `raftbeat members` with --remove, then --add, then --promote',
+    `If readmission does not happen automatically, run \`raftbeat members\` with --remove, then ${add}, then --promote`,
   ];
 }
 

@@ -1,13 +1,10 @@
 import type { Member } from '../../core/membership.js';
-import { isSameNodeId } from '../../core/node-id.js';
 import { compareRevisions, type Revision } from '../../core/revision.js';
 import type { EventLoopDelay, PeerProblem } from '../../wire/metrics-reply.js';
-import type { VotingStatus } from '../../wire/voting-status.js';
-import type { PollResult } from './peer-poller.js';
 import { REJOIN_STEPS } from './warnings.js';
 
 /** The reason why a member cannot vote, even though it is reachable. */
-export type NoVoteReason = 'emptyStore' | 'lostData' | 'groupNotOpen';
+export type NoVoteReason = 'emptyStore' | 'lostData' | 'removed' | 'groupNotOpen';
 
 /** What this process knows about one member. The member may be this process. */
 export interface MemberStatus extends Required<Member> {
@@ -21,39 +18,8 @@ export interface MemberStatus extends Required<Member> {
   readonly leader?: string | null;
   /** The member's event loop delay, if known. */
   readonly eventLoopDelay?: EventLoopDelay | null;
-}
-
-/** Updates the status of `peer` from a poll, which is more recent and more specific than election traffic. */
-export function withPollResult(
-  peer: MemberStatus,
-  { status, problem }: PollResult,
-  self: MemberStatus,
-): MemberStatus {
-  const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
-  if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
-  const difference = findMismatch(status, peer, self);
-  // Ignore the member list of a peer that restarted with an empty store. Such a peer does not have the
-  // current list until a leader sends it.
-  const isWiped = hasData(self) && status.revision?.seq === 0 && noVoteReason(status) !== null;
-  const hasLostList = isWiped && difference?.code === 'UNKNOWN_PEER';
-  const mismatch = hasLostList ? null : difference;
-  return {
-    ...peer,
-    silentMs: 0,
-    problem: mismatch && { ...mismatch, sinceMs },
-    noVote: hasLostList ? 'lostData' : noVoteReason(status),
-    revision: mismatch !== null && isSoleVoter(status) ? null : status.revision,
-    leader: status.leader,
-    eventLoopDelay: status.health?.eventLoopDelay ?? null,
-  };
-}
-
-/**
- * Whether a peer is the only voter in its own member list. Such a peer may have created a second cluster,
- * whose revisions cannot be compared with this cluster's revisions.
- */
-function isSoleVoter({ members }: VotingStatus): boolean {
-  return members?.filter(({ observer }) => !observer).length === 1;
+  /** Set only for this process, if its own latest member list omits it. */
+  readonly removal?: 'pending' | 'committed' | undefined;
 }
 
 /** Whether the member's registry holds any data. A stored member list counts as data. */
@@ -61,34 +27,9 @@ export function hasData({ revision }: MemberStatus): boolean {
   return (revision?.seq ?? 0) > 0;
 }
 
-function noVoteReason({ rejoining, votes }: VotingStatus): NoVoteReason | null {
-  if (rejoining) return 'emptyStore';
-  return votes === false ? 'lostData' : null;
-}
-
-/** Finds a difference in configuration that makes a responsive peer useless in an election. */
-function findMismatch(
-  { memberIds, members, votes, leader }: VotingStatus,
-  peer: MemberStatus,
-  self: MemberStatus,
-): Omit<PeerProblem, 'sinceMs'> | null {
-  // A peer that follows this node need not list it, because this node may be a leader that is being removed.
-  const isFollower = typeof leader === 'string' && isSameNodeId(leader, self.ip);
-  if (!isFollower && memberIds?.some((ip) => isSameNodeId(ip, self.ip)) === false)
-    return { code: 'UNKNOWN_PEER', message: `it lists ${memberIds.join(', ')}` };
-  const voters = [self, peer].filter(({ observer }) => !observer);
-  const demoted = members?.find(
-    ({ ip, observer }) => observer && voters.some((voter) => isSameNodeId(voter.ip, ip)),
-  );
-  if (demoted !== undefined) return { code: 'NOT_A_VOTER', message: `it lists ${demoted.ip} as an observer` };
-  // If the peer cannot vote, keep its earlier `UNKNOWN_PEER` error even though the member lists match. The
-  // peer may have created a second cluster and then left it. Such a peer rejects requests even from the nodes
-  // in its member list.
-  if (votes === false && peer.problem?.code === 'UNKNOWN_PEER') return peer.problem;
-  // Keep reporting these rejections, because a peer can reply to a poll and still reject election requests.
-  return peer.problem?.code === 'UNSUPPORTED' || peer.problem?.code === 'DUPLICATE_PEER'
-    ? peer.problem
-    : null;
+/** Whether both revisions are known, and the first member's is newer. */
+export function hasNewerData({ revision }: Pick<MemberStatus, 'revision'>, other: MemberStatus): boolean {
+  return Boolean(revision && other.revision && compareRevisions(revision, other.revision) > 0);
 }
 
 export function isUnreachable({ problem }: MemberStatus): boolean {
@@ -98,6 +39,7 @@ export function isUnreachable({ problem }: MemberStatus): boolean {
 const NO_VOTE: Readonly<Record<NoVoteReason, string>> = {
   emptyStore: 'has an empty store and cannot vote until it has heard from enough members',
   lostData: 'lost its data and cannot vote until a leader readmits it',
+  removed: 'has been removed from the cluster, according to its own member list',
   groupNotOpen: 'cannot vote in groups that it has not opened',
 };
 
@@ -140,14 +82,22 @@ export function describeMissing(peer: MemberStatus, viewpoint: Viewpoint): strin
  * Explains that this node is missing from a peer's member list. The advice depends on whether the registry
  * holds data, because the `members` option cannot change the member list of a registry with data.
  */
-function describeUnlisted({ ip, revision }: MemberStatus, detail: string, { self, role }: Viewpoint): string {
+function describeUnlisted(peer: MemberStatus, detail: string, { self, role }: Viewpoint): string {
+  const { ip, revision, leader } = peer;
   const cause = `${ip} does not list this node as a member`;
   if (!hasData(self)) return `${cause}: give all members the same list (${detail})`;
-  if (revision && self.revision && compareRevisions(revision, self.revision) > 0)
-    return `${cause} (${detail}). It has newer data, so this node was probably removed: stop it, or add it again with \`raftbeat members\``;
-  const ifRemoved =
-    role === 'leader' ? '' : 'If this node was removed, add it again with `raftbeat members`. ';
-  return `${cause} (${detail}). ${ifRemoved}If ${ip} is new or has lost its store, ${REJOIN_STEPS}`;
+  const removed = 'so this node was probably removed: stop it, or add it again with `raftbeat members`';
+  if (hasNewerData(peer, self)) return `${cause} (${detail}). It has newer data, ${removed}`;
+  if (self.removal !== undefined)
+    return `${cause} (${detail}). This node's own list omits it too, ${removed}`;
+  // A lagging peer that already has a leader may belong to another cluster instead.
+  if (hasData(peer) && hasNewerData(self, peer) && !leader)
+    return `${cause} (${detail}). It has older data, which the next leader will update`;
+  const ifRemoved = 'If this node was removed, add it again with `raftbeat members`';
+  const ifWiped = `If ${ip} is new or has lost its store, ${REJOIN_STEPS}`;
+  if (role === 'leader') return `${cause} (${detail}). ${ifWiped}`;
+  // Do not suggest erasing the peer's store before a poll has shown what the peer holds.
+  return `${cause} (${detail}). ${revision === undefined ? ifRemoved : `${ifRemoved}. ${ifWiped}`}`;
 }
 
 /** Formats `ms` as a local time of day. The date is included if the time is more than 12 hours ago. */

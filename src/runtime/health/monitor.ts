@@ -10,9 +10,10 @@ import type { ClusterView } from './cluster-view.js';
 import { DuplicateIdDetector } from './duplicate-id.js';
 import { EventLoopMonitor } from './event-loop.js';
 import { healthOf } from './health.js';
-import { idsOf, type MemberStatus, withPollResult } from './member-status.js';
+import { idsOf, type MemberStatus } from './member-status.js';
 import { NoLeaderWatch } from './no-leader.js';
 import { PeerPoller } from './peer-poller.js';
+import { withPollResult } from './poll-result.js';
 import { UnknownPeerDetector } from './unknown-peer.js';
 import type { RaftWarning } from './warnings.js';
 
@@ -24,6 +25,8 @@ export interface Monitored {
   readonly kind: 'node' | 'nacos' | 'host';
   readonly members: () => readonly Required<Member>[];
   readonly hasRegistry?: boolean;
+  /** Whether the `members` option lists no other voter, so that an empty store starts a new cluster. */
+  readonly listsOnlyItself?: boolean;
   /** The voters that the first election is waiting for. This applies only to a cluster that may be new. */
   readonly awaited: () => readonly AwaitedVoter[];
   readonly health: () => Health;
@@ -123,11 +126,12 @@ export class HealthMonitor {
   checkSender(request: RaftRequest, raw: unknown): void {
     const sender = senderOf(request);
     const members = this.#owner.members();
-    const { hasRegistry } = this.#owner;
+    const { hasRegistry, listsOnlyItself } = this.#owner;
     // Do not warn if this node was removed from the cluster, because a removed node rejects every sender.
     if (sender === undefined || findMember(members, this.#options.ip) === undefined) return;
     const entry = findMember(members, sender);
-    if (entry === undefined) this.#unknownPeers.onRejected(sender, raw, idsOf(members), hasRegistry);
+    if (entry === undefined)
+      this.#unknownPeers.onRejected(sender, raw, idsOf(members), hasRegistry && listsOnlyItself);
     else if (hasRegistry && entry.observer && request.type === 'beat')
       this.#unknownPeers.onForeignLeader(sender);
   }

@@ -1,6 +1,7 @@
+import { canLead } from '../../core/registry/members.js';
 import { compareRevisions, NO_REVISION } from '../../core/revision.js';
 import type { ClusterView, Votes } from './cluster-view.js';
-import { hasData, type MemberStatus } from './member-status.js';
+import { hasData, idsOf, type MemberStatus } from './member-status.js';
 
 /**
  * Describes the whole recovery procedure. Without registry data, `recover` cannot change the member list, so
@@ -22,7 +23,24 @@ export function describeRecovery(view: ClusterView, votes: Votes): string {
   const check = isKnown
     ? `confirm with \`raftbeat state\` that no survivor has a higher revision than ${best.ip}, `
     : '';
-  return `${check}stop every node, ${command}, start it, and add the others with \`raftbeat members\``;
+  const steps = `${check}stop every node, ${command}, start it, and add the others with \`raftbeat members\``;
+  return [steps, ...describeZeroPriorities(votes, isKnown ? best : undefined)].join('. ');
+}
+
+/**
+ * Describes how to give priority 0 back to the voters that have it now. Otherwise they could become the
+ * leader after a recovery, although they may be unable to run the jobs.
+ */
+function describeZeroPriorities({ voters }: Votes, recovered: MemberStatus | undefined): readonly string[] {
+  const witnesses = voters.filter(({ priority }) => priority === 0);
+  const others = idsOf(witnesses.filter((voter) => voter !== recovered));
+  const steps = others.length === 0 ? [] : [`Add ${others.join(', ')} with \`--priority 0\``];
+  // If no other voter can lead, the recovered node must keep its new priority.
+  if (recovered === undefined || !witnesses.includes(recovered) || !voters.some(canLead)) return steps;
+  return [
+    ...steps,
+    `Recovery gives ${recovered.ip} priority 1, so finish by removing it and adding it with \`--priority 0\``,
+  ];
 }
 
 /**
@@ -53,6 +71,7 @@ function compareSurvivors(a: MemberStatus, b: MemberStatus): number {
   return (
     compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||
     Number(hasRegistryState(b)) - Number(hasRegistryState(a)) ||
+    Number(b.priority > 0) - Number(a.priority > 0) ||
     Number(canVote(b)) - Number(canVote(a)) ||
     (a.ip < b.ip ? -1 : 1)
   );

@@ -31,10 +31,11 @@ export class UnknownPeerDetector {
   /**
    * @param request the raw request, which has passed decoding
    * @param members the local member list
+   * @param mayBeWiped whether this node would have founded its own cluster after losing its store
    */
-  onRejected(sender: string, request: unknown, members: readonly string[], hasRegistry = false): void {
+  onRejected(sender: string, request: unknown, members: readonly string[], mayBeWiped = false): void {
     if (!this.#isDue(sender)) return;
-    const ifWiped = hasRegistry && members.length === 1 ? `. ${IF_WIPED}` : '';
+    const ifWiped = mayBeWiped && members.length === 1 ? `. ${IF_WIPED}` : '';
     this.#warn(
       `${sender} is sending requests but is not a member: it ${describeMembers(request)}; this node lists ${members.join(', ')}. ` +
         `Stop it, or give all members the same list${ifWiped}`,

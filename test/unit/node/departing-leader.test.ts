@@ -10,10 +10,11 @@ forbidUnhandledRejections();
 const D = 'd:1';
 const MEMBERS = [{ ip: A, priority: 9 }, B, { ip: C, priority: 0 }, { ip: D, priority: 0 }];
 
-/** Starts a cluster that is led by node A. Only node B can succeed it. */
-async function ledByA() {
-  const cluster = new Deployment({ members: MEMBERS, registry: { maxMessageSize: 100 } }).keepStores();
-  await cluster.start([A, B, C, D]);
+/** Starts a cluster of the first `size` members, led by node A. Only node B can succeed it. */
+async function ledByA(size = 4) {
+  const members = MEMBERS.slice(0, size);
+  const cluster = new Deployment({ members, registry: { maxMessageSize: 100 } }).keepStores();
+  await cluster.start([A, B, C, D].slice(0, size));
   expect(await cluster.leader()).toBe(A);
   await cluster.settle(cluster.node(A).publish('k', 1));
   await cluster.world.advance(L);
@@ -21,8 +22,8 @@ async function ledByA() {
 }
 
 /** Makes node A append its own removal. Node B receives no data until `heal` is called. */
-async function withPendingRemoval(caller = A) {
-  const cluster = await ledByA();
+async function withPendingRemoval({ caller = A, size = 4 } = {}) {
+  const cluster = await ledByA(size);
   const heal = cluster.network.treat((_, to, request) =>
     to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,
   );
@@ -35,8 +36,8 @@ async function withPendingRemoval(caller = A) {
 }
 
 /** Like `withPendingRemoval`, but node B then crashes. */
-async function withoutSuccessor(caller = A) {
-  const { cluster, heal, outcome } = await withPendingRemoval(caller);
+async function withoutSuccessor(options = {}) {
+  const { cluster, heal, outcome } = await withPendingRemoval(options);
   await cluster.crash(B);
   heal();
   return { cluster, outcome };
@@ -69,6 +70,8 @@ describe('when the only successor crashes after the leader has appended its own 
       expect.stringMatching(/^b:1 has not responded since /),
       'Start or reconnect b:1',
       expect.stringMatching(/^If no voter with a priority above 0 can return with its store, confirm /),
+      'Add d:1 with `--priority 0`',
+      'Recovery gives c:1 priority 1, so finish by removing it and adding it with `--priority 0`',
     ]);
   });
 
@@ -94,8 +97,19 @@ describe('when the only successor crashes after the leader has appended its own 
   });
 
   test('a call that was forwarded to the leader fails with OUTCOME_UNKNOWN', async () => {
-    const { cluster, outcome } = await withoutSuccessor(C);
+    const { cluster, outcome } = await withoutSuccessor({ caller: C });
     expect(await cluster.settle(outcome, 20 * L)).toBe('OUTCOME_UNKNOWN');
+  });
+
+  test('a leader that has lost its quorum advises starting the successor, and not erasing a store', async () => {
+    const { cluster } = await withoutSuccessor({ size: 3 });
+    await cluster.world.advance(7 * L);
+    expect(cluster.messages(A, 'NO_LEADER')[0]?.split('. ').slice(0, 4)).toEqual([
+      'There is no leader',
+      'No quorum: 1 of 2 voters can vote, and an election needs 2',
+      expect.stringMatching(/^b:1 has not responded since /),
+      'Start or reconnect b:1',
+    ]);
   });
 
   test('stop() ends the pending call', async () => {
@@ -149,6 +163,32 @@ test('if the successor responds but lags, the departing leader names it and does
   expect(cluster.messages(A, 'NO_LEADER')).toEqual([
     'There is no leader. a:1 is being removed, and is waiting for b:1 to catch up',
   ]);
+});
+
+test('a node that has not received the removal does not report that the leader lost its data', async () => {
+  const { cluster } = await withPendingRemoval();
+  await cluster.until(() => warnedNodes(cluster).includes(B), 8 * L);
+  const [message] = cluster.messages(B, 'NO_LEADER');
+  expect(message).toContain('a:1 has been removed from the cluster, according to its own member list');
+  expect(message).not.toContain('lost its data');
+});
+
+test('a removed leader that keeps running reports its removal, and does not advise erasing a store', async () => {
+  const cluster = await ledByA(2);
+  await cluster.settle(cluster.node(A).removePeer(A));
+  await cluster.world.advance(6 * L);
+  const [message] = cluster.messages(A, 'NO_LEADER');
+  expect(message).toContain(
+    'this node was probably removed: stop it, or add it again with `raftbeat members`',
+  );
+  expect(message).not.toContain('members: []');
+});
+
+test('after its only peer is removed, the leader does not suggest erasing its own store', async () => {
+  const cluster = await ledByA(2);
+  await cluster.settle(cluster.node(A).removePeer(B));
+  await cluster.world.advance(6 * L);
+  expect(cluster.messages(A, 'STRANGER')).toEqual([expect.not.stringContaining('members: []')]);
 });
 
 test('if the successor catches up within five election timeouts, nobody warns', async () => {

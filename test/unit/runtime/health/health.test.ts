@@ -66,6 +66,13 @@ describe("a leader's health report", () => {
     },
   );
 
+  test.each([
+    [1, 'then --add, then --promote'],
+    [0, 'then --add with its --priority, then --promote'],
+  ])('describes the manual readmission of a wiped voter (priority: %i)', (priority, steps) => {
+    expect(assess({ peers: [{ ...wiped('b'), priority }, wiped('c')] }).text).toContain(steps);
+  });
+
   test('allows a peer one election timeout to reply before listing it as missing', () => {
     const peers = [up('b', { silentMs: null })];
     expect(assess({ peers, leadingMs: SECOND }).missing).toEqual([]);
@@ -147,6 +154,12 @@ describe('when there is no leader, the health report', () => {
       up('b', at(2)),
       `${run('b')}, ${ADD}`,
     ],
+    [
+      'a node with a priority above 0 if revisions are equal',
+      { ...witness('b'), ...at(2) },
+      up('c', at(2)),
+      `${run('c')}, ${ADD}. Add b with \`--priority 0\``,
+    ],
     ['a learner if no node has data', up('b', noData), { ...wiped('c'), ...noData }, `${run('c')}, ${ADD}`],
     ['any node if no node has data', up('b', noData), up('c', noData), `${run('b')}, ${START}`],
     [
@@ -164,6 +177,40 @@ describe('when there is no leader, the health report', () => {
       expect(text).toContain(`stop every node, ${advice}`);
     }
   });
+
+  test.each<[string, MemberStatus, MemberStatus, string]>([
+    ['no member has priority 0', up('a', at(1)), down('b'), ADD],
+    [
+      'a lost voter has priority 0',
+      up('a', at(1)),
+      { ...down('b'), priority: 0 },
+      `${ADD}. Add b with \`--priority 0\``,
+    ],
+    [
+      'the recovered node has priority 0',
+      { ...witness('a'), ...at(1) },
+      down('b'),
+      `${ADD}. Recovery gives a priority 1, so finish by removing it and adding it with \`--priority 0\``,
+    ],
+    [
+      'no voter can lead',
+      { ...witness('a'), ...at(1) },
+      { ...witness('b'), ...at(1) },
+      `${ADD}. Add b with \`--priority 0\``,
+    ],
+    [
+      'this node was removed',
+      up('a', { ...at(1), priority: 0, observer: true, removal: 'committed' }),
+      down('b'),
+      ADD,
+    ],
+    ['there is no registry', witness('a'), down('b'), START],
+  ])(
+    'ends the recovery advice with the steps that restore priority 0 (case: %s)',
+    (_, self, peer, ending) => {
+      expect(assess({ role: 'leaderless', self, peers: [peer] }).text.slice(-ending.length)).toBe(ending);
+    },
+  );
 
   test("does not say which node should run `recover` if a peer's data revision is unknown", () => {
     const peers = [up('b'), down('c'), down('d'), down('e')];
