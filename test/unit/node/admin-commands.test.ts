@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { withoutAdminCommands } from '../../../src/node/controller.js';
+import { RaftController, withoutAdminCommands } from '../../../src/node/controller.js';
 
 test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 99 }])(
   'withoutAdminCommands rejects %j as unauthorized, even if the command is malformed',
@@ -17,5 +17,20 @@ test.each([{ type: 'beat' }, { type: ['resign'] }, {}, null])(
     const gone = new AbortController().signal;
     await withoutAdminCommands(receive)(raw, 'b', gone);
     expect(receive).toHaveBeenCalledWith(raw, 'b', gone);
+  },
+);
+
+test.each([
+  ['addPeer', { priority: 0 }, ['b', { priority: 0 }], { priority: 0 }],
+  ['addPeer', {}, ['b'], {}],
+  ['promote', { priority: 0 }, ['b'], {}],
+] as const)(
+  'a members command passes on and repeats a priority only if it adds a node (command: %s %j)',
+  async (action, fields, args, repeated) => {
+    const changes = { addPeer: vi.fn(), promote: vi.fn(), removePeer: vi.fn() };
+    const controller = new RaftController(vi.fn(), undefined, null, null, changes);
+    const reply = await controller.receive({ type: 'members', action, ip: 'b', ...fields });
+    expect(reply).toEqual({ changed: true, ...repeated });
+    expect(changes[action].mock.calls).toEqual([args]);
   },
 );

@@ -184,6 +184,14 @@ test('a removed leader that keeps running reports its removal, and does not advi
   expect(message).not.toContain('members: []');
 });
 
+test('a removed leader reports its removal even if the other nodes have no newer data', async () => {
+  const cluster = await ledByA();
+  cluster.network.treat((from, _, request) => (from === B && request.type === 'vote' ? LOSE : null));
+  await cluster.settle(cluster.node(A).removePeer(A));
+  await cluster.world.advance(6 * L);
+  expect(cluster.messages(A, 'NO_LEADER')[0]).toContain("This node's own list omits it too");
+});
+
 test('after its only peer is removed, the leader does not suggest erasing its own store', async () => {
   const cluster = await ledByA(2);
   await cluster.settle(cluster.node(A).removePeer(B));

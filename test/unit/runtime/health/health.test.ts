@@ -121,6 +121,17 @@ describe('when there is no leader, the health report', () => {
       true,
       { ...departing, peers: [down('b'), { ...down('c'), priority: 0 }, witness('d')] },
     ],
+    [
+      /not following it\. If this persists, see the health of b$/,
+      false,
+      { self: up('a', { observer: true }), peers: [up('b', { leader: 'b' })] },
+    ],
+    [
+      /own member list\. If this persists, see the health of b$/,
+      false,
+      { peers: [up('b', { leader: 'b', noVote: 'removed' })] },
+    ],
+    [/not following it$/, false, { peers: [up('b', { leader: 'b' })] }],
     [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
     [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
   ])('explains the cause (expected text: %s)', (cause, suggestsRecovery, input) => {
