@@ -134,6 +134,12 @@ describe('when there is no leader, the health report', () => {
     [/not following it$/, false, { peers: [up('b', { leader: 'b' })] }],
     [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
     [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
+    [/300 ms on a.*Start or reconnect b/, true, { self: up('a', { eventLoopDelay }), peers: [down('b')] }],
+    [/Start or reconnect b/, true, { peers: [down('b', 'TIMEOUT')] }],
+    [/An election is pending$/, false, { self: up('a', at(1)), peers: [{ ...witness('b'), ...at(1) }] }],
+    [/An election is pending$/, false, { self: up('a', at(2)), peers: [{ ...witness('b'), ...at(1) }] }],
+    [/No quorum.*its own member list$/, false, { peers: [up('b', { noVote: 'removed' })] }],
+    [/or raise the priority of one$/, false, { self: witness('a'), peers: [witness('b')] }],
   ])('explains the cause (expected text: %s)', (cause, suggestsRecovery, input) => {
     const health = assess({ ...input, role: 'leaderless' });
     expect(health).toMatchObject({ ok: false, failuresTolerated: 0, text: expect.stringMatching(cause) });

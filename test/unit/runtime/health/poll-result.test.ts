@@ -1,3 +1,4 @@
+import type { RaftErrorCode } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { describeMissing, type MemberStatus } from '../../../../src/runtime/health/member-status.js';
 import { withPollResult } from '../../../../src/runtime/health/poll-result.js';
@@ -7,11 +8,16 @@ const member = (ip: string) => ({ ip, priority: 1, observer: false });
 const statusOf = (ip: string): MemberStatus => ({ ...member(ip), silentMs: 0, problem: null, noVote: null });
 const at = (seq: number) => ({ revision: { term: 1, seq } });
 
-/** Returns what node `a`, which holds revision 5, concludes from a `state` reply of node `b`. */
-function poll(ids: string, reply: object, own: Partial<MemberStatus> = {}) {
+/**
+ * Returns what node `a`, which holds revision 5, concludes from a `state` reply of node `b`.
+ *
+ * @param code the error of the last election request to node `b`
+ */
+function poll(ids: string, reply: object, own: Partial<MemberStatus> = {}, code?: RaftErrorCode) {
   const self = { ...statusOf('a'), ...at(5), ...own };
   const status = decodeVotingStatus({ ip: 'b', members: [...ids].map(member), ...at(5), ...reply });
-  return { self, peer: withPollResult(statusOf('b'), { status, problem: null }, self) };
+  const problem = code === undefined ? null : { code, message: '', sinceMs: 7 };
+  return { self, peer: withPollResult({ ...statusOf('b'), problem }, { status, problem: null }, self) };
 }
 
 test.each([
@@ -32,6 +38,22 @@ test.each([
   "while a node's removal is pending, a peer that omits the node is a problem only if its list differs (the peer %s)",
   (_, ids, reply, code) => {
     expect(poll(ids, reply, { removal: 'pending' }).peer.problem?.code).toBe(code);
+  },
+);
+
+test.each([
+  ['UNREACHABLE', true, false],
+  ['UNREACHABLE', false, false],
+  ['UNKNOWN_PEER', true, false],
+  ['UNKNOWN_PEER', false, true],
+  ['UNSUPPORTED', true, true],
+  ['DUPLICATE_PEER', true, true],
+] as const)(
+  'a successful poll clears an earlier error only if it disproves that error (error: %s, peer votes: %s)',
+  (code, votes, isKept) => {
+    expect(poll('abc', { votes }, {}, code).peer.problem).toEqual(
+      isKept ? { code, message: '', sinceMs: 7 } : null,
+    );
   },
 );
 
