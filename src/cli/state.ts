@@ -80,9 +80,11 @@ export function agreementOf(findings: readonly Finding[]): Agreement {
   const [only] = viewsWithLeader;
   const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
   // Prefer the node with the newest data. A node with an outdated member list could recommend the wrong node
-  // for recovery.
-  const newestFirst = views.toSorted((a, b) =>
-    compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION),
+  // for recovery. Among equals, prefer a voter, because a removed node only refers to the members.
+  const newestFirst = views.toSorted(
+    (a, b) =>
+      compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||
+      Number(b.votes === true) - Number(a.votes === true),
   );
   const leading = newestFirst.find(({ isLeader }) => isLeader);
   const problems = [

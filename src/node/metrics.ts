@@ -10,7 +10,7 @@ import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { NodeDriver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
-import { departingLeaderOf, ownRemovalOf } from './registry/removals.js';
+import { departingCandidateOf, departingLeaderOf, ownRemovalOf } from './registry/removals.js';
 
 export interface NodeState {
   readonly options: ResolvedOptions;
@@ -92,6 +92,7 @@ function viewOf(
     supersededBy: core.supersededBy,
     followsWithoutData: core.followsWithoutData,
     departingLeader: departingLeaderOf(core),
+    departingCandidate: departingCandidateOf(core),
   };
 }
 

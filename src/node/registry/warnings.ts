@@ -54,7 +54,7 @@ export function unelectableWarning(
   if (voters.length === 0 || voters.some(canLead)) return null;
   const message =
     `${removed} was the last voter with a priority above 0, so no leader can be elected. To keep using the cluster, run ` +
-    '`raftbeat recover` as its health advises. Set requireElectable: true to have such a removal rejected';
+    '`raftbeat recover` as the health of a member advises. Set requireElectable: true to have such a removal rejected';
   return { code: 'NO_LEADER', message };
 }
 

@@ -31,6 +31,8 @@ export interface ClusterView {
   readonly followsWithoutData?: string | undefined;
   /** The id of the leader, if its removal from the cluster is pending. Such a leader runs no jobs. */
   readonly departingLeader?: string | undefined;
+  /** The id of a voter that may still campaign, because its removal from the cluster is pending. */
+  readonly departingCandidate?: string | undefined;
 }
 
 export interface HealthInput extends ClusterView {

@@ -5,6 +5,8 @@ import { hasData, idsOf, isUnreachable, type MemberStatus } from './member-statu
 import { describeRecovery, hasRegistryState } from './recovery-advice.js';
 import { supersededText } from './warnings.js';
 
+const SEE_MEMBER = 'If the cluster has no leader, see the health of a member';
+
 interface Diagnosis {
   readonly cause: string;
   readonly advice: readonly string[];
@@ -22,10 +24,7 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   if (voters.length === 0)
     return {
       cause: `${self.ip} has not joined a cluster yet`,
-      advice: [
-        `Call addPeer('${self.ip}') on a member, unless it is already listed`,
-        'If the cluster has no leader, see the health of a member',
-      ],
+      advice: [`Call addPeer('${self.ip}') on a member, unless it is already listed`, SEE_MEMBER],
     };
   if (view.startupWaitMs > 0)
     return { cause: `${self.ip} is in its startup wait for another ${view.startupWaitMs} ms`, advice: [] };
@@ -45,6 +44,9 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
       cause: 'No election can succeed: no voter has a priority above 0',
       advice: [`To keep using the cluster, ${describeRecovery(view, votes)}`],
     };
+  // A removed node cannot count the available voters, because they all reject its requests.
+  if (self.removal === 'committed')
+    return { cause: `${self.ip} is not in its own member list`, advice: [SEE_MEMBER] };
   const noQuorum = `No quorum: ${available.length} of ${voters.length} voters can vote, and an election needs ${quorum}`;
   if (voters.length - nonVoting.filter(({ noVote }) => noVote === 'lostData').length < quorum)
     return { cause: noQuorum, advice: [`No election can succeed: ${describeRecovery(view, votes)}`] };
@@ -91,7 +93,10 @@ function canWin({ priority, revision }: MemberStatus, { available, quorum }: Vot
  * option does not help, because the priorities are stored with the data.
  */
 function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
-  const start = 'Start an up-to-date voter with a priority above 0';
+  const { departingCandidate } = view;
+  const example =
+    departingCandidate === undefined ? '' : `, such as ${departingCandidate}, whose removal is not committed`;
+  const start = `Start an up-to-date voter with a priority above 0${example}`;
   return votes.voters.some(hasRegistryState)
     ? [start, `If there is none, ${describeRecovery(view, votes)}`]
     : [`${start}, or raise the priority of one`];

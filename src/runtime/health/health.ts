@@ -110,9 +110,11 @@ function isMissingForLeader(peer: MemberStatus, { leaderTimeoutMs, leadingMs }: 
 }
 
 /** Followers do not talk to each other, so a follower can report only on its own health. */
-function assessAsFollower({ self }: HealthInput): Assessment {
+function assessAsFollower({ self, departingLeader }: HealthInput): Assessment {
   const nonVoting = !self.observer && self.noVote !== null ? [self] : [];
-  const sentences = [...describeNonVoting(nonVoting), ...adviseReadmission(nonVoting)];
+  // No other membership change is possible while the leader's removal is pending.
+  const advice = departingLeader === undefined ? adviseReadmission(nonVoting) : [];
+  const sentences = [...describeNonVoting(nonVoting), ...advice];
   return { failuresTolerated: null, missing: [], nonVoting, sentences };
 }
 

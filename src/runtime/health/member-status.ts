@@ -86,18 +86,25 @@ function describeUnlisted(peer: MemberStatus, detail: string, { self, role }: Vi
   const { ip, revision, leader } = peer;
   const cause = `${ip} does not list this node as a member`;
   if (!hasData(self)) return `${cause}: give all members the same list (${detail})`;
-  const removed = 'so this node was probably removed: stop it, or add it again with `raftbeat members`';
+  const addAgain = describeAddingAgain(self);
+  const removed = `so this node was probably removed: stop it, or ${addAgain}`;
   if (hasNewerData(peer, self)) return `${cause} (${detail}). It has newer data, ${removed}`;
   if (self.removal !== undefined)
     return `${cause} (${detail}). This node's own list omits it too, ${removed}`;
   // A lagging peer that already has a leader may belong to another cluster instead.
   if (hasData(peer) && hasNewerData(self, peer) && !leader)
     return `${cause} (${detail}). It has older data, which the next leader will update`;
-  const ifRemoved = 'If this node was removed, add it again with `raftbeat members`';
+  const ifRemoved = `If this node was removed, ${addAgain}`;
   const ifWiped = `If ${ip} is new or has lost its store, ${REJOIN_STEPS}`;
   if (role === 'leader') return `${cause} (${detail}). ${ifWiped}`;
   // Do not suggest erasing the peer's store before a poll has shown what the peer holds.
   return `${cause} (${detail}). ${revision === undefined ? ifRemoved : `${ifRemoved}. ${ifWiped}`}`;
+}
+
+/** Describes how to add a removed node again, so that it keeps its priority. */
+function describeAddingAgain({ priority, observer }: MemberStatus): string {
+  const step = 'add it again with `raftbeat members`';
+  return observer || priority === 1 ? step : `${step} and \`--priority ${priority}\``;
 }
 
 /** Formats `ms` as a local time of day. The date is included if the time is more than 12 hours ago. */

@@ -1,7 +1,10 @@
-import { canLead } from '../../core/registry/members.js';
 import { compareRevisions, NO_REVISION } from '../../core/revision.js';
 import type { ClusterView, Votes } from './cluster-view.js';
 import { hasData, idsOf, type MemberStatus } from './member-status.js';
+
+/** Nodes that kept their old stores could elect a second leader. */
+const ADD_THE_OTHERS =
+  'start the others with empty stores and `members: []`, and add them with `raftbeat members`';
 
 /**
  * Describes the whole recovery procedure. Without registry data, `recover` cannot change the member list, so
@@ -23,7 +26,7 @@ export function describeRecovery(view: ClusterView, votes: Votes): string {
   const check = isKnown
     ? `confirm with \`raftbeat state\` that no survivor has a higher revision than ${best.ip}, `
     : '';
-  const steps = `${check}stop every node, ${command}, start it, and add the others with \`raftbeat members\``;
+  const steps = `${check}stop every node, ${command}, start it, ${ADD_THE_OTHERS}`;
   return [steps, ...describeZeroPriorities(votes, isKnown ? best : undefined)].join('. ');
 }
 
@@ -35,11 +38,12 @@ function describeZeroPriorities({ voters }: Votes, recovered: MemberStatus | und
   const witnesses = voters.filter(({ priority }) => priority === 0);
   const others = idsOf(witnesses.filter((voter) => voter !== recovered));
   const steps = others.length === 0 ? [] : [`Add ${others.join(', ')} with \`--priority 0\``];
-  // If no other voter can lead, the recovered node must keep its new priority.
-  if (recovered === undefined || !witnesses.includes(recovered) || !voters.some(canLead)) return steps;
+  if (recovered === undefined || !witnesses.includes(recovered)) return steps;
+  const { ip } = recovered;
   return [
     ...steps,
-    `Recovery gives ${recovered.ip} priority 1, so finish by removing it and adding it with \`--priority 0\``,
+    `Recovery gives ${ip} priority 1, so it becomes the leader`,
+    `To undo that, promote a node with a priority above 0, then remove ${ip} and add it with \`--priority 0\``,
   ];
 }
 

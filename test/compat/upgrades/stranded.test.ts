@@ -224,7 +224,7 @@ test.each<[string, (cluster: VirtualCluster) => Promise<Stranded>]>([
     const { cluster, start, ips, ...stranded } = await strand(how);
     for (const ip of ips) if (ip !== stranded.lost) await start(ip);
     const advised = await advisedNode(cluster);
-    const addsOthers = cluster.health.includes('add the others with `raftbeat members`');
+    const addsOthers = cluster.health.includes('add them with `raftbeat members`');
     expect(cluster.health.includes('start every member')).toBe(!addsOthers);
 
     await cluster.stopAll();

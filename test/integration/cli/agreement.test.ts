@@ -51,6 +51,14 @@ describe('agreementOf(), which compares the status of all nodes,', () => {
     });
   });
 
+  test("prefers a member's health report to that of a removed node with the same data", () => {
+    const reporting = (ip: string) => {
+      const { url, view } = answer(ip, null);
+      return { url, view: { ...view, votes: ip === 'b', health: { text: ip } } } as Finding;
+    };
+    expect(agreementOf([reporting('a'), reporting('b')]).health).toEqual({ text: 'b' });
+  });
+
   test('returns the leader even if one node reports no leader', () => {
     const { leader, problems } = agreementOf([answer('a', 'a'), answer('b', null, 2)]);
     expect([leader, problems]).toEqual([{ ip: 'a', term: 3 }, ['b has no leader']]);

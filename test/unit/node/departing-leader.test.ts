@@ -71,7 +71,8 @@ describe('when the only successor crashes after the leader has appended its own 
       'Start or reconnect b:1',
       expect.stringMatching(/^If no voter with a priority above 0 can return with its store, confirm /),
       'Add d:1 with `--priority 0`',
-      'Recovery gives c:1 priority 1, so finish by removing it and adding it with `--priority 0`',
+      'Recovery gives c:1 priority 1, so it becomes the leader',
+      expect.stringMatching(/^To undo that, /),
     ]);
   });
 
@@ -110,6 +111,27 @@ describe('when the only successor crashes after the leader has appended its own 
       expect.stringMatching(/^b:1 has not responded since /),
       'Start or reconnect b:1',
     ]);
+  });
+
+  test('if the leader then stops too, the followers advise starting it', async () => {
+    const { cluster } = await withoutSuccessor();
+    await cluster.stop(A);
+    await cluster.start([B]);
+    await cluster.world.advance(7 * L);
+    expect(cluster.messages(C, 'NO_LEADER')[0]).toContain(
+      'Start an up-to-date voter with a priority above 0, such as a:1, whose removal is not committed. ',
+    );
+    await cluster.start([A]);
+    await cluster.until(() => cluster.leaders.includes(B));
+  });
+
+  test('a successor that returns with an empty store does not advise a membership change', async () => {
+    const { cluster } = await withoutSuccessor();
+    await cluster.wipe(B);
+    await cluster.start([B]);
+    await cluster.world.advance(3 * L);
+    expect(cluster.health(B).text).toContain('see the health of a:1');
+    expect(cluster.health(B).text).not.toContain('--remove');
   });
 
   test('stop() ends the pending call', async () => {
@@ -190,6 +212,26 @@ test('a removed leader reports its removal even if the other nodes have no newer
   await cluster.settle(cluster.node(A).removePeer(A));
   await cluster.world.advance(6 * L);
   expect(cluster.messages(A, 'NO_LEADER')[0]).toContain("This node's own list omits it too");
+});
+
+test('if a removed leader leaves only a priority 0 voter, its health refers to that of a member', async () => {
+  const cluster = await ledByA(3);
+  await cluster.settle(cluster.node(A).removePeer(B));
+  await cluster.settle(cluster.node(A).removePeer(A));
+  await cluster.world.advance(6 * L);
+  expect(cluster.health(A).text).toMatch(
+    /^There is no leader\. a:1 is not in its own member list\. .*If the cluster has no leader, see the health of a member$/,
+  );
+  expect(cluster.health(C).text).toContain('raftbeat recover c:1');
+});
+
+test('a removed voter with priority 0 advises adding it again with that priority', async () => {
+  const cluster = await ledByA();
+  await cluster.settle(cluster.node(A).removePeer(C));
+  await cluster.world.advance(7 * L);
+  expect(cluster.messages(C, 'NO_LEADER')[0]).toContain(
+    'add it again with `raftbeat members` and `--priority 0`',
+  );
 });
 
 test('after its only peer is removed, the leader does not suggest erasing its own store', async () => {

@@ -100,7 +100,7 @@ test.each([1, 2, 3, 9, 10, 45, 99, 218, 274, 610])(
   async (seed) => {
     const operations = new Operations(seed);
     await operations.run();
-    const misleading = /lost its (data|store)|empty store|new cluster/;
+    const misleading = /lost its (data|store)|has an empty store|new cluster/;
     expect([...operations.sentences].filter((sentence) => misleading.test(sentence))).toEqual([]);
     expect(operations.cluster.leaders).toHaveLength(1);
   },

@@ -57,15 +57,15 @@ async function publishVia(cluster: Deployment, ip: string) {
   await cluster.world.advance(L);
 }
 
-test("if the cluster loses its quorum after removing a node, the removed node's health text advises recovering from the member with newer data", async () => {
+test("if the cluster loses its quorum after removing a node, the removed node's health text refers to a member, whose advice keeps the newer data", async () => {
   const cluster = await withData([A, B, C]);
   await cluster.settle(cluster.node(B).removePeer(A));
   await publishVia(cluster, B);
   await cluster.crash(C);
   await cluster.world.advance(6 * L);
   const { text } = cluster.health(A);
-  expect(text).toContain(`raftbeat recover ${B}`);
-  expect(text).not.toContain('the same list');
+  expect(text).toContain('see the health of a member');
+  expect(text).not.toMatch(/the same list|raftbeat recover/);
   expect((await followAdvice(cluster, B)).toSorted()).toEqual(['k', 'later']);
 });
 
@@ -84,6 +84,15 @@ test.each([A, D])(
     expect((await followAdvice(cluster, adviser)).toSorted()).toEqual(['k', 'later']);
   },
 );
+
+test('if a node does not know that it was removed, its health text advises recovering from the member with newer data', async () => {
+  const cluster = await withData([A, { ip: B, priority: 9 }, C]);
+  await cluster.settle(cluster.node(B).removePeer(A));
+  await publishVia(cluster, B);
+  await cluster.crash(C);
+  await cluster.world.advance(6 * L);
+  expect((await followAdvice(cluster, A)).toSorted()).toEqual(['k', 'later']);
+});
 
 test('after quorum loss, the health text asks the operator to check whether another surviving node has newer data', async () => {
   const cluster = await withData([A, B, C]);

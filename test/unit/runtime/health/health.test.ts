@@ -146,7 +146,10 @@ describe('when there is no leader, the health report', () => {
     expect(health.text.includes('raftbeat recover')).toBe(suggestsRecovery);
   });
 
-  const ADD = 'start it, and add the others with `raftbeat members`';
+  const ADD =
+    'start it, start the others with empty stores and `members: []`, and add them with `raftbeat members`';
+  const UNDO =
+    'Recovery gives a priority 1, so it becomes the leader. To undo that, promote a node with a priority above 0, then remove a and add it with `--priority 0`';
   const START = 'and start every member, giving each lost one an empty store';
   const noData = { revision: { term: 0, seq: 0 } };
   const run = (ip: string) => `run \`raftbeat recover ${ip} PATH\` on ${ip}`;
@@ -203,21 +206,16 @@ describe('when there is no leader, the health report', () => {
       { ...down('b'), priority: 0 },
       `${ADD}. Add b with \`--priority 0\``,
     ],
-    [
-      'the recovered node has priority 0',
-      { ...witness('a'), ...at(1) },
-      down('b'),
-      `${ADD}. Recovery gives a priority 1, so finish by removing it and adding it with \`--priority 0\``,
-    ],
+    ['the recovered node has priority 0', { ...witness('a'), ...at(1) }, down('b'), `${ADD}. ${UNDO}`],
     [
       'no voter can lead',
       { ...witness('a'), ...at(1) },
       { ...witness('b'), ...at(1) },
-      `${ADD}. Add b with \`--priority 0\``,
+      `${ADD}. Add b with \`--priority 0\`. ${UNDO}`,
     ],
     [
-      'this node was removed',
-      up('a', { ...at(1), priority: 0, observer: true, removal: 'committed' }),
+      'this node is being removed',
+      up('a', { ...at(1), priority: 0, observer: true, removal: 'pending' }),
       down('b'),
       ADD,
     ],
