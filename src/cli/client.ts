@@ -22,6 +22,8 @@ const FAILURES: ReadonlySet<string> = new Set([
   'ABORTED',
 ]);
 
+const MAY_TAKE_EFFECT = '; the command may still take effect, so check with `raftbeat state`';
+
 /** Fetches and decodes a node's state. @throws RaftError if the request fails */
 export async function fetchView(address: Address, clientOptions: ClientOptions): Promise<View> {
   return readView(await fetchState(address, clientOptions));
@@ -56,7 +58,8 @@ export async function sendAdminCommand(
   const { auth } = settingsOf(secret === undefined ? {} : { secret });
   const client = new HttpClient({ ...httpOptions(address, clientOptions), path: address.path, auth });
   try {
-    const reply = await withTimeout(address, clientOptions, (signal) => client.request(ip, command, signal));
+    const send = (signal: AbortSignal): Promise<unknown> => client.request(ip, command, signal);
+    const reply = await withTimeout(address, clientOptions, send, MAY_TAKE_EFFECT);
     return replyFields(reply, FAILURES);
   } finally {
     client.close();
@@ -68,17 +71,19 @@ function httpOptions({ endpoint, isTls }: Address, { tls }: ClientOptions): RawH
   return { address: () => endpoint, bodyLimitBytes, tls: isTls ? tls : null };
 }
 
+/** @param hint appended to the message of a `TIMEOUT` error */
 async function withTimeout<T>(
   { url }: Address,
   { timeoutMs }: ClientOptions,
   ask: (signal: AbortSignal) => Promise<T>,
+  hint = '',
 ): Promise<T> {
   const signal = AbortSignal.timeout(timeoutMs);
   try {
     return await ask(signal);
   } catch (cause) {
     if (!signal.aborted) throw cause;
-    throw new RaftError('TIMEOUT', `${url} did not respond within ${timeoutMs} ms`, { cause });
+    throw new RaftError('TIMEOUT', `${url} did not respond within ${timeoutMs} ms${hint}`, { cause });
   }
 }
 

@@ -95,7 +95,7 @@ export const NACOS_RULES: string =
 
 export function emptyStoreText(ip: string, needsOperator: boolean): string {
   const isLost = needsOperator
-    ? 'the node fetches the data from the leader, but cannot vote until you call removePeer, addPeer and promote for it'
+    ? 'the node fetches the data from the leader, but cannot vote until you call removePeer, addPeer with its priority, and promote for it'
     : 'the node recovers automatically, provided that a quorum of nodes still have their stores';
   return `the store of ${ip} is empty. For a new cluster, start all members or set \`bootstrap: true\`. If the store was lost, ${isLost}`;
 }
@@ -112,7 +112,7 @@ export function noMembersText(ip: string): string {
 export function learningText(ip: string, readmit: boolean): string {
   const remedy = readmit
     ? 'If it is a voting member and a quorum remains, the leader restores its vote once it has caught up'
-    : 'Readmission is turned off: call removePeer, addPeer and promote to restore its vote';
+    : 'Readmission is turned off: call removePeer, addPeer with its priority, and promote to restore its vote';
   return `${ip} cannot vote, because its store was empty or replaced in a cluster that holds data. ${remedy}`;
 }
 

@@ -16,7 +16,7 @@ test("`raftbeat state` fails and prints the leader's health while the leader's r
     }
   }
   async function start(ip: string): Promise<RaftNode> {
-    const transport = new LossyTransport();
+    const transport = new LossyTransport({ remoteOrders: true });
     const node = new RaftNode({ ip, members, transport, registry: true, leaderTimeoutMs: 2_000 });
     cleanups.push(() => node.stop());
     await node.start();
@@ -30,7 +30,10 @@ test("`raftbeat state` fails and prints the leader's health while the leader's r
 
   // The successor loses its store before it receives the removal. It then responds, but cannot vote.
   deprived = successor!.ip;
-  void leader!.removePeer(ip).catch(() => {});
+  expect(await raftbeat(['members', ip, '--remove', ip, '--timeout', '3000'])).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('the command may still take effect'),
+  });
   await expect.poll(() => witness!.members).toHaveLength(3);
   await successor!.stop();
   deprived = null;
