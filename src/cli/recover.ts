@@ -16,8 +16,8 @@ export const recover: Command = {
 Run this on one node only. The lost nodes must be stopped and must never restart with their old stores: they could
 elect their own leader (split brain).
 
-With a registry, the recovered node becomes the only member, with a priority of at least 1. Start it, then add nodes
-with \`raftbeat members\`.
+With a registry, the recovered node becomes the only member, with a priority of at least 1. Start it, start the other
+nodes with empty stores, and add them with \`raftbeat members\`.
 Without a registry, start it together with all the new members.
 
 Data held only by the lost nodes cannot be recovered. Fencing tokens continue from the current Unix time in

@@ -12,7 +12,7 @@ const MEMBERS = [{ ip: A, priority: 9 }, B, { ip: C, priority: 0 }, { ip: D, pri
 
 /** Starts a cluster of the first `size` members, led by node A. Only node B can succeed it. */
 async function ledByA(size = 4) {
-  const members = MEMBERS.slice(0, size);
+  const members = MEMBERS.slice(0, size).reverse();
   const cluster = new Deployment({ members, registry: { maxMessageSize: 100 } }).keepStores();
   await cluster.start([A, B, C, D].slice(0, size));
   expect(await cluster.leader()).toBe(A);

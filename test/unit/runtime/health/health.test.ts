@@ -139,7 +139,7 @@ describe('when there is no leader, the health report', () => {
     [/An election is pending$/, false, { self: up('a', at(1)), peers: [{ ...witness('b'), ...at(1) }] }],
     [/An election is pending$/, false, { self: up('a', at(2)), peers: [{ ...witness('b'), ...at(1) }] }],
     [/No quorum.*its own member list$/, false, { peers: [up('b', { noVote: 'removed' })] }],
-    [/or raise the priority of one$/, false, { self: witness('a'), peers: [witness('b')] }],
+    [/above 0, or raise the priority of one$/, false, { self: witness('a'), peers: [witness('b')] }],
   ])('explains the cause (expected text: %s)', (cause, suggestsRecovery, input) => {
     const health = assess({ ...input, role: 'leaderless' });
     expect(health).toMatchObject({ ok: false, failuresTolerated: 0, text: expect.stringMatching(cause) });
@@ -294,7 +294,11 @@ describe('when the registry is enabled, the health report', () => {
       missing: [],
       nonVoting: [victim.ip],
     });
-    expect(health(victim)).toMatchObject({ ok: false, nonVoting: [victim.ip] });
+    expect(health(victim)).toMatchObject({
+      ok: false,
+      nonVoting: [victim.ip],
+      text: expect.stringContaining('If readmission does not happen'),
+    });
     await cluster.until(() => health(leader).failuresTolerated === 1);
     expect(victim.node.metrics().learning).toBe(false);
     cluster.network.isolate(leader.ip);
