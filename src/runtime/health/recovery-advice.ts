@@ -36,12 +36,18 @@ export function describeRecovery(view: ClusterView, votes: Votes): string {
  */
 function describeZeroPriorities({ voters }: Votes, recovered: MemberStatus | undefined): readonly string[] {
   const witnesses = voters.filter(({ priority }) => priority === 0);
+  if (witnesses.length === 0) return [];
   const others = idsOf(witnesses.filter((voter) => voter !== recovered));
-  const steps = others.length === 0 ? [] : [`Add ${others.join(', ')} with \`--priority 0\``];
-  if (recovered === undefined || !witnesses.includes(recovered)) return steps;
-  const { ip } = recovered;
+  const ip = witnesses.find((voter) => voter === recovered)?.ip;
   return [
-    ...steps,
+    ...(others.length === 0 ? [] : [`Add ${others.join(', ')} with \`--priority 0\``]),
+    ...(ip === undefined ? [] : describeDemotion(ip)),
+    'Keep `follow` off until then, because it adds nodes with priority 1',
+  ];
+}
+
+function describeDemotion(ip: string): readonly string[] {
+  return [
     `Recovery gives ${ip} priority 1, so it becomes the leader`,
     `To undo that, promote a node with a priority above 0, then remove ${ip} and add it with \`--priority 0\``,
   ];

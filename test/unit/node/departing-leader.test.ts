@@ -73,6 +73,7 @@ describe('when the only successor crashes after the leader has appended its own 
       'Add d:1 with `--priority 0`',
       'Recovery gives c:1 priority 1, so it becomes the leader',
       expect.stringMatching(/^To undo that, /),
+      expect.stringMatching(/^Keep `follow` off /),
     ]);
   });
 

@@ -150,6 +150,7 @@ describe('when there is no leader, the health report', () => {
     'start it, start the others with empty stores and `members: []`, and add them with `raftbeat members`';
   const UNDO =
     'Recovery gives a priority 1, so it becomes the leader. To undo that, promote a node with a priority above 0, then remove a and add it with `--priority 0`';
+  const NO_FOLLOW = 'Keep `follow` off until then, because it adds nodes with priority 1';
   const START = 'and start every member, giving each lost one an empty store';
   const noData = { revision: { term: 0, seq: 0 } };
   const run = (ip: string) => `run \`raftbeat recover ${ip} PATH\` on ${ip}`;
@@ -204,14 +205,19 @@ describe('when there is no leader, the health report', () => {
       'a lost voter has priority 0',
       up('a', at(1)),
       { ...down('b'), priority: 0 },
-      `${ADD}. Add b with \`--priority 0\``,
+      `${ADD}. Add b with \`--priority 0\`. ${NO_FOLLOW}`,
     ],
-    ['the recovered node has priority 0', { ...witness('a'), ...at(1) }, down('b'), `${ADD}. ${UNDO}`],
+    [
+      'the recovered node has priority 0',
+      { ...witness('a'), ...at(1) },
+      down('b'),
+      `${ADD}. ${UNDO}. ${NO_FOLLOW}`,
+    ],
     [
       'no voter can lead',
       { ...witness('a'), ...at(1) },
       { ...witness('b'), ...at(1) },
-      `${ADD}. Add b with \`--priority 0\`. ${UNDO}`,
+      `${ADD}. Add b with \`--priority 0\`. ${UNDO}. ${NO_FOLLOW}`,
     ],
     [
       'this node is being removed',
