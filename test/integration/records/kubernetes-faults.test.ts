@@ -41,7 +41,10 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
       expect(await cluster().kubectl(`get lease ${name}`)).toMatch(new RegExp(` ${pid}_[\\da-f]{8} `));
     await expectNamed((await fleet.nextLeader()).pid);
     const replacedAt = nowMs();
-    await cluster().kubectl('replace --force -f -', bareLease(name));
+    // kubectl deletes the Lease and then creates it, but a replica may create it first.
+    await cluster()
+      .kubectl('replace --force -f -', bareLease(name))
+      .catch((error: Error) => expect(error.message).toContain('already exists'));
     await expectNamed(await expectFailover(fleet, replacedAt));
     await cluster().restart();
     const readyAt = nowMs();
