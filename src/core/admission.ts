@@ -1,13 +1,14 @@
 import { scheduleCampaign } from './election-timer.js';
 import type { RaftError } from './errors.js';
 import { checkRejoined, joinPhase } from './joining/joining.js';
-import type { Vote } from './messages.js';
+import { stepDown } from './leader.js';
+import type { Beat, Vote } from './messages.js';
 import { refusal, reportedRefusal } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
 import { promisedForMs } from './promise.js';
 import type { Revision } from './revision.js';
 import type { Core } from './state.js';
-import { isNewerMemberList, mayEverCampaign, pendingMemberEntries } from './voting-rights.js';
+import { isNewerMemberList, mayLead, pendingMemberEntries } from './voting-rights.js';
 
 // This file holds the admission checks. `core.ts` applies them to each message before a role handles the
 // message.
@@ -73,6 +74,16 @@ export function checkBeatSender(core: Core, ip: string, membersRevision?: Revisi
   if (mayBeForeign && promisedForMs(core, ip, false) > 0) throw unknownPeer(core, ip);
 }
 
+/**
+ * Rejects a heartbeat from another cluster. This node steps down instead if it founded that cluster, and then
+ * lost its store (section 4, sole founder).
+ */
+export function checkCluster(core: Core, beat: Beat): void {
+  const isLearner = core.state.learner !== undefined;
+  const isPromised = promisedForMs(core, beat.peer.ip, false) > 0;
+  if (core.registry?.checkCluster(beat, { isLearner, isPromised })) stepDown(core);
+}
+
 /** Applies `checkSender` to a candidate. The candidate must also be a voter, or have a newer member list. */
 export function checkCandidate(core: Core, { peer, preVote, membersRevision }: Vote): void {
   const { ip } = peer;
@@ -99,7 +110,7 @@ export function checkTransfer(core: Core, peer: PeerSnapshot): void {
   const { term, state } = core.self;
   const leader = core.peers.lastLeader;
   const isFromLeader = leader === null || leader.term !== term || leader.ip === peer.ip;
-  const isEligible = core.state.now >= core.state.ineligibleUntil && mayEverCampaign(core);
+  const isEligible = core.state.now >= core.state.ineligibleUntil && mayLead(core);
   if (peer.term === term && state !== 'LEADER' && isFromLeader && isEligible) return;
   const message = `${core.self.ip} rejected a leadership transfer from ${peer.ip} in term ${peer.term}`;
   throw refusal(core, 'REFUSED_TRANSFER', message);

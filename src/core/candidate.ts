@@ -5,7 +5,7 @@ import { lastRevision, send, snapshot } from './outgoing.js';
 import { type PeerSnapshot, reportedBy } from './peer.js';
 import { save } from './persistence.js';
 import type { Core, PreVoteRound } from './state.js';
-import { replyCounts } from './voting-rights.js';
+import { mayLeadInterim, replyCounts } from './voting-rights.js';
 
 // When its election timer fires, a follower first holds a pre-vote. The follower increments its term and
 // requests votes only if a quorum agrees. Otherwise a node returning from a network partition would depose a
@@ -19,7 +19,8 @@ export function openRound(core: Core): void {
   const peer: Draft<PeerSnapshot> = snapshot(core);
   peer.term++;
   const round = core.state.roundNumber;
-  askForVotes(core, { type: 'vote', peer, preVote: true, round, revision: lastRevision(core) });
+  const vote = { type: 'vote', peer, preVote: true, round, revision: lastRevision(core) } as const;
+  askForVotes(core, mayLeadInterim(core) ? { ...vote, interim: true } : vote);
   closeRoundIfWon(core, core.state.round);
 }
 
@@ -33,6 +34,7 @@ function askForVotes(core: Core, vote: { readonly type: 'vote' } & Vote): void {
  * another node for some time. In that case, this node retries no later than when that promise expires.
  */
 export function onVoteReply(core: Core, from: string, reply: VoteReply): void {
+  core.registry?.interim.onVoteReply(from, reply, core.state.now);
   if (reply.granted && !replyCounts(core, from, reply)) return;
   if (reply.round !== undefined) countPreVote(core, from, reply);
   else if (reply.granted) decide(core, reportedBy(from, reply));
@@ -50,6 +52,7 @@ function countPreVote(core: Core, from: string, reply: VoteReply): void {
 }
 
 function closeRoundIfWon(core: Core, round: PreVoteRound): void {
+  if (mayLeadInterim(core) && !core.registry?.interim.isNeeded(core.state.now)) return;
   if (round.grants.size >= core.peers.majorityCount()) campaign(core, false);
 }
 
@@ -59,6 +62,7 @@ function closeRoundIfWon(core: Core, round: PreVoteRound): void {
  */
 export function campaign(core: Core, transfer: boolean): void {
   core.state.round = null;
+  core.peers.state.isInterim = mayLeadInterim(core);
   core.peers.campaign();
   save(core);
   core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;

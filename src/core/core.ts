@@ -18,7 +18,6 @@ import {
   tickJoining,
 } from './joining/joining.js';
 import { peerReply } from './joining/peer-reply.js';
-import { checkFounder } from './joining/second-cluster.js';
 import * as leader from './leader.js';
 import { ageLease, isLeader, leaseLeftMs } from './leadership.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
@@ -124,23 +123,6 @@ export class RaftCore {
     return awaitedVoters(this);
   }
 
-  /**
-   * @internal If this node lost its store and created a second cluster by mistake, the id of the original
-   *   cluster's leader.
-   */
-  get supersededBy(): string | undefined {
-    return this.registry?.founder.supersededBy;
-  }
-
-  /**
-   * @internal Set on an observer whose only voter has lost its store. The value is that voter's id. The
-   *   observer follows the voter, but does not accept the voter's data.
-   */
-  get followsWithoutData(): string | undefined {
-    const ip = this.registry?.founder.secondFounder;
-    return ip === this.peers.leader?.ip ? ip : undefined;
-  }
-
   /** Whether this node is a voter in its latest member list. */
   get votes(): boolean {
     return votes(this);
@@ -156,7 +138,7 @@ export class RaftCore {
    */
   isLeader(now: number): boolean {
     this.#checkQueryTime(now);
-    return isLeader(this, now);
+    return isLeader(this, now) && !this.peers.isInterimLeader;
   }
 
   /**
@@ -164,8 +146,7 @@ export class RaftCore {
    * Infinity for a sole voter and under the Nacos rules, because neither needs a lease.
    */
   leaseLeftMs(now: number): number {
-    this.#checkQueryTime(now);
-    return leaseLeftMs(this, now);
+    return this.isLeader(now) ? leaseLeftMs(this, now) : 0;
   }
 
   /**
@@ -234,7 +215,7 @@ export class RaftCore {
     const remote = heartbeat.peer;
     const local = this.self;
     return runRequest(this, now, () => {
-      checkFounder(this, heartbeat);
+      admission.checkCluster(this, heartbeat);
       admission.checkBeatSender(this, remote.ip, heartbeat.data?.membersRevision);
       if (heartbeat.data !== undefined) queryLeaderForRejoin(this, remote.ip);
       checkRejoined(this, remote);
@@ -248,7 +229,8 @@ export class RaftCore {
       }
       this.elections.becomeFollower(this, heartbeat); // By default, this is `follower.becomeFollower`.
       follower.resetTimers(this, heartbeat);
-      this.peers.makeLeader(remote);
+      if (heartbeat.interim === true) this.peers.followInterim(remote);
+      else this.peers.makeLeader(remote);
       const progress = follower.syncData(this, heartbeat); // Does nothing if `sendBeatOnly` is set.
       return follower.localPeerReply(this, heartbeat, progress);
     });
@@ -333,6 +315,7 @@ export class RaftCore {
       if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
       if (request.type === 'peer') this.peers.fetchFailed(target);
       else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
+      this.registry?.interim.onFailure(target, error.code, this.state.now);
       // Ignore the term of a peer that does not know this node. That peer may belong to another cluster,
       // whose terms are unrelated.
       if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
@@ -379,7 +362,7 @@ export class RaftCore {
   write(writes: readonly Write[], now: number): void {
     runInput(this, now, () => {
       const registry = this.#data();
-      if (this.self.state === 'LEADER') registry.write(writes, this.self.term);
+      if (this.peers.role === 'LEADER') registry.write(writes, this.self.term);
       else registry.refuse(writes);
       leader.sendData(this, false);
       leader.startReadRound(this);
@@ -410,7 +393,7 @@ export class RaftCore {
 
   /** Whether this node is the leader and would accept `change`, judging by the latest replies. */
   mayChangeMembers(change: MemberChange): boolean {
-    return this.self.state === 'LEADER' && this.registry?.mayChangeMembers(this.#normalized(change)) === true;
+    return this.peers.role === 'LEADER' && this.registry?.mayChangeMembers(this.#normalized(change)) === true;
   }
 
   /**
@@ -424,7 +407,9 @@ export class RaftCore {
    * @throws RaftError `NOT_LEADER`, `UNSUPPORTED`
    */
   read(id: number, key: string, now: number): void {
-    this.#asLeader(now, (registry) => {
+    runInput(this, now, () => {
+      const registry = this.#data();
+      leader.checkLeads(this);
       registry.read(id, key);
       leader.startReadRound(this);
     });
@@ -454,7 +439,7 @@ export class RaftCore {
    * @throws RaftError `NOT_LEADER`, `GONE`, `UNSUPPORTED`
    */
   listKeys(at: Revision | undefined, from: number, now: number): KeysReply {
-    return this.#asLeader(now, (registry) => registry.keys(at, from, this.state.now));
+    return this.#serveCatchUp(now, (registry) => registry.keys(at, from, this.state.now));
   }
 
   /**
@@ -464,7 +449,7 @@ export class RaftCore {
    * @throws RaftError `NOT_LEADER`, `GONE`, `UNSUPPORTED`
    */
   listDatums(at: Revision, keys: readonly ListedKey[], now: number): DatumsReply {
-    return this.#asLeader(now, (registry) => registry.values(at, keys, this.state.now));
+    return this.#serveCatchUp(now, (registry) => registry.values(at, keys, this.state.now));
   }
 
   /** Handles a page of the leader's keys that starts at offset `place`. */
@@ -547,10 +532,11 @@ export class RaftCore {
     throw refusal(this, 'UNSUPPORTED', `the registry is not enabled on ${this.self.ip}`);
   }
 
-  #asLeader<T>(now: number, answer: (registry: Registry) => T): T {
+  /** Answers a catch-up request, which needs a leader or an interim leader. */
+  #serveCatchUp<T>(now: number, answer: (registry: Registry) => T): T {
     return runInput(this, now, () => {
       const registry = this.#data();
-      leader.checkLeads(this);
+      if (!this.peers.isInterimLeader) leader.checkLeads(this);
       return answer(registry);
     });
   }

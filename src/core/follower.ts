@@ -8,7 +8,7 @@ import { endPromise, makePromise, promisedForMs, promiseMs } from './promise.js'
 import type { BeatDataReply } from './registry/messages.js';
 import type { Core } from './state.js';
 import { castUnusedVote } from './term.js';
-import { applyMembers, mayEverCampaign, storeIdentity } from './voting-rights.js';
+import { applyMembers, mayLead, mayLeadInterim, storeIdentity } from './voting-rights.js';
 
 // A follower accepts heartbeats (AppendEntries in the Raft paper), and campaigns when they stop. With each
 // heartbeat, it promises not to elect another node for a limited time.
@@ -20,6 +20,10 @@ export function tickFollower(core: Core): void {
   const mayAt = Math.max(freeAt, core.state.campaignBackoffUntil, core.state.ineligibleUntil);
   if (mayAt > core.state.now) campaignAfter(core, mayAt);
   else openRound(core);
+}
+
+function mayEverCampaign(core: Core): boolean {
+  return mayLead(core) || mayLeadInterim(core);
 }
 
 /**

@@ -36,8 +36,7 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
   core.state.lastSentAt = sentAt;
   const datums = core.nacosDatums?.beatKeys() ?? NO_KEYS;
   const heartbeat = { type: 'beat', peer: snapshot(core), datums, leaderTimeoutMs, sentAt } as const;
-  const founder = core.registry?.founder.announced;
-  return founder === undefined ? heartbeat : { ...heartbeat, founder };
+  return core.registry === null ? heartbeat : { ...heartbeat, ...core.registry.beatFields };
 }
 
 /**
@@ -52,45 +51,37 @@ export function sendData(core: Core, isBeat: boolean): void {
   }
 }
 
-/** Extends the lease, commits what a quorum now holds, and continues replication. */
+/** Extends the lease, commits what a quorum now holds, and continues replication and membership changes. */
 export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): void {
   core.peers.update(reportedBy(from, reply));
   if (core.self.state !== 'LEADER' || reply.requestTerm !== core.self.term) return;
-  const { sentAt, data, learner, store } = reply;
+  const { sentAt, data } = reply;
   const counts = replyCounts(core, from, reply);
   if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);
-  core.registry?.answered(from, data, !counts, learner ?? store);
-  if (sentAt !== undefined) core.registry?.followers.onReply(from, sentAt);
+  core.registry?.onHeartbeatReply(from, reply, counts, core.state.lease.timeOf(core.state.now));
   if (data !== undefined) commit(core);
   // Stop if this node has stepped down because the commit removed it from the cluster.
   if (core.self.state !== 'LEADER') return;
   leadOnceLeased(core);
-  advanceMembers(core, from, reply);
+  if (
+    isLeader(core, core.state.now) &&
+    core.registry?.advanceMembers(from, sentAt ?? -Infinity, core.self.term)
+  )
+    activateMembers(core);
   if (data !== undefined) sendData(core, false);
   startReadRound(core);
-}
-
-/**
- * Advances membership changes after a heartbeat reply. Appends the queued membership change if it can now
- * proceed. Otherwise appends the next step of a readmission, if a step is due.
- */
-function advanceMembers(core: Core, from: string, { learner, sentAt = -Infinity }: BeatReply): void {
-  const { registry, state } = core;
-  if (registry === null) return;
-  const applicant = core.peers.isVoter(from) ? learner : undefined;
-  registry.readmission?.onReply(from, applicant, state.lease.timeOf(state.now));
-  if (isLeader(core, state.now) && registry.advanceMembers(from, sentAt, core.self.term))
-    activateMembers(core);
+  if (core.registry?.interim.onHeartbeatReply(from, reply, core.state.now)) retire(core);
 }
 
 /**
  * Sends a heartbeat if one is due. If a queued membership change has reached its deadline, also appends or
- * rejects that change.
+ * rejects that change. An interim leader steps down if it is no longer needed.
  */
 export function tickLeader(core: Core): void {
   if (core.state.now >= core.state.heartbeatDue) beat(core);
   if (core.state.now >= changeDue(core) && core.registry?.changeQueue.retry(core.self.term, true))
     activateMembers(core);
+  if (core.registry?.interim.mustStepDown(core.state.now)) stepDown(core);
 }
 
 /**
@@ -198,7 +189,7 @@ export function handOver(core: Core, target: string): string {
 }
 
 export function checkLeads(core: Core, term: number = core.self.term): void {
-  if (core.self.state !== 'LEADER' || core.self.term !== term)
+  if (core.peers.role !== 'LEADER' || core.self.term !== term)
     throw refusal(core, 'NOT_LEADER', `${core.self.ip} is not the leader`);
 }
 

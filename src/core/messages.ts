@@ -27,6 +27,8 @@ export interface Vote {
    * the leader not to elect another node.
    */
   readonly transfer?: boolean;
+  /** Marks a pre-vote from a voter with priority 0, which would become an interim leader. */
+  readonly interim?: boolean;
   /** The candidate's latest revision. Defaults to `{ term: 0, seq: 0 }`. */
   readonly revision?: Revision;
   /** The revision of the candidate's member list. */
@@ -62,6 +64,11 @@ export interface Beat {
   readonly data?: BeatData;
   /** Set if the cluster grew from a single voter that is still a member (section 4, sole founder). */
   readonly founder?: Founder;
+  /**
+   * Set if the sender has priority 0, and leads only to bring another voter up to date (section 4, interim
+   * leader). Followers do not announce such a leader.
+   */
+  readonly interim?: boolean;
 }
 
 /** A resigning leader's request that the receiver campaign immediately (section 3, transfer). */

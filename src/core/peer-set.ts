@@ -37,6 +37,8 @@ export interface LeaderState extends FormerLeaders {
   /** The leader named in the latest `makeLeader` event; null after `leaderLost`. */
   announced: PeerSnapshot | null;
   lastLeader: PeerSnapshot | null;
+  /** Whether this node started its latest election in order to become an interim leader. */
+  isInterim: boolean;
   /**
    * The voters that have voted for this candidate in its current term. This is a set, so that a duplicate
    * reply counts once (D2).
@@ -64,6 +66,7 @@ export class RaftPeerSet extends OutputBuffer {
     isLeaderFresh: false,
     announced: null,
     lastLeader: null,
+    isInterim: false,
     votes: null,
     leaderCount: 0,
     fetching: null,
@@ -119,6 +122,16 @@ export class RaftPeerSet extends OutputBuffer {
   /** The most recent leader, even if it has since been lost. */
   get lastLeader(): PeerSnapshot | null {
     return this.state.lastLeader;
+  }
+
+  /** @internal Whether this node is an interim leader (section 4, interim leader). */
+  get isInterimLeader(): boolean {
+    return this.state.isInterim && this.self.state === 'LEADER';
+  }
+
+  /** @internal This node's role as the application sees it. An interim leader appears as a candidate. */
+  get role(): PeerState {
+    return this.isInterimLeader ? 'CANDIDATE' : this.self.state;
   }
 
   /** Whether this node is the only voter, and so skips the start-up wait (D15). */
@@ -314,6 +327,11 @@ export class RaftPeerSet extends OutputBuffer {
     return known;
   }
 
+  /** @internal Records the sender of a heartbeat as an interim leader, which is never announced. */
+  followInterim(peer: PeerSnapshot): void {
+    this.state.lastLeader = peer;
+  }
+
   /** Requests the state of every peer other than `leader` that is still recorded as LEADER (D14). */
   #fetchFormerLeaders(leader: RaftPeer): void {
     const isMarked = leader !== this.self && leader.state === 'LEADER';
@@ -379,9 +397,10 @@ export class RaftPeerSet extends OutputBuffer {
    * when a candidate starts another election.
    */
   become(state: PeerState): void {
-    const from = this.self.state;
+    const from = this.role;
     if (from === state && state !== 'CANDIDATE') return;
     this.self.state = state;
+    if (this.isInterimLeader) return;
     const event = new StateChangeEvent(from, state, this.self.term);
     this.queue(() => this.emit('stateChange', event));
   }
@@ -450,9 +469,11 @@ export class RaftPeerSet extends OutputBuffer {
     this.loseLeader();
     this.become('LEADER');
     const winner = this.self.snapshot();
-    this.state.leader = this.self;
     this.state.lastLeader = winner;
-    this.queue(() => this.emit('leaderElectFinished', new LeaderElectFinishedEvent(winner, winner)));
+    if (!this.state.isInterim) {
+      this.state.leader = this.self;
+      this.queue(() => this.emit('leaderElectFinished', new LeaderElectFinishedEvent(winner, winner)));
+    }
     this.release();
   }
 

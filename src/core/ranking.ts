@@ -10,8 +10,8 @@ export interface Ranked {
 /**
  * Returns the zero-based position of `ip` in the campaign order. Nodes that agree on the term and the last
  * leader compute the same order, which avoids split votes (section 3, ranked timeouts). Higher priorities go
- * first, a hash of term and id breaks ties, and the last leader goes last. Nodes with priority 0 are not
- * ranked.
+ * first, a hash of term and id breaks ties, and the last leader goes last. Nodes with priority 0 never
+ * delay a node with a higher priority.
  *
  * @param group the name of the group. It changes the hash, so that the leaders of many groups are spread over
  *   all peers
@@ -27,7 +27,8 @@ export function rankOf(
   const own = voters.find((voter) => voter.ip === ip);
   if (own === undefined) return 0;
   const election = `${group}${term}`;
-  return voters.filter((other) => other.priority > 0 && comesBefore(other, own, lastLeader, election)).length;
+  const rivals = own.priority > 0 ? voters.filter(({ priority }) => priority > 0) : voters;
+  return rivals.filter((other) => comesBefore(other, own, lastLeader, election)).length;
 }
 
 /** The number of attempts before the backoff starts: two pre-votes and two elections. */

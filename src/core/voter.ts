@@ -8,7 +8,7 @@ import { promisedForMs } from './promise.js';
 import { compareRevisions, NO_REVISION } from './revision.js';
 import type { Core } from './state.js';
 import { castVote } from './term.js';
-import { mayVote, storeIdentity } from './voting-rights.js';
+import { mayLead, mayVote, storeIdentity } from './voting-rights.js';
 
 // Handles vote requests. `input.ts` saves a vote before its reply is sent.
 
@@ -39,7 +39,9 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
 export function answerPreVote(core: Core, vote: Vote): VoteReply {
   const { peer, round = 0, revision = NO_REVISION } = vote;
   const waitMs = Math.max(promisedForMs(core, peer.ip, false), foundingDelayMs(core, peer.term));
-  const isFresh = compareRevisions(revision, lastRevision(core)) >= 0;
+  const lead = compareRevisions(revision, lastRevision(core));
+  // A node that can lead needs an interim leader only if that node has missed some data.
+  const isFresh = vote.interim === true && mayLead(core) ? lead > 0 : lead >= 0;
   const granted = waitMs === 0 && peer.term > core.self.term && isFresh && mayVote(core, vote);
   return voteReply(core, granted, waitMs, round);
 }

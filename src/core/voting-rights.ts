@@ -61,11 +61,21 @@ export function mayVote(core: Core, { membersRevision }: Vote): boolean {
   return votes(core) || isNewerMemberList(core, membersRevision) || formerVoterEntry(core) !== undefined;
 }
 
-/** Whether this node is eligible for leadership: a voter with a priority above 0. */
-export function mayEverCampaign(core: Core): boolean {
+/** Returns this node's priority, or undefined if the node cannot win an election, whatever its priority. */
+export function ownPriority(core: Core): number | undefined {
   const { ip, term } = core.self;
-  const priority = (votes(core) ? core.peers.member(ip) : formerVoterEntry(core))?.priority ?? 0;
-  return priority > 0 && term < Number.MAX_SAFE_INTEGER;
+  if (term >= Number.MAX_SAFE_INTEGER) return undefined;
+  return (votes(core) ? core.peers.member(ip) : formerVoterEntry(core))?.priority;
+}
+
+/** Whether this node is eligible for leadership: a voter with a priority above 0. */
+export function mayLead(core: Core): boolean {
+  return (ownPriority(core) ?? 0) > 0;
+}
+
+/** Whether this node would campaign as an interim leader (section 4, interim leader). */
+export function mayLeadInterim(core: Core): boolean {
+  return core.registry?.interim.isPossible === true && ownPriority(core) === 0;
 }
 
 /** Whether a committed membership change has removed this node from the voters. */

@@ -148,7 +148,7 @@ export class RaftController {
   async getState(): Promise<StateReply> {
     const reply: StateReply = await this.#submit((core, now) => ({
       ip: core.peers.self.ip,
-      state: core.peers.self.state,
+      state: core.peers.role,
       term: core.peers.self.term,
       leader: knownLeader(core, now)?.ip ?? null,
       isLeader: core.isLeader(now),

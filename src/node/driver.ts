@@ -211,7 +211,7 @@ export class NodeDriver extends Mailbox {
     if (!this.options.releaseOnDisconnect)
       throw new RaftError('UNSUPPORTED', 'releaseOnDisconnect is not enabled on this node');
     if (!peers.contains(request.ip)) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${request.ip}`);
-    if (peers.self.state !== 'LEADER')
+    if (peers.role !== 'LEADER')
       throw new RaftError('NOT_LEADER', 'only the leader accepts releaseOnDisconnect requests');
     return this.#disconnectWatch.received({ ...request, ip: peers.spelled(request.ip) }, gone);
   }

@@ -40,11 +40,11 @@ function createWatch({ driver, monitor, counters, warnings, jobs, metrics }: Inb
   return {
     received: (type, isRefused) => {
       counters.rpcStats.received(type, isRefused);
-      warnings.checkStaleData(core.followsWithoutData);
+      warnings.checkStaleData(core.registry?.followsWithoutData);
     },
     metrics: () => redactJobErrors(metrics()),
     isUnknown: (raw, request) => {
-      if (core.supersededBy === undefined) monitor.checkSender(request, raw);
+      if (core.registry?.founder.supersededBy === undefined) monitor.checkSender(request, raw);
     },
     asked: (id, sender) => {
       monitor.onPeerRequest(id);

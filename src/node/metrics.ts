@@ -1,6 +1,7 @@
 import type { RaftCore } from '../core/core.js';
 import type { Member } from '../core/membership.js';
 import type { RaftPeerSet } from '../core/peer-set.js';
+import { isPromisedTo } from '../core/promise.js';
 import type { Datums } from '../core/registry/datums.js';
 import { NO_REVISION } from '../core/revision.js';
 import type { ClusterView } from '../runtime/health/cluster-view.js';
@@ -43,7 +44,7 @@ export function metricsOf(node: NodeState): RaftMetrics {
     driver && viewOf(node, driver.core, shown.peers, leader === null ? 0 : clock.now() - counts.changedAt);
   return {
     ...shown,
-    state: peers.self.state,
+    state: peers.role,
     term: peers.self.term,
     leaderSinceMs,
     health: view && monitor ? monitor.assess(view) : stoppedHealth(ip),
@@ -89,11 +90,24 @@ function viewOf(
     })),
     leadingMs,
     jobFaults,
-    supersededBy: core.supersededBy,
-    followsWithoutData: core.followsWithoutData,
+    supersededBy: core.registry?.founder.supersededBy,
+    followsWithoutData: core.registry?.followsWithoutData,
     departingLeader: departingLeaderOf(core),
     departingCandidate: departingCandidateOf(core),
+    interimLeader: interimLeaderOf(core),
+    readmits: options.registry !== undefined && options.readmit,
   };
+}
+
+/**
+ * Returns the id of the interim leader, if there is one. A follower accepts the heartbeats of such a leader,
+ * but does not announce it.
+ */
+function interimLeaderOf(core: RaftCore): string | undefined {
+  const { leader, lastLeader, self, isInterimLeader } = core.peers;
+  if (isInterimLeader) return self.ip;
+  const isFollowing = lastLeader?.term === self.term && isPromisedTo(core, lastLeader.ip);
+  return leader === null && isFollowing ? lastLeader.ip : undefined;
 }
 
 function peerMetrics(ip: string, { options, counts, peers, driver }: NodeState): PeerMetrics {

@@ -123,7 +123,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   get state(): PeerState {
-    return this.#peers.self.state;
+    return this.#peers.role;
   }
 
   get term(): number {

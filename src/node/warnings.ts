@@ -85,7 +85,7 @@ export class NodeWarnings {
   /**
    * Warns if this observer's data is no longer updated.
    * @param voter the id of the cluster's only voter, if that voter has lost its store (see
-   *   `RaftCore.followsWithoutData`)
+   *   `Registry.followsWithoutData`)
    */
   checkStaleData(voter: string | undefined): void {
     if (voter !== undefined && !this.#isDataStale)
@@ -125,7 +125,7 @@ export class NodeWarnings {
    * per start, because such a node's data never changes again.
    */
   #checkSuperseded(): void {
-    const leader = this.#node.core()?.supersededBy;
+    const leader = this.#node.core()?.registry?.founder.supersededBy;
     if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.#options.ip, leader));
   }
 

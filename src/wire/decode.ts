@@ -142,6 +142,7 @@ export function decodeVoteReply(raw: unknown): VoteReply {
   reply.granted = fields.boolean('granted');
   if (fields.has('round')) reply.round = fields.integer('round');
   if (fields.has('promiseMs')) reply.promiseMs = fields.number('promiseMs', 1, MAX_MS);
+  if (fields.has('learner')) reply.learner = fields.integer('learner');
   if (fields.has('store')) reply.store = fields.integer('store');
   return reply;
 }
@@ -184,6 +185,7 @@ function readVote(fields: Fields): RequestOf<'vote'> {
   if (fields.has('preVote')) vote.preVote = fields.boolean('preVote');
   if (fields.has('round')) vote.round = fields.integer('round');
   if (fields.has('transfer')) vote.transfer = fields.boolean('transfer');
+  if (fields.has('interim')) vote.interim = fields.boolean('interim');
   if (fields.has('revision')) vote.revision = readRevision(fields.object('revision'));
   if (fields.has('membersRevision')) vote.membersRevision = readRevision(fields.object('membersRevision'));
   return vote;
@@ -199,6 +201,7 @@ function readBeat(fields: Fields): RequestOf<'beat'> {
   if (fields.has('leaderTimeoutMs')) beat.leaderTimeoutMs = fields.number('leaderTimeoutMs', 1, MAX_MS);
   if (fields.has('sentAt')) beat.sentAt = fields.number('sentAt');
   if (fields.has('data')) beat.data = readBeatData(fields.object('data'));
+  if (fields.has('interim')) beat.interim = fields.boolean('interim');
   return fields.has('founder') ? { ...beat, ...readFounder(fields) } : beat;
 }
 

@@ -1,8 +1,14 @@
-import { stepDown } from '../leader.js';
+import { RaftError } from '../errors.js';
 import type { Beat } from '../messages.js';
-import { refusal } from '../outgoing.js';
-import { promisedForMs } from '../promise.js';
-import type { Core } from '../state.js';
+import type { RaftPeerSet } from '../peer-set.js';
+import type { SoleFounder } from './sole-founder.js';
+
+/** What the core knows about the receiver of a heartbeat. */
+export interface ReceiverStatus {
+  readonly isLearner: boolean;
+  /** Whether the receiver has promised a leader other than the sender not to elect another node. */
+  readonly isPromised: boolean;
+}
 
 /**
  * Rejects a heartbeat from another cluster. A voter that creates a cluster alone gives the cluster a random
@@ -12,25 +18,26 @@ import type { Core } from '../state.js';
  *   down permanently and keeps its data.
  * - The sender is the only voter in this node's member list, so no other leader is possible. This node
  *   follows the sender, but does not accept the sender's data.
+ *
+ * @returns whether this node must step down permanently
+ * @throws RaftError `UNKNOWN_PEER`
  */
-export function checkFounder(core: Core, { peer, founder }: Beat): void {
-  const { registry } = core;
-  if (registry === null || registry.founder.supersededBy !== undefined) return;
-  if (founder !== undefined && core.state.learner === undefined && registry.founder.mustYieldTo(founder)) {
-    registry.yieldTo(peer.ip, core.self.term);
-    stepDown(core);
-    return;
+export function checkFounder(
+  own: SoleFounder,
+  { self, voters }: RaftPeerSet,
+  { peer, founder }: Beat,
+  { isLearner, isPromised }: ReceiverStatus,
+): boolean {
+  if (own.supersededBy !== undefined) return false;
+  if (founder !== undefined && !isLearner && own.mustYieldTo(founder)) return true;
+  const isSecondCluster = founder !== undefined && own.isSecondCluster(founder);
+  const mayFollowWithoutData = voters.length === 1 && voters[0]?.ip === peer.ip && !isPromised;
+  if (isSecondCluster && !mayFollowWithoutData) {
+    const reason = `${self.ip} holds the data of another cluster. Decide which data to keep, and start the other cluster's nodes with empty stores`;
+    const message = `can not find peer: ${peer.ip}; ${reason}`;
+    throw new RaftError('UNKNOWN_PEER', message, { term: self.term, ip: self.ip });
   }
-  const isSecondCluster = founder !== undefined && registry.founder.isSecondCluster(founder);
-  if (isSecondCluster && !mayFollowWithoutData(core, peer.ip)) {
-    const reason = `${core.self.ip} holds the data of another cluster. Decide which data to keep, and start the other cluster's nodes with empty stores`;
-    throw refusal(core, 'UNKNOWN_PEER', `can not find peer: ${peer.ip}; ${reason}`);
-  }
-  if (isSecondCluster) registry.founder.secondFounder = peer.ip;
-  else if (registry.founder.secondFounder === peer.ip) registry.founder.secondFounder = undefined;
-}
-
-function mayFollowWithoutData(core: Core, ip: string): boolean {
-  const { voters } = core.peers;
-  return voters.length === 1 && voters[0]?.ip === ip && promisedForMs(core, ip, false) === 0;
+  if (isSecondCluster) own.secondFounder = peer.ip;
+  else if (own.secondFounder === peer.ip) own.secondFounder = undefined;
+  return false;
 }

@@ -5,7 +5,7 @@ import type { Beat, Vote, VoteReply } from '../messages.js';
 import type { Core, Elections } from '../state.js';
 import { castUnusedVote, castVote, enterTerm } from '../term.js';
 import { grant, voteReply } from '../voter.js';
-import { mayEverCampaign } from '../voting-rights.js';
+import { mayLead } from '../voting-rights.js';
 
 /**
  * The election rules of Nacos (section 1): a heartbeat timer and an election timer, with no leases or
@@ -33,7 +33,7 @@ function tick(core: Core): void {
     if (core.self.state === 'LEADER') beat(core);
     else core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
   }
-  if (core.state.now >= core.state.electionDue && mayEverCampaign(core)) {
+  if (core.state.now >= core.state.electionDue && mayLead(core)) {
     if (core.nacosDatums?.seeksLacking() === true)
       campaignAfter(core, core.state.now + core.timing.heartbeatMs);
     else campaign(core, false);
@@ -44,7 +44,7 @@ function tick(core: Core): void {
 function nextDeadline(core: Core): number {
   const writesDue = core.nacosDatums?.due ?? Infinity;
   if (core.self.state === 'LEADER') return Math.min(core.state.heartbeatDue, writesDue);
-  return mayEverCampaign(core) ? Math.min(core.state.electionDue, writesDue) : writesDue;
+  return mayLead(core) ? Math.min(core.state.electionDue, writesDue) : writesDue;
 }
 
 function answerVote(core: Core, { peer }: Vote): VoteReply {

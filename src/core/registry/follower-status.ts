@@ -1,5 +1,10 @@
 import type { RaftErrorCode } from '../errors.js';
 
+/** Whether `code` shows that a peer is running, but lacks a store or the current member list. */
+export function isRejection(code: RaftErrorCode): boolean {
+  return code === 'REJOINING' || code === 'UNKNOWN_PEER';
+}
+
 /** What the leader last heard from each follower: an acknowledgement, a rejection or nothing. */
 export class FollowerStatus {
   /**
@@ -38,7 +43,7 @@ export class FollowerStatus {
 
   onFailure(ip: string, code: RaftErrorCode): void {
     this.acknowledged.delete(ip);
-    if (code === 'REJOINING' || code === 'UNKNOWN_PEER') this.rejecting.add(ip);
+    if (isRejection(code)) this.rejecting.add(ip);
     else this.rejecting.delete(ip);
   }
 

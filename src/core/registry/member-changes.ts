@@ -101,59 +101,12 @@ export class MemberChangePlanner {
     );
     const present = voters.filter((voter) => absent.get(voter) === null);
     const hasQuorum = present.length > voters.length / 2;
-    if (hasQuorum && !voters.some(canLead)) return null;
-    if (hasQuorum && present.some(canLead))
-      return this.#needsSuccessor(members) && !isLastChance ? this.#laggingSuccessor(present) : null;
+    if (hasQuorum && (present.some(canLead) || !voters.some(canLead))) return null;
     const problem = hasQuorum
       ? 'no available voter could become the leader'
       : `only ${present.length} of ${voters.length} voters could vote, which is not a quorum`;
     const reasons = [...absent.values()].filter((reason) => reason !== null).join('; ');
     return new RaftError('BUSY', `cannot ${action} ${ip} now: ${problem} (${reasons}); retry later`);
-  }
-
-  /**
-   * Whether this leader has appended its own removal, and must wait until a successor has its whole log. The
-   * leader rejects writes in the meantime, so that the log stops growing.
-   */
-  get isAwaitingSuccessor(): boolean {
-    const { isChangingMembers, memberList } = this.#registry.datums;
-    return isChangingMembers && this.#needsSuccessor(memberList);
-  }
-
-  get hasSuccessor(): boolean {
-    const { memberList, last } = this.#registry.datums;
-    return memberList.some((member) => canLead(member) && this.#matchOf(member) >= last.seq);
-  }
-
-  /**
-   * Whether this leader must replicate its whole log to a voter with a priority above 0 before its own
-   * removal commits.
-   *
-   * Otherwise the voters with priority 0 could end up with a longer log than every possible candidate, and
-   * would deny every vote. The removed leader never returns, so it could not resolve that deadlock.
-   */
-  #needsSuccessor(members: readonly StoredMember[]): boolean {
-    const voters = members.filter(({ observer }) => !observer);
-    const isRemoved = findMember(members, this.#peers.self.ip) === undefined;
-    return isRemoved && voters.some(canLead) && !voters.every(canLead);
-  }
-
-  /**
-   * Checks whether this leader may append its own removal. Returns null if an available successor has caught
-   * up. Otherwise returns an error, which makes the leader wait. The removal could not commit without a
-   * successor anyway. Waiting before the append is better than waiting after it, because the leader rejects
-   * writes once it has appended its removal.
-   */
-  #laggingSuccessor(present: readonly StoredMember[]): RaftError | null {
-    const minSeq = this.#registry.datums.base.seq;
-    const successors = present.filter(canLead);
-    if (successors.some((member) => this.#matchOf(member) >= minSeq)) return null;
-    return stillCatchingUp(successors.map(({ ip }) => ip).join(' or '));
-  }
-
-  #matchOf({ ip }: StoredMember): number {
-    const spelled = this.#peers.spelled(ip);
-    return this.#replication.isLearner(spelled) ? -1 : this.#replication.match(spelled);
   }
 
   #whyAbsent(ip: string, since: number): string | null {

@@ -1,8 +1,9 @@
-import { RaftError } from '../errors.js';
+import type { RaftError } from '../errors.js';
 import { Readmission } from '../joining/readmission.js';
+import { checkFounder, type ReceiverStatus } from '../joining/second-cluster.js';
 import { drawFounderId, SoleFounder } from '../joining/sole-founder.js';
 import { StoreBinding } from '../joining/store-binding.js';
-import type { RaftRequest } from '../messages.js';
+import type { Beat, BeatReply, RaftRequest } from '../messages.js';
 import type { Output } from '../outputs.js';
 import type { RaftPeerSet } from '../peer-set.js';
 import type { Revision } from '../revision.js';
@@ -14,6 +15,7 @@ import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.j
 import { Datums, sizeOfOp } from './datums.js';
 import { FollowerStatus } from './follower-status.js';
 import { Forwards } from './forwards.js';
+import { InterimLeadership } from './interim-leadership.js';
 import { REGISTRY_LIMITS, type RegistryLimits, validateWrite } from './limits.js';
 import { MemberChangePlanner } from './member-changes.js';
 import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember, withFounder } from './members.js';
@@ -76,6 +78,8 @@ export class Registry {
   readonly memberChanges: MemberChangePlanner;
   /** @internal */
   readonly changeQueue: ChangeQueue;
+  /** @internal */
+  readonly interim: InterimLeadership;
   /**
    * Omits replication data from heartbeats when there is nothing new to replicate, as in Nacos. Writes and
    * commits are still replicated, but a follower that misses those messages catches up only on the next
@@ -138,6 +142,7 @@ export class Registry {
         this.#afterSave.push({ type: 'answer', id, result: { timestamp: null, revision: datums.base } }),
       reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
     });
+    this.interim = new InterimLeadership({ peers, timing, datums, replication: this.#replication, readmit });
     this.founder = new SoleFounder(datums, peers.self.ip);
     // A node that lost its store may have created a second cluster by mistake, and then stepped down
     // permanently when it found the original cluster. No leader will ever send such a node a commit point.
@@ -239,13 +244,15 @@ export class Registry {
   }
 
   /**
-   * @internal Records that this node has permanently stepped down in favor of `leader`. This happens if this
-   *   node founded a cluster, lost its store and founded a second cluster, while `leader` still leads the
-   *   original cluster. The node applies its whole log, because no leader will ever send it a commit point.
+   * @internal Checks that a heartbeat comes from this node's cluster (see `checkFounder`). Returns true if
+   *   this node has yielded to the sender, and must step down. The node then applies its whole log, because
+   *   no leader will ever send it a commit point.
    */
-  yieldTo(leader: string, term: number): void {
-    this.founder.yieldTo(leader, term);
+  checkCluster(beat: Beat, status: ReceiverStatus): boolean {
+    if (!checkFounder(this.founder, this.#peers, beat, status)) return false;
+    this.founder.yieldTo(beat.peer.ip, this.#peers.self.term);
     this.#fold(this.datums.last.seq);
+    return true;
   }
 
   /** Fails pending operations after this node loses leadership. Does nothing on a follower. */
@@ -262,6 +269,12 @@ export class Registry {
       this.#forwards.answered({ type: 'answer', id, result: noLeader() });
   }
 
+  /** @internal The optional heartbeat fields that describe this leader and its cluster. */
+  get beatFields(): Pick<Beat, 'founder' | 'interim'> {
+    const founder = this.founder.announced;
+    return { ...(founder && { founder }), ...(this.#peers.isInterimLeader && { interim: true }) };
+  }
+
   /** Returns the messages to send at `now`; see `Replication.messages`. */
   messages(followers: readonly string[], isBeat: boolean, now: number): readonly Addressed[] {
     if (isBeat) {
@@ -273,10 +286,24 @@ export class Registry {
 
   /**
    * Whether the leader has data to send. This is true if there are unsent writes or commits. It is also true
-   * if a follower needs data before it can follow this leader or become a voter.
+   * if a follower needs data before it can follow this leader, become a voter or succeed an interim leader.
    */
   get hasNews(): boolean {
-    return this.datums.last.seq > this.state.announcedCommitSeq || this.memberChanges.needsData;
+    const isUnsent = this.datums.last.seq > this.state.announcedCommitSeq;
+    return isUnsent || this.memberChanges.needsData || this.#peers.isInterimLeader;
+  }
+
+  /**
+   * @internal Records a heartbeat acknowledgement in the current term.
+   *
+   * @param counts whether the reply counts toward a quorum
+   * @param now the current time, on the clock that the lease uses
+   */
+  onHeartbeatReply(ip: string, reply: BeatReply, counts: boolean, now: number): void {
+    const { sentAt, data, learner, store } = reply;
+    this.answered(ip, data, !counts, learner ?? store);
+    if (sentAt !== undefined) this.followers.onReply(ip, sentAt);
+    this.readmission?.onReply(ip, this.#peers.isVoter(ip) ? learner : undefined, now);
   }
 
   /** Records a follower's replication progress in the current term. */
@@ -314,7 +341,6 @@ export class Registry {
   commit(voters: readonly string[], self: string): boolean {
     const seq = this.#replication.majorityMatch(voters, self, this.state.savedSeq);
     if (seq < this.state.ownSince || seq <= this.datums.base.seq) return false;
-    if (this.memberChanges.isAwaitingSuccessor && !this.memberChanges.hasSuccessor) return false;
     this.#fold(seq);
     this.#writes.committed(seq);
     return true;
@@ -411,6 +437,15 @@ export class Registry {
 
   // ---- The follower
 
+  /**
+   * @internal Set on an observer whose only voter has lost its store. The value is that voter's id. The
+   *   observer follows the voter, but does not accept the voter's data.
+   */
+  get followsWithoutData(): string | undefined {
+    const ip = this.founder.secondFounder;
+    return ip === this.#peers.leader?.ip ? ip : undefined;
+  }
+
   /** Appends and applies the data in an accepted heartbeat (section 4, acceptance). */
   accept(data: BeatData, leader: string, term: number): BeatDataReply {
     const match = accept(this.datums, data);
@@ -436,9 +471,7 @@ export class Registry {
     const { id, forward } = write;
     if (this.isRepeated(write)) return false;
     if (forward !== undefined) this.#forwards.note(id, forward);
-    const error = this.memberChanges.isAwaitingSuccessor
-      ? new RaftError('NO_LEADER', 'the leader is being removed; nothing was written')
-      : validateWrite(write, this.datums, this.#limits, tailSize);
+    const error = validateWrite(write, this.datums, this.#limits, tailSize);
     if (error !== null) this.#forwards.answered({ type: 'answer', id, result: error });
     return error === null;
   }

@@ -43,8 +43,8 @@ interface QueuedWrite {
 }
 
 /** Returns the leader to forward to, or null if this node is the leader. @throws RaftError `NO_LEADER` */
-export function otherLeader({ self, leader }: RaftPeerSet): Leader | null {
-  if (self.state === 'LEADER') return null;
+export function otherLeader({ role, leader }: RaftPeerSet): Leader | null {
+  if (role === 'LEADER') return null;
   if (leader === null) throw noLeader();
   return leader;
 }

@@ -4,7 +4,7 @@ import type { MemberStatus } from '../../runtime/health/member-status.js';
 
 /**
  * Returns the leader's id if this node's log holds an uncommitted removal of the leader. Such a leader still
- * sends heartbeats, but runs no jobs. With priority 0 voters, this lasts until a successor has caught up.
+ * sends heartbeats, but runs no jobs. This lasts until a quorum of the remaining voters has caught up.
  */
 export function departingLeaderOf({ peers, datums }: RaftCore): string | undefined {
   const ip = peers.leader?.ip;

@@ -33,6 +33,10 @@ export interface ClusterView {
   readonly departingLeader?: string | undefined;
   /** The id of a voter that may still campaign, because its removal from the cluster is pending. */
   readonly departingCandidate?: string | undefined;
+  /** The id of a voter with priority 0 that is passing its data on. It may be this node. */
+  readonly interimLeader?: string | undefined;
+  /** Whether a voter that lost its store is readmitted automatically. */
+  readonly readmits?: boolean;
 }
 
 export interface HealthInput extends ClusterView {

@@ -20,7 +20,16 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   const { self, peers, isHost, supersededBy } = view;
   const { voters, available, nonVoting, quorum } = votes;
   if (supersededBy !== undefined) return { cause: supersededText(self.ip, supersededBy), advice: [] };
-  if (view.departingLeader === self.ip) return diagnoseDeparture(view, votes);
+  if (view.departingLeader === self.ip)
+    return {
+      cause: `${self.ip} is being removed, and is waiting for the other voters to catch up`,
+      advice: [],
+    };
+  if (view.interimLeader !== undefined)
+    return {
+      cause: `${view.interimLeader} has priority 0, and is passing its data to a voter that can lead`,
+      advice: [],
+    };
   if (voters.length === 0)
     return {
       cause: `${self.ip} has not joined a cluster yet`,
@@ -51,29 +60,10 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   if (voters.length - nonVoting.filter(({ noVote }) => noVote === 'lostData').length < quorum)
     return { cause: noQuorum, advice: [`No election can succeed: ${describeRecovery(view, votes)}`] };
   if (available.length < quorum) return { cause: noQuorum, advice: adviseRestart(view, votes) };
-  if (!available.some((voter) => canWin(voter, votes)))
-    return {
-      cause: 'No election can succeed: every available voter has priority 0 or lacks the newest data',
-      advice: adviseCandidate(view, votes),
-    };
+  if (!available.some((voter) => canWin(voter, votes))) return diagnoseCandidates(view, votes);
   return {
     cause: 'An election is pending',
     advice: isHost ? ['If this persists, check that every host has opened the same groups'] : [],
-  };
-}
-
-/** Diagnoses a leader that has appended its own removal, and is waiting for it to commit. */
-function diagnoseDeparture(view: ClusterView, votes: Votes): Diagnosis {
-  const removed = `${view.self.ip} is being removed`;
-  const successors = idsOf(votes.available.filter(canLead));
-  if (successors.length > 0)
-    return { cause: `${removed}, and is waiting for ${successors.join(' or ')} to catch up`, advice: [] };
-  return {
-    cause: `${removed}, and no available voter can succeed it`,
-    advice: [
-      ...adviseStart(votes.voters.filter(canLead)),
-      `If no voter with a priority above 0 can return with its store, ${describeRecovery(view, votes)}`,
-    ],
   };
 }
 
@@ -89,17 +79,30 @@ function canWin({ priority, revision }: MemberStatus, { available, quorum }: Vot
 }
 
 /**
- * Returns advice for a cluster in which no node can become the leader. With a registry, editing the `members`
- * option does not help, because the priorities are stored with the data.
+ * Diagnoses a cluster that has a quorum, but no voter that could win an election. With a registry, editing
+ * the `members` option does not help, because the priorities are stored with the data.
  */
-function adviseCandidate(view: ClusterView, votes: Votes): readonly string[] {
-  const { departingCandidate } = view;
+function diagnoseCandidates(view: ClusterView, votes: Votes): Diagnosis {
+  const cause = 'No election can succeed: every available voter has priority 0';
+  if (!votes.voters.some(hasRegistryState))
+    return { cause, advice: ['Start a voter with a priority above 0, or raise the priority of one'] };
+  const { departingCandidate, readmits } = view;
+  const successors = idsOf([...votes.available, ...(readmits ? votes.nonVoting : [])].filter(canLead));
+  if (successors.length > 0)
+    return {
+      cause: `${successors.join(' or ')} must first receive the newest data from a voter with priority 0`,
+      advice: ['If this persists, upgrade raftbeat on the voters with priority 0'],
+    };
   const example =
     departingCandidate === undefined ? '' : `, such as ${departingCandidate}, whose removal is not committed`;
-  const start = `Start an up-to-date voter with a priority above 0${example}`;
-  return votes.voters.some(hasRegistryState)
-    ? [start, `If there is none, ${describeRecovery(view, votes)}`]
-    : [`${start}, or raise the priority of one`];
+  return {
+    cause,
+    advice: [
+      `Start a voter with a priority above 0${example}`,
+      ...(readmits ? ['If it has lost its store, start it with an empty store and `members: []`'] : []),
+      `If there is none, ${describeRecovery(view, votes)}`,
+    ],
+  };
 }
 
 /**

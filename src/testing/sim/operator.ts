@@ -72,7 +72,8 @@ export class Operator {
     return caller.runtime.post(() => {
       note('begins');
       faultGuard.onChangeRequested();
-      void node[action](ip).then(
+      const { priority } = this.#sim.state.machine(ip).member;
+      void (action === 'addPeer' ? node.addPeer(ip, { priority }) : node[action](ip)).then(
         () => note('is done'),
         (error: { readonly code?: string }) => note(`fails: ${error.code}`),
       );

@@ -66,6 +66,8 @@ export class ProcessFactory {
             ...shared,
             store: disk.open(runtime, dataChecker),
             registry: registry ?? false,
+            // Otherwise the operator could ask for a cluster in which no voter may lead.
+            requireElectable: true,
             releaseOnDisconnect,
             sendBeatOnly,
           })

@@ -1,6 +1,6 @@
 import type { RaftHostOptions } from '../../host/host-options.js';
 import type { RaftNodeOptions } from '../../node/options.js';
-import type { Published, WriteOptions } from '../../node/registry/client.js';
+import type { AddPeerOptions, Published, WriteOptions } from '../../node/registry/client.js';
 import type { Datum, DatumListener, KeyPattern } from '../../node/registry/watchers.js';
 import type { Elector } from '../../runtime/elector.js';
 import type { Health } from '../../wire/metrics-reply.js';
@@ -30,7 +30,7 @@ export interface SimNode extends SimPeer, SimRunner {
   getDatum(key: string): Datum | null;
   keys(prefix?: string): readonly string[];
   listen(pattern: KeyPattern, listener: DatumListener): void;
-  addPeer(ip: string): Promise<void>;
+  addPeer(ip: string, options?: AddPeerOptions): Promise<void>;
   promote(ip: string): Promise<void>;
   removePeer(ip: string): Promise<void>;
 }

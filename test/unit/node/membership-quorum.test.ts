@@ -216,71 +216,21 @@ describe('during removePeer()', () => {
     return cluster;
   }
 
-  test.each([false, true])(
-    'a departing leader transfers leadership after its only successor has caught up (sendBeatOnly: %s)',
-    async (sendBeatOnly) => {
-      const cluster = await withLaggingSuccessor(20, 10, sendBeatOnly);
+  test.each([
+    [20, 10, false],
+    [20, 10, true],
+    [200, H / 2, false],
+  ])(
+    'if the leader removes itself, a lagging successor takes over (lag: %i batches of %i ms, sendBeatOnly: %s)',
+    async (lag, ms, sendBeatOnly) => {
+      const cluster = await withLaggingSuccessor(lag, ms, sendBeatOnly);
       await cluster.settle(cluster.node(A).removePeer(A));
       await cluster.crash(A);
-      expect(await cluster.leader()).toBe(B);
-      expect(cluster.node(B).keys()).toHaveLength(20);
-    },
-  );
-
-  test.each([60, 200])(
-    'a departing leader waits one election timeout for a lagging successor (lag: %i batches)',
-    async (lag) => {
-      const cluster = await withLaggingSuccessor(lag, H / 2);
-      const removed = cluster.node(A).removePeer(A);
-      await cluster.world.advance(L - H);
-      expect(votersOf(cluster)).toContain(A);
-      await cluster.settle(removed, 40 * L);
-      await cluster.crash(A);
-      expect(await cluster.leader()).toBe(B);
+      await cluster.until(() => cluster.leaders.includes(B), lag * ms + 3 * L);
+      await cluster.world.advance(H);
       expect(cluster.node(B).keys()).toHaveLength(lag);
     },
   );
-
-  test('a departing leader does not wait for a lagging successor if another successor is up to date', async () => {
-    const cluster = await ledByA([B, C, { ip: D, priority: 0 }]);
-    delayData(cluster, H);
-    await cluster.settle(cluster.node(A).publish('k', 1));
-    const began = cluster.world.now;
-    await cluster.settle(cluster.node(A).removePeer(A));
-    expect(cluster.world.now - began).toBeLessThan(H / 2);
-  });
-
-  test.each([
-    ['the node being removed is a witness (priority 0)', WITH_WITNESSES, D],
-    [
-      'it is removing itself and every other voter can become the leader',
-      [B, C, { ip: D, observer: true }],
-      A,
-    ],
-  ])('the leader keeps accepting writes if %s', async (_, others, removed) => {
-    const cluster = await ledByA(others as never);
-    cluster.network.treat((from) => (from === A ? { does: 'carry', replyMs: 10 } : null));
-    void cluster.node(A).removePeer(removed);
-    await cluster.until(() => !cluster.node(A).members.some(({ ip }) => ip === removed));
-    const outcome = await cluster.settle(cluster.node(A).publish('k', 1)).catch(({ code }) => code);
-    expect(outcome).not.toBe('NO_LEADER');
-  });
-
-  test('if the leader removes itself, writes are rejected until its only possible successor learns of the removal', async () => {
-    const cluster = await ledByA(WITH_WITNESSES);
-    const heal = cluster.network.treat((_, to, request) =>
-      to === B && request.type === 'beat' && request.data?.batches?.length ? LOSE : null,
-    );
-    const removed = cluster.node(A).removePeer(A);
-    await cluster.world.advance(2 * L);
-    await expect(cluster.settle(cluster.node(C).publish('k', 1))).rejects.toMatchObject({
-      code: 'NO_LEADER',
-    });
-    heal();
-    await cluster.settle(removed);
-    await cluster.crash(A);
-    expect(await cluster.leader()).toBe(B);
-  });
 });
 
 describe('promote()', () => {

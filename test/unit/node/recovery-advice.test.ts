@@ -30,8 +30,8 @@ async function followAdvice(cluster: Deployment, adviser: string) {
   return cluster.node(await cluster.leader()).keys();
 }
 
-test('the health text advises recovery when the only voter that can become the leader has lost its data', async () => {
-  const cluster = await withData([A, { ip: B, priority: 0 }, { ip: C, priority: 0 }]);
+test('with `readmit: false`, the health text advises recovery when the only voter that can lead has lost its data', async () => {
+  const cluster = await withData([A, { ip: B, priority: 0 }, { ip: C, priority: 0 }], { readmit: false });
   await cluster.wipe(A);
   await cluster.start([A]);
   await cluster.world.advance(5 * L);

@@ -93,6 +93,7 @@ describe("a leader's health report", () => {
 describe('when there is no leader, the health report', () => {
   const at = (seq: number) => ({ revision: { term: 1, seq } });
   const eventLoopDelay = { delayMs: 300, suggestedTimeoutMs: 5_000 };
+  const stored = (ip: string) => ({ ...witness(ip), ...at(2) });
   const departing = { self: up('a', { observer: true }), departingLeader: 'a' };
 
   test.each<[RegExp, suggestsRecovery: boolean, Partial<HealthInput>]>([
@@ -110,16 +111,36 @@ describe('when there is no leader, the health report', () => {
     [/same secret/, false, { peers: [down('b', 'UNAUTHORIZED')] }],
     [/priority 0/, false, { self: witness('a'), peers: [witness('b'), down('c')] }],
     [
-      /lacks the newest data.*Start an up-to-date voter/,
-      true,
-      { self: up('a', at(1)), peers: [{ ...witness('b'), ...at(2) }, down('c')] },
+      /a must first receive the newest data.*upgrade raftbeat on the voters with priority 0$/,
+      false,
+      { self: up('a', at(1)), peers: [stored('b'), down('c')] },
     ],
-    [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
-    [/waiting for b or c to catch up/, false, { ...departing, peers: [up('b'), up('c'), witness('d')] }],
     [
-      /no available voter can succeed it.*reconnect b\./,
+      /\. a or d must first receive/,
+      false,
+      { self: up('a', at(1)), peers: [stored('b'), stored('c'), wiped('d')], readmits: true },
+    ],
+    [
+      /has priority 0\..*above 0\. If there is none, /,
       true,
-      { ...departing, peers: [down('b'), { ...down('c'), priority: 0 }, witness('d')] },
+      { self: wiped('a'), peers: [stored('b'), stored('c')] },
+    ],
+    [
+      /above 0\. If it has lost its store, start it with an empty store and `members: \[\]`\. If there is none, /,
+      true,
+      { self: stored('a'), peers: [stored('b'), down('c')], readmits: true },
+    ],
+    [
+      /above 0, such as d, whose removal is not committed\. /,
+      true,
+      { self: stored('a'), peers: [stored('b'), down('c')], departingCandidate: 'd' },
+    ],
+    [/b has priority 0, and is passing its data/, false, { peers: [stored('b')], interimLeader: 'b' }],
+    [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
+    [
+      /waiting for the other voters to catch up$/,
+      false,
+      { ...departing, peers: [up('b'), up('c'), witness('d')] },
     ],
     [
       /not following it\. If this persists, see the health of b$/,
