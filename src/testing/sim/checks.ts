@@ -10,7 +10,8 @@
  *   minority stays down. By the same deadline, a wiped node that started a second cluster has stopped leading
  *   it.
  * - `L2`: only a transfer or a pre-vote quorum starts a new term, and a vote request never deposes a leader.
- * - `JOB`: a job step starts only under the lease, and a handover waits for the running step.
+ * - `JOB`: a job step starts only under the lease and never on a node with priority 0, and a handover waits
+ *   for the running step.
  * - `HEALTH`: after the faults end, each node's reported health matches the real state.
  * - `ERROR`: no failed assertions or unhandled rejections.
  *

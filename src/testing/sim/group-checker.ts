@@ -175,6 +175,8 @@ export class GroupChecker {
     if (member.isInJobStep) this.report('JOB', member.ip, 'begins a step while another one runs');
     if (!member.peer.isLeader() || member.peer.term !== term)
       this.report('JOB', member.ip, `begins a step as the leader of term ${term} without the lease`);
+    if (this.#state.machine(member.ip).member.priority === 0)
+      this.report('JOB', member.ip, 'begins a step although it has priority 0');
     member.isInJobStep = true;
   }
 

@@ -55,6 +55,9 @@ export class InvariantChecker implements NetworkListener {
 
   onRequestSent(from: Process, to: string, request: RaftRequest): void {
     this.#trace(from.name, 'sends', to, request);
+    // An interim leader emits no event when it wins, so check its log when it sends a heartbeat.
+    if (request.type === 'beat' && request.interim === true && from.dataChecker !== null)
+      this.commits?.onWin(from.name, request.peer.term, from.dataChecker.held);
     if (request.type === 'beats') this.#onCoalescedHeartbeatSent(from, request);
     else
       for (const one of splitByGroup(request))

@@ -5,6 +5,7 @@ import { exploreMembership } from './membership/space.js';
 import { type RegistryBounds, SMALL_REGISTRY } from './registry/bounds.js';
 import { exploreRegistry } from './registry/explore.js';
 import type { Outcome } from './search.js';
+import { FOUR_TERMS } from './waypoints.js';
 
 /** A named run of one of the models. */
 export interface Case {
@@ -33,7 +34,10 @@ function registryCase(name: string, given: Partial<RegistryBounds>): Case {
   };
 }
 
-/** Three-node cases are exhaustive within their bounds. Five-node cases stop at a state limit. */
+/**
+ * Three-node cases are exhaustive within their bounds, unless they follow waypoints. Five-node cases stop at a
+ * state limit.
+ */
 const ELECTION_CASES: readonly Case[] = [
   electionCase('two-terms', {}),
   electionCase('two-terms-kept', { timeout: 1, keepDead: true }),
@@ -56,6 +60,7 @@ const ELECTION_CASES: readonly Case[] = [
   electionCase('idle-groups', { idleGroups: true, crashes: 1, transfers: 1 }),
   electionCase('idle-groups-slow-clocks', { idleGroups: true, timeout: 3, slowClocks: 2 }),
   electionCase('four-terms', { terms: 4, timeout: 1 }),
+  electionCase('four-terms-transfers', FOUR_TERMS),
   electionCase('three-voters-observer', { observers: 1 }),
   electionCase('five', { voters: 5, states: 50_000_000 }),
   electionCase('five-crash-transfer', { voters: 5, crashes: 1, transfers: 1, states: 10_000_000 }),
@@ -105,6 +110,20 @@ const MEMBERSHIP_CASES: readonly Case[] = [
   membershipCase('membership-survivor', { survivor: true, batches: 5 }),
   membershipCase('membership-torn-save', { tornSaves: 1 }),
   membershipCase('membership-removal', { calls: ['remove c'] }),
+  membershipCase('membership-interim', {
+    zeroPriority: ['c'],
+    wipes: ['b'],
+    writes: 1,
+    terms: 3,
+    batches: 5,
+  }),
+  membershipCase('membership-interim-readmits', {
+    zeroPriority: ['b', 'c'],
+    wipes: ['a'],
+    delays: 1,
+    terms: 3,
+    batches: 5,
+  }),
 ];
 
 const FIRST_START: Partial<MembershipBounds> = { start: 'empty', wipes: [], terms: 1, restarts: ['a'] };

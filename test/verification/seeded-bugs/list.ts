@@ -9,6 +9,7 @@ import { CatchUp } from '../../../src/core/registry/catch-up.js';
 import { Datums } from '../../../src/core/registry/datums.js';
 import { FollowerStatus } from '../../../src/core/registry/follower-status.js';
 import { Forwards } from '../../../src/core/registry/forwards.js';
+import { InterimLeadership } from '../../../src/core/registry/interim-leadership.js';
 import { MemberChangePlanner } from '../../../src/core/registry/member-changes.js';
 import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import { Registry } from '../../../src/core/registry/registry.js';
@@ -473,6 +474,24 @@ export const DEFECTS: readonly Defect[] = [
     'even with `sendBeatOnly`, the leader sends data to a follower that rejects heartbeats',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
     wrong(MemberChangePlanner, 'needsData', () => false),
+  ),
+  defect(
+    'a voter with priority 0 passes its data on if no other voter can win an election',
+    simulator(1, { registry: true, peers: 3, faults: ['abandon', 'wipe'] }),
+    wrong(InterimLeadership, 'isPossible', () => false),
+  ),
+  defect(
+    'an interim leader transfers leadership when its successor has caught up',
+    simulator(1, { registry: true, peers: 3, faults: ['abandon', 'wipe'] }),
+    wrong(InterimLeadership, 'onHeartbeatReply', (right, ...reply) => right(...reply) && false),
+  ),
+  defect(
+    'an interim leader runs no job',
+    simulator(1, { registry: true, peers: 3, faults: ['abandon', 'wipe'] }),
+    wrong(RaftPeerSet, 'campaign', function (right) {
+      this.state.isInterim = false;
+      right();
+    }),
   ),
   // ---- Hosts of many groups
   defect(

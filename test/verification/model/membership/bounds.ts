@@ -25,6 +25,8 @@ export interface MembershipBounds {
    */
   readonly start: 'running' | 'empty' | 'growing' | 'single';
   readonly bootstrap: boolean;
+  /** The nodes with priority 0. Node A is never one of them, because it is the first leader. */
+  readonly zeroPriority: readonly string[];
   readonly terms: number;
   /**
    * The nodes that may campaign during the search. The liveness check ignores this limit, as well as `terms`
@@ -69,6 +71,7 @@ export const SMALL_MEMBERSHIP: MembershipBounds = {
   registry: true,
   start: 'running',
   bootstrap: false,
+  zeroPriority: [],
   terms: 2,
   candidates: NODES,
   batches: 8,
@@ -83,3 +86,7 @@ export const SMALL_MEMBERSHIP: MembershipBounds = {
   versions: {},
   states: 100_000_000,
 };
+
+export function priorityOf(ip: string, { zeroPriority }: MembershipBounds): number {
+  return zeroPriority.includes(ip) ? 0 : 1;
+}

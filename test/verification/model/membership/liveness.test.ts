@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Founding } from '../../../../src/core/joining/founding.js';
 import { Rejoin } from '../../../../src/core/joining/rejoin.js';
 import { FollowerStatus } from '../../../../src/core/registry/follower-status.js';
+import { InterimLeadership } from '../../../../src/core/registry/interim-leadership.js';
 import { MemberChangePlanner } from '../../../../src/core/registry/member-changes.js';
 import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { Registry } from '../../../../src/core/registry/registry.js';
@@ -17,6 +18,9 @@ const EARLY_RESTARTS: Bounds = { ...FIRST_START, terms: 0, restarts: ['a', 'b'] 
 const SINGLE: Bounds = { start: 'single', wipes: [], terms: 1, singleBatches: true };
 const PROMOTION: Bounds = { ...SINGLE, calls: ['add b', 'promote b'] };
 const REMOVAL: Bounds = { wipes: ['c'], calls: ['remove b'], terms: 1 };
+
+const ONE_WITNESS: Bounds = { zeroPriority: ['c'], wipes: [], writes: 1 };
+const ONLY_CANDIDATE_WIPED: Bounds = { zeroPriority: ['b', 'c'], wipes: ['a'], batches: 4 };
 
 const LIVE = { violation: null, trace: [], isExhausted: true };
 
@@ -62,6 +66,18 @@ describe('the model checker finds that a leader can always be elected', () => {
     expect(explore({ ...REMOVAL, delays: 1, batches: 4 })).toMatchObject({ ...LIVE, readmitted: 1 });
   });
 
+  test.each<[string, Bounds, number]>([
+    ['when only a voter with priority 0 has the latest write', ONE_WITNESS, 0],
+    ['when the only voter that can lead loses its disk', ONLY_CANDIDATE_WIPED, 1],
+    [
+      'when the leader is removed and a remaining voter has priority 0',
+      { ...ONE_WITNESS, writes: 0, calls: ['remove a'] },
+      0,
+    ],
+  ])('%s', (_name, bounds, readmitted) => {
+    expect(explore(bounds)).toMatchObject({ ...LIVE, readmitted, excused: 0 });
+  });
+
   test('as long as a quorum of nodes still has its data', () => {
     const { excused, states, ...outcome } = explore({ wipes: ['c', 'b'], terms: 1 });
     expect(outcome).toMatchObject({ ...LIVE, readmitted: 2 });
@@ -94,6 +110,7 @@ describe('the model checker reports a liveness violation', () => {
   });
 
   const isHasty = wrong(Founding, 'isComplete', () => true);
+  const staysPassive = wrong(InterimLeadership, 'isPossible', () => false);
   const ignoresAge = wrong(FollowerStatus, 'isResponsive', (right, ip) => right(ip, -Infinity));
 
   test.each<[string, Plant, Bounds, RegExp]>([
@@ -126,6 +143,19 @@ describe('the model checker reports a liveness violation', () => {
       ignoresAge,
       REMOVAL,
       /voters \[a,c\].*c is a learner/,
+    ],
+    ['if a voter with priority 0 does not pass its data on', staysPassive, ONE_WITNESS, /with a down: /],
+    [
+      'if no voter with priority 0 readmits the only candidate',
+      staysPassive,
+      ONLY_CANDIDATE_WIPED,
+      /a is a learner/,
+    ],
+    [
+      'if an interim leader never transfers leadership',
+      wrong(InterimLeadership, 'onHeartbeatReply', (right, ...reply) => right(...reply) && false),
+      ONE_WITNESS,
+      /c is a leader/,
     ],
     ['if a leader never commits', wrong(Registry, 'commit', () => false), EARLY_RESTARTS, /a is a leader/],
   ])('%s', async (_name, bug, bounds, expected) => {

@@ -6,7 +6,7 @@ import { RaftPeerSet } from '../../../../src/core/peer-set.js';
 import { type Batch, NO_DATA } from '../../../../src/core/registry/datum.js';
 import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { Registry } from '../../../../src/core/registry/registry.js';
-import type { MembershipBounds } from './bounds.js';
+import { type MembershipBounds, priorityOf } from './bounds.js';
 import { awaitedFounders, lastingState } from './fingerprint.js';
 import { NODES, NOW, TIMING } from './setting.js';
 import { expireTimers, stopWaiting } from './timers.js';
@@ -105,17 +105,19 @@ export class Process {
   }
 
   #start(): RaftCore {
-    const { ip, members, store } = this.#origin;
+    const { ip, store } = this.#origin;
+    const members = this.#origin.members.map((id) => ({ ip: id, priority: priorityOf(id, this.#bounds) }));
     const version = this.#bounds.versions[ip] ?? { RaftCore, RaftPeerSet, Registry };
     const stored = { ...NO_DATA, tail: this.log };
     const limits = this.#bounds.singleBatches ? { maxMessageSize: 1 } : {};
+    const options = { stored, limits, requireElectable: true };
     const core = new version.RaftCore({
       peers: new version.RaftPeerSet({ local: ip, members }),
       random: () => store / 2 ** 48,
       timing: TIMING,
       stored: this.#stored,
       bootstrap: this.#bounds.bootstrap,
-      registry: this.#bounds.registry ? (host) => new version.Registry(host, { stored, limits }) : undefined,
+      registry: this.#bounds.registry ? (host) => new version.Registry(host, options) : undefined,
     });
     core.tick(NOW);
     return core;

@@ -1,6 +1,6 @@
 import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { type Outcome, Search, type Space, type Visit } from '../search.js';
-import type { Call, MembershipBounds } from './bounds.js';
+import { type Call, type MembershipBounds, priorityOf } from './bounds.js';
 import { Liveness } from './liveness.js';
 import { losesQuorum } from './lost-quorum.js';
 import type { Input, Origin } from './process.js';
@@ -26,7 +26,7 @@ const COMMIT_TERM = 8;
 const SPENT = { wipes: 9, writes: 10, delays: 11, tornSaves: 12, restarts: 13 } as const;
 /**
  * The index of a bit mask: the cluster's original members that still have their stores. The mask is set at
- * the first election of an empty cluster.
+ * the first election, unless membership calls can change a running cluster.
  */
 const FOUNDERS = 14;
 /** The value at this index is 1 after a wipe has left fewer than a quorum of intact stores. */
@@ -132,6 +132,7 @@ class MembershipSpace implements Space {
     next[COMMITTED] = this.#logs.id('');
     for (const [at, ip] of NODES.entries()) next[at] = this.#table.start(firstOrigin(ip, this.#bounds));
     if (start === 'empty') return next.slice();
+    if (start === 'running' && this.#bounds.calls.length === 0) this.#recordFounders();
     // A single node campaigns as soon as it starts.
     if (start === 'running') this.#step(0, this.#input({ type: 'campaign' }));
     for (const to of [1, 1, 2, 1]) this.#exchange(0, to, this.#input({ type: 'send' }), 'answered');
@@ -163,6 +164,7 @@ class MembershipSpace implements Space {
     for (const down of all) {
       const others = all.filter((at) => at !== down);
       if (others.some((at) => (this.#entry(FOUNDERS) & (1 << at)) === 0)) continue;
+      if (!others.some((at) => priorityOf(NODES[at] as string, this.#bounds) > 0)) continue;
       const stuck = this.#liveness.stranded(others.map((at) => this.#entry(at)));
       if (stuck !== null) return `L1: the other founders elect no leader with ${NODES[down]} down: ${stuck}`;
     }
@@ -207,7 +209,8 @@ class MembershipSpace implements Space {
     if (this.next[at] === NONE || !this.#process(at).isLeader) return false;
     const [action, ip] = call.split(' ') as [MemberChange['action'], string];
     const learner = action === 'add' ? this.#process(NODES.indexOf(ip)).storeId : undefined;
-    const change = learner === undefined ? { action, ip } : { action, ip, learner };
+    const priority = priorityOf(ip, this.#bounds);
+    const change = learner === undefined ? { action, ip, priority } : { action, ip, priority, learner };
     const wasQueued = this.#process(at).queuedChange !== null;
     this.#step(at, this.#input({ type: 'call', change }));
     // The delayed message was sent before this membership call, so give it an earlier send time. Otherwise

@@ -14,6 +14,9 @@ export function expireTimers(core: RaftCore): void {
   state.promise.until = state.electionDue = state.heartbeatDue = state.campaignBackoffUntil = NOW;
   Object.assign(state, { noCampaignBefore: NOW }); // The older name of `campaignBackoffUntil`.
   if (state.rejoin !== null) state.rejoin.state.startedAt = 0;
+  // A voter with priority 0 may always become an interim leader during the search. The liveness check starts
+  // later, so there the voter must find out again that it is needed.
+  if (registry?.interim !== undefined) registry.interim.neededUntil = NOW + 1;
   if (self.state !== 'LEADER') return;
   state.lease.state.sentAt.fill(NOW - 1);
   Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
