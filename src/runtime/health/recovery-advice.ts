@@ -27,15 +27,20 @@ export function describeRecovery(view: ClusterView, votes: Votes): string {
     ? `confirm with \`raftbeat state\` that no survivor has a higher revision than ${best.ip}, `
     : '';
   const steps = `${check}stop every node, ${command}, start it, ${ADD_THE_OTHERS}`;
-  return [steps, ...describeZeroPriorities(votes, isKnown ? best : undefined)].join('. ');
+  return [steps, ...describeZeroPriorities(view, isKnown ? best : undefined)].join('. ');
 }
 
 /**
- * Describes how to give priority 0 back to the voters that have it now. Otherwise they could become the
+ * Describes how to give priority 0 back to the members that have it now. Otherwise they could become the
  * leader after a recovery, although they may be unable to run the jobs.
  */
-function describeZeroPriorities({ voters }: Votes, recovered: MemberStatus | undefined): readonly string[] {
-  const witnesses = voters.filter(({ priority }) => priority === 0);
+function describeZeroPriorities(
+  { self, peers }: ClusterView,
+  recovered: MemberStatus | undefined,
+): readonly string[] {
+  // A removed node reports priority 0 for itself, whatever its priority was.
+  const members = self.removal === undefined ? [self, ...peers] : peers;
+  const witnesses = members.filter(({ priority }) => priority === 0);
   if (witnesses.length === 0) return [];
   const others = idsOf(witnesses.filter((voter) => voter !== recovered));
   const ip = witnesses.find((voter) => voter === recovered)?.ip;

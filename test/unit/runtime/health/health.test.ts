@@ -229,6 +229,12 @@ describe('when there is no leader, the health report', () => {
       `${ADD}. Add b with \`--priority 0\`. ${NO_FOLLOW}`,
     ],
     [
+      'an observer has priority 0',
+      { ...wiped('a'), ...at(1) },
+      { ...down('b'), priority: 0, observer: true },
+      `${ADD}. Add b with \`--priority 0\`. ${NO_FOLLOW}`,
+    ],
+    [
       'the recovered node has priority 0',
       { ...witness('a'), ...at(1) },
       down('b'),
