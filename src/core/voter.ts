@@ -39,9 +39,9 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
 export function answerPreVote(core: Core, vote: Vote): VoteReply {
   const { peer, round = 0, revision = NO_REVISION } = vote;
   const waitMs = Math.max(promisedForMs(core, peer.ip, false), foundingDelayMs(core, peer.term));
-  const lead = compareRevisions(revision, lastRevision(core));
-  // A node that can lead needs an interim leader only if that node has missed some data.
-  const isFresh = vote.interim === true && mayLead(core) ? lead > 0 : lead >= 0;
+  const order = compareRevisions(revision, lastRevision(core));
+  // A node that can lead needs an interim leader only if it has missed some data.
+  const isFresh = vote.interim === true && mayLead(core) ? order > 0 : order >= 0;
   const granted = waitMs === 0 && peer.term > core.self.term && isFresh && mayVote(core, vote);
   return voteReply(core, granted, waitMs, round);
 }

@@ -184,7 +184,7 @@ test.each([A, B])(
     expect(cluster.leaders).toEqual([]);
     for (const ip of [A, B, C]) {
       expect(cluster.health(ip).text).toContain('no voter has a priority above 0');
-      expect(cluster.health(ip).text).not.toContain('Start an up-to-date voter');
+      expect(cluster.health(ip).text).not.toContain('Start a voter');
     }
     expect(await followAdvice(cluster, via)).toEqual(['k']);
   },

@@ -249,6 +249,16 @@ describe('when a node restarts, a registry listener', () => {
     }
   });
 
+  /** Restarts `follower` after it has missed the removal of one key, and more writes than the history holds. */
+  async function restartBehindHistory(cluster: NodeCluster, leader: RaftNode, follower: RaftNode) {
+    await cluster.settle(leader.publish('gone', 1));
+    await cluster.advance(H);
+    await cluster.settle(follower.stop());
+    await cluster.settle(leader.remove('gone'));
+    for (let number = 0; number < 20; number++) await cluster.settle(leader.publish('k', number));
+    await cluster.settle(follower.start());
+  }
+
   test.each([true, false])(
     'receives only changed and removed keys after the node catches up from a snapshot (store compacts its log: %s)',
     async (compacts) => {
@@ -256,12 +266,7 @@ describe('when a node restarts, a registry listener', () => {
       const [follower] = followers;
       if (!compacts) follower.store.fold = () => {};
       const calls = listen(follower.node);
-      await cluster.settle(leader.node.publish('gone', 1));
-      await cluster.advance(H);
-      await cluster.settle(follower.node.stop());
-      await cluster.settle(leader.node.remove('gone'));
-      for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
-      await cluster.settle(follower.node.start());
+      await restartBehindHistory(cluster, leader.node, follower.node);
       await cluster.advance(2 * L);
       expect(cluster.sent(follower.ip, 'keys').length).toBeGreaterThan(0);
       expect(calls).toEqual(['gone=1@1', 'gone gone', 'k=19@21']);
@@ -277,12 +282,7 @@ describe('when a node restarts, a registry listener', () => {
       const { cluster, leader, followers } = await registryCluster({ registry: { maxHistorySize: 500 } });
       const [follower] = followers;
       const calls = listen(follower.node);
-      await cluster.settle(leader.node.publish('gone', 1));
-      await cluster.advance(H);
-      await cluster.settle(follower.node.stop());
-      await cluster.settle(leader.node.remove('gone'));
-      for (let number = 0; number < 20; number++) await cluster.settle(leader.node.publish('k', number));
-      await cluster.settle(follower.node.start());
+      await restartBehindHistory(cluster, leader.node, follower.node);
       await cluster.until(() => cluster.sent(follower.ip, 'datums').length > 0);
       follower.store.hangs = true;
       await cluster.until(() => follower.node.getDatum('k') !== null);
