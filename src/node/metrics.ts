@@ -95,7 +95,7 @@ function viewOf(
     departingLeader: departingLeaderOf(core),
     departingCandidate: departingCandidateOf(core),
     interimLeader: interimLeaderOf(core),
-    readmits: options.registry !== undefined && options.readmit,
+    readmits: options.readmit,
   };
 }
 

@@ -35,7 +35,7 @@ export interface ClusterView {
   readonly departingCandidate?: string | undefined;
   /** The id of a voter with priority 0 that is passing its data on. It may be this node. */
   readonly interimLeader?: string | undefined;
-  /** Whether a voter that lost its store is readmitted automatically. */
+  /** With a registry, whether a voter that lost its store is readmitted automatically. */
   readonly readmits?: boolean;
 }
 

@@ -112,6 +112,11 @@ describe('the order in which nodes campaign', () => {
     expect(rankOf(A, ranked, A, 1)).toBe(2);
   });
 
+  test('gives the voters with priority 0 distinct ranks after the other voters', () => {
+    const ranked = [A, B, C].map((ip) => ({ ip, priority: ip === A ? 1 : 0 }));
+    expect([B, C].map((ip) => rankOf(ip, ranked, null, 1)).sort()).toEqual([1, 2]);
+  });
+
   test('includes a random delay of less than a quarter of `staggerMs`', () => {
     const dues = [0, 0.4, 0.8].map((draw) => {
       const node = startNode({ random: () => draw });

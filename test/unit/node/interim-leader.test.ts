@@ -134,6 +134,13 @@ describe('when the only voter that can lead has lost its store', () => {
     expect(await keysOnceLeading(cluster, A, 3 * L)).toEqual(['k']);
   });
 
+  test('the other voters advise starting it with an empty store', async () => {
+    const cluster = await ledByA([1, 0, 0]);
+    await cluster.wipe(A);
+    await cluster.world.advance(7 * L);
+    expect(cluster.messages(B, 'NO_LEADER')[0]).toContain('start it with an empty store and `members: []`');
+  });
+
   test('it leads again even if it became a learner before the others could reach it', async () => {
     const cluster = await ledByA([1, 0, 0]);
     await cluster.wipe(A);
