@@ -11,7 +11,7 @@ import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { NodeDriver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
-import { departingCandidateOf, departingLeaderOf, ownRemovalOf } from './registry/removals.js';
+import { departingLeaderOf, ownRemovalOf } from './registry/removals.js';
 
 export interface NodeState {
   readonly options: ResolvedOptions;
@@ -93,7 +93,6 @@ function viewOf(
     supersededBy: core.registry?.founder.supersededBy,
     followsWithoutData: core.registry?.followsWithoutData,
     departingLeader: departingLeaderOf(core),
-    departingCandidate: departingCandidateOf(core),
     interimLeader: interimLeaderOf(core),
     readmits: options.readmit,
   };

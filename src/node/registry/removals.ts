@@ -1,5 +1,4 @@
 import type { RaftCore } from '../../core/core.js';
-import { canLead, decodeMembers } from '../../core/registry/members.js';
 import type { MemberStatus } from '../../runtime/health/member-status.js';
 
 /**
@@ -19,12 +18,4 @@ export function ownRemovalOf({ peers, datums }: RaftCore): MemberStatus['removal
   const { ip } = peers.self;
   if (!datums?.members || peers.member(ip)) return undefined;
   return datums.standings(ip).length > 0 ? 'pending' : 'committed';
-}
-
-/** Returns the id of a voter with a priority above 0 whose removal is uncommitted in this node's log. */
-export function departingCandidateOf({ peers, datums }: RaftCore): string | undefined {
-  if (!datums?.isChangingMembers) return undefined;
-  return datums.memberLists
-    .flatMap(decodeMembers)
-    .find((member) => canLead(member) && !peers.isVoter(peers.spelled(member.ip)))?.ip;
 }

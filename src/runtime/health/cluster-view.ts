@@ -31,8 +31,6 @@ export interface ClusterView {
   readonly followsWithoutData?: string | undefined;
   /** The id of the leader, if its removal from the cluster is pending. Such a leader runs no jobs. */
   readonly departingLeader?: string | undefined;
-  /** The id of a voter that may still campaign, because its removal from the cluster is pending. */
-  readonly departingCandidate?: string | undefined;
   /** The id of a voter with priority 0 that is passing its data on. It may be this node. */
   readonly interimLeader?: string | undefined;
   /** With a registry, whether a voter that lost its store is readmitted automatically. */

@@ -86,19 +86,17 @@ function diagnoseCandidates(view: ClusterView, votes: Votes): Diagnosis {
   const cause = 'No election can succeed: every available voter has priority 0';
   if (!votes.voters.some(hasRegistryState))
     return { cause, advice: ['Start a voter with a priority above 0, or raise the priority of one'] };
-  const { departingCandidate, readmits } = view;
+  const { readmits } = view;
   const successors = idsOf([...votes.available, ...(readmits ? votes.nonVoting : [])].filter(canLead));
   if (successors.length > 0)
     return {
       cause: `${successors.join(' or ')} must first receive the newest data from a voter with priority 0`,
       advice: ['If this persists, upgrade raftbeat on the voters with priority 0'],
     };
-  const example =
-    departingCandidate === undefined ? '' : `, such as ${departingCandidate}, whose removal is not committed`;
   return {
     cause,
     advice: [
-      `Start a voter with a priority above 0${example}`,
+      'Start a voter with a priority above 0',
       ...(readmits ? ['If it has lost its store, start it with an empty store and `members: []`'] : []),
       `If there is none, ${describeRecovery(view, votes)}`,
     ],

@@ -130,11 +130,6 @@ describe('when there is no leader, the health report', () => {
       true,
       { self: stored('a'), peers: [stored('b'), down('c')], readmits: true },
     ],
-    [
-      /above 0, such as d, whose removal is not committed\. /,
-      true,
-      { self: stored('a'), peers: [stored('b'), down('c')], departingCandidate: 'd' },
-    ],
     [/b has priority 0, and is passing its data/, false, { peers: [stored('b')], interimLeader: 'b' }],
     [/b reports c as the leader/, false, { self: wiped('a'), peers: [up('b', { leader: 'c' }), down('c')] }],
     [
