@@ -40,6 +40,8 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   const bootstrap = random.chance(0.15);
   const mayWipe = random.chance(0.3);
   const alwaysCallsIsLeader = random.chance(0.5);
+  // A custom node class may predate interim leaders, without which priority 0 can strand a registry.
+  const priorities = registry && options.nodes !== undefined ? ([1, 2, 3] as const) : ([0, 1, 2] as const);
   const observers = random.chance(0.15) ? 1 : 0;
   const isNew = bootstrap || new SimRandom(seed, 'new').chance(0.4);
   const data = registry ? drawData(seed, peers, isNew) : null;
@@ -48,7 +50,7 @@ export function drawCluster(options: SimOptions, clockError: number): Cluster {
   const members = Array.from({ length: peers + (options.observers ?? observers) + joiners }, (_, at) => ({
     ip: `${String.fromCharCode(97 + at)}:1`,
     observer: at >= peers,
-    priority: hasPriorities && at > 0 ? random.pick([0, 1, 2]) : 1,
+    priority: hasPriorities && at > 0 ? random.pick(priorities) : 1,
   }));
   const rate = (): number => 1 + clockError * random.pick([-1, -0.5, 0, 0.5, 1]);
   const rates = members.map(() => ({ monotonic: rate(), wall: rate() }));

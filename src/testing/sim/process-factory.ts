@@ -46,6 +46,7 @@ export class ProcessFactory {
     const { ip, leaderTimeoutMs, random } = machine;
     const runtime = new SimRuntime(scheduler, random, machine.rates, () => this.#checker.afterTask(process));
     const members = machines.filter(({ isJoiner }) => !isJoiner).map(({ member }) => member);
+    const hasZeroPriority = machines.some(({ member }) => member.priority === 0);
     const shared = {
       ip,
       members: machine.hasEmptyMemberList ? [] : members,
@@ -66,8 +67,9 @@ export class ProcessFactory {
             ...shared,
             store: disk.open(runtime, dataChecker),
             registry: registry ?? false,
-            // Otherwise the operator could ask for a cluster in which no voter may lead.
-            requireElectable: true,
+            // Stop the operator from removing the last voter that can lead. Older builds reject this option, so
+            // pass it only if it matters.
+            ...(registry !== null && hasZeroPriority && { requireElectable: true }),
             releaseOnDisconnect,
             sendBeatOnly,
           })

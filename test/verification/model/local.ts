@@ -123,6 +123,8 @@ export const FIELDS: {
     ...(['leader', 'lastLeader', 'votes'] as const),
     // These only affect events and the recorded state of other peers.
     ...(['announced', 'isLeaderFresh', 'leaderCount', 'fetching'] as const),
+    // This is set only with a registry.
+    'isInterim',
   ],
   lease: [
     ...(['others', 'voters', 'requiredAcks', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
