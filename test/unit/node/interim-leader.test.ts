@@ -214,21 +214,29 @@ describe('there is no interim leader', () => {
     heal();
     expect([await cluster.leader(), cluster.node(A).term, interimLeaders(cluster)]).toEqual([A, 2, []]);
   });
+});
 
-  test.each([
-    ['without a registry', [1, 0, 0], { registry: false }],
-    ['if no voter can lead', [1, 0, 0], {}],
-  ])('and no campaign %s', async (_, priorities, options) => {
-    const members = priorities.map((priority, at) => ({ ip: IDS[at] as string, priority }));
-    const cluster = new Deployment({ members, registry: true, ...options });
-    await cluster.start([A, B, C]);
-    await cluster.leader();
-    if (!('registry' in options)) await cluster.settle(cluster.node(A).removePeer(A));
+describe('a voter with priority 0 requests no votes', () => {
+  const members = [A, { ip: B, priority: 0 }, { ip: C, priority: 0 }];
+
+  /** Stops node A, and returns the vote requests that the other nodes have sent ten timeouts later. */
+  async function votesAfterStop(cluster: Deployment) {
     await cluster.stop(A);
     await cluster.world.advance(10 * L);
-    expect(cluster.network.sent.filter(({ from, request }) => from !== A && request.type === 'vote')).toEqual(
-      [],
-    );
+    return cluster.network.sent.filter(({ from, request }) => from !== A && request.type === 'vote');
+  }
+
+  test('without a registry', async () => {
+    const cluster = new Deployment({ members });
+    await cluster.start([A, B, C]);
+    await cluster.leader();
+    expect(await votesAfterStop(cluster)).toEqual([]);
+  });
+
+  test('if no voter can lead', async () => {
+    const cluster = await ledByA([1, 0, 0]);
+    await cluster.settle(cluster.node(A).removePeer(A));
+    expect(await votesAfterStop(cluster)).toEqual([]);
   });
 });
 
@@ -294,7 +302,7 @@ describe('an interim leader', () => {
       expect(await ask(request), request.type).toMatchObject({ code: 'NOT_LEADER' });
   });
 
-  test('keeps its term while a successor responds, and every node warns if that takes long', async () => {
+  test('keeps its term while a successor responds, and warns if the catch-up takes long', async () => {
     const { cluster } = await withInterimLeader();
     const { term } = cluster.node(C);
     await cluster.world.advance(10 * L);
