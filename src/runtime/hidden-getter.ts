@@ -1,23 +1,26 @@
 /**
- * An internal getter on a public class. Its key is a symbol, so it cannot collide with the fields of a
- * subclass. All copies of the package share that symbol.
+ * An internal getter on a public class. All copies of the package use the same key, which is not an
+ * identifier and so does not collide with the fields of a subclass.
+ *
+ * The getter must also work through an application's `Proxy`. Many proxies trap only `get`, ignore symbols or
+ * wrap every function, so this is a plain property read with a string key.
  */
 export class HiddenGetter<Value> {
-  readonly #key: symbol;
+  readonly #key: string;
 
   constructor(name: string) {
-    this.#key = Symbol.for(`raftbeat: ${name}`);
+    this.#key = `raftbeat: ${name}`;
   }
 
   define(target: object, get: () => Value): void {
-    Object.defineProperty(target, this.#key, { value: get });
+    Object.defineProperty(target, this.#key, { get });
   }
 
   isOn(target: unknown): boolean {
-    return this.#key in Object(target);
+    return this.of(Object(target)) !== undefined;
   }
 
   of(target: object): Value {
-    return Reflect.get(target, this.#key)();
+    return Reflect.get(target, this.#key);
   }
 }
