@@ -62,6 +62,7 @@ export { recoverCluster } from './stores/recover.js';
 // ---- Health and metrics
 
 export type {
+  AttemptCounts,
   CommonMetrics,
   EventLoopDelay,
   Health,
@@ -74,6 +75,7 @@ export type {
   RaftMetrics,
   ReceivedMetrics,
   SaveMetrics,
+  ScheduleAttempt,
   ScheduleRunStatus,
   ScheduleStatus,
   SentMetrics,

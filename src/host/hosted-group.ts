@@ -82,6 +82,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
       runTask: (signal, create) => this.runner.runTask(signal, create),
       generation: () => this.runner.generation,
       log: this.#host.scheduleLog,
+      instance: this.#host.ip,
       namePrefix: `${this.name}/`,
     };
   }

@@ -94,12 +94,20 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       datums: () => this.#datums,
       emit: (warning) => this.emit('warning', warning),
     });
+    const { ip, registry, transport } = this.#options;
     const scheduling: Scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       runTask: (signal, create) => this.#jobs.runTask(signal, create),
       generation: () => this.#jobs.generation,
       log: this.#reporter.scheduleLog,
-      hasRegistry: this.#options.registry !== undefined,
+      instance: ip,
+      registry:
+        registry === undefined
+          ? null
+          : {
+              isPublic: transport.isUnauthenticated === true,
+              isHalfFull: () => (this.#datums?.size ?? 0) > (registry.maxDataSize ?? Infinity) / 2,
+            },
     };
     SCHEDULING.define(this, () => scheduling);
     HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob);

@@ -174,6 +174,20 @@ export const INSTRUMENTS: readonly Instrument[] = [
     ofSchedules('nextRunAtMs'),
     ['schedule'],
   ),
+  gauge(
+    'schedule.last_duration',
+    's',
+    'Duration of the last attempt of a schedule that was not interrupted',
+    ofSchedules('lastDurationMs'),
+    ['schedule'],
+  ),
+  counter(
+    'schedule.attempts',
+    '{attempt}',
+    'Attempts of a schedule that ended in this process, by outcome',
+    scheduleAttempts,
+    ['schedule', 'outcome'],
+  ),
 ];
 
 function instrument(kind: Instrument['kind']) {
@@ -238,9 +252,18 @@ function jobFaults(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
   }));
 }
 
-function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs'): Read {
+function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs' | 'lastDurationMs'): Read {
   return ({ schedules = [] }) =>
     schedules.flatMap((status) => sampleOf(status, name, { schedule: status.name }));
+}
+
+function scheduleAttempts({ schedules = [] }: RaftMetrics | HostMetrics): readonly Sample[] {
+  return schedules.flatMap(({ name, attemptCounts = {} }) =>
+    Object.entries<number>(attemptCounts).map(([outcome, value]) => ({
+      labels: { schedule: name, outcome },
+      value,
+    })),
+  );
 }
 
 function behind(metrics: RaftMetrics | HostMetrics): readonly Sample[] {

@@ -19,6 +19,12 @@ export interface RecordCallOptions {
  * error counts as an outage. Test an implementation with `recordContract` from `raftbeat/testing`.
  */
 export interface SharedRecord {
+  /**
+   * The size of the largest value that the record can store, in UTF-8 bytes. Schedules shorten their history
+   * to stay within it.
+   * @default no limit
+   */
+  readonly maxBytes?: number | undefined;
   /** Returns the current value, or null if there is none. */
   read(options: RecordCallOptions): Promise<string | null>;
   /**

@@ -103,6 +103,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
       runTask,
       generation,
       log: this.#reporter.scheduleLog,
+      instance: label,
       leaseRecord: record,
     };
     SCHEDULING.define(this, () => scheduling);

@@ -17,10 +17,10 @@ export class HiddenGetter<Value> {
   }
 
   isOn(target: unknown): boolean {
-    return this.of(Object(target)) !== undefined;
+    return this.of(target) !== undefined;
   }
 
-  of(target: object): Value {
-    return Reflect.get(target, this.#key);
+  of(target: unknown): Value {
+    return Reflect.get(Object(target), this.#key);
   }
 }

@@ -1,10 +1,11 @@
 import { RaftError } from '../core/errors.js';
 import { LeaseAbortController } from '../runtime/jobs/lease-signal.js';
 import type { LeaderContext, TaskHooks } from '../runtime/jobs/types.js';
-import { reasonOf } from '../runtime/reason.js';
 import type { JobFault } from '../wire/metrics-reply.js';
+import type { AttemptNotes } from './recent.js';
 import type { Registration } from './registration.js';
 import { attemptLimit, failedRun } from './retries.js';
+import { shortError } from './short-error.js';
 import type { Run } from './state.js';
 
 export interface AttemptOptions {
@@ -24,6 +25,7 @@ export class Attempt {
   /** Whether the job function has returned or thrown, which can happen long after its timeout. */
   isSettled = false;
   #run: Run;
+  #notes: AttemptNotes;
   readonly #options: AttemptOptions;
   readonly #controller = new LeaseAbortController(() => this.checkLeadership());
   #leader: LeaderContext | null = null;
@@ -32,6 +34,7 @@ export class Attempt {
 
   constructor(run: Run, options: AttemptOptions) {
     this.#run = run;
+    this.#notes = { instance: options.schedule.instance };
     this.#options = options;
   }
 
@@ -54,6 +57,11 @@ export class Attempt {
     return this.#leader === leader ? this.#run : null;
   }
 
+  /** Returns the details for the history if `run` describes this attempt, and null otherwise. */
+  notesOn(run: Run | null): AttemptNotes | null {
+    return run?.attemptId === this.#run.attemptId ? this.#notes : null;
+  }
+
   start(leader: LeaderContext): void {
     const { schedule, hooks } = this.#options;
     this.#leader = leader;
@@ -66,6 +74,7 @@ export class Attempt {
     // finish before the runner has a result to record.
     void hooks.running.run(async () => {
       try {
+        schedule.reports.attemptStarted(this.#run);
         await job({
           scheduledAt: new Date(scheduledAtMs),
           attempt,
@@ -143,21 +152,31 @@ export class Attempt {
   }
 
   #settle(failure: { readonly cause: unknown } | null): void {
-    const { hooks, onChange } = this.#options;
     this.checkLeadership();
     this.#cancelTimeout();
     this.isSettled = true;
-    if (this.#run.result === 'timedOut') onChange();
+    if (this.#run.result === 'timedOut') this.#options.onChange();
     else if (failure !== null) this.#fail(this.#hang === null ? 'failed' : 'interrupted', failure.cause);
-    else this.#record({ ...this.#run, result: 'succeeded', finishedAtMs: hooks.options.clock.wallNow() });
+    else this.#succeed();
+  }
+
+  /** A job that returns after an abort has succeeded too, because it may have finished its work. */
+  #succeed(): void {
+    const { schedule, hooks } = this.#options;
+    const wasAborted = this.#hang !== null;
+    this.#notes = { ...this.#notes, wasAborted };
+    this.#record({ ...this.#run, result: 'succeeded', finishedAtMs: hooks.options.clock.wallNow() });
+    schedule.reports.attemptSucceeded(this.#run, wasAborted);
   }
 
   #fail(result: Run['result'], cause: unknown): void {
     const { schedule, hooks } = this.#options;
     const now = hooks.options.clock.wallNow();
-    const limit = attemptLimit(schedule, this.#run, now >= schedule.history.nextDueMs);
-    this.#record(failedRun(this.#run, result, limit, now));
-    schedule.reports.attemptEnded(this.#run, limit, `failed: ${reasonOf(cause)}`, cause);
+    const { nextDueMs } = schedule.history;
+    const limit = attemptLimit(schedule, this.#run, now >= nextDueMs);
+    this.#notes = { ...this.#notes, error: shortError(cause) };
+    this.#record(failedRun(schedule, this.#run, result, { now, nextDueMs }));
+    schedule.reports.attemptFailed(this.#run, this.#notes, limit, cause);
   }
 
   #record(run: Run): void {

@@ -1,9 +1,11 @@
 /** @module raftbeat/schedule */
 
-import { checkOption } from '../core/errors.js';
+import { checkOption, shortText } from '../core/errors.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
+import { controlSchedule } from './control.js';
 import { findMisreads } from './misreads.js';
 import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
+import { attemptsOf } from './recent.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
 import { iso } from './reports.js';
 import { Runner } from './runner.js';
@@ -34,12 +36,28 @@ export async function schedule(
   const resolved = resolveSchedule(options);
   checkOption('job', typeof job === 'function', 'a function', job);
   const registration = register(raft, resolved, job);
-  const { name, calendar, history, shared, store, signal } = registration;
+  const { name, history, reports, shared, store, signal } = registration;
   const { host, runTask } = SCHEDULING.of(raft);
-  host.schedules.set(name, { status: () => statusOf(name, calendar, history) });
+  let runner: Runner | null = null;
+  host.schedules.set(name, {
+    status: () => statusOf(registration),
+    attempts: () => attemptsOf(history.state),
+    fault: () => runner?.fault() ?? runner?.runFault() ?? null,
+    get control() {
+      return controlSchedule(raft, resolved.name);
+    },
+  });
   try {
     announce(raft, registration);
-    await runTask(signal, (hooks) => new Runner(registration, hooks));
+    if (options.history !== resolved.historyMode)
+      reports.warn(
+        'UNKNOWN_OPTION',
+        `keeps its history without errors, because history must be 'full', 'no-errors' or 'none', got ${shortText(options.history)}`,
+      );
+    await runTask(signal, (hooks) => {
+      runner = new Runner(registration, hooks);
+      return runner;
+    });
   } finally {
     store.close();
     if (shared.registrations.get(name) === registration) {

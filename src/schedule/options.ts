@@ -3,6 +3,9 @@ import type { SharedRecord } from '../replicas/record.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import { Calendar } from './calendar.js';
+import { HISTORY_MODES, type HistoryMode } from './recent.js';
+
+const MAX_RETRY_DELAY_MS = 366 * 86_400_000;
 
 /** Options of {@link schedule}. */
 export interface ScheduleOptions {
@@ -30,9 +33,22 @@ export interface ScheduleOptions {
    * If this option is not set, attempts that were interrupted by a graceful handover do not count toward the
    * limit until the next run is due.
    *
-   * @default 3
+   * @default 3, or the length of `retryDelaysMs` plus one
    */
   readonly maxAttempts?: number | undefined;
+  /**
+   * How long to wait after each attempt that fails or times out, in ms. The last delay repeats if
+   * `maxAttempts` allows more attempts. A wait ends early when the next run is due or `runNow` is called, but
+   * is never cut below the default backoff.
+   * @default 1 s, doubling up to 1 minute
+   */
+  readonly retryDelaysMs?: readonly number[] | undefined;
+  /**
+   * What the state keeps about the last five successes and the last five other attempts. `'full'` includes
+   * the first 200 characters of each error, which anyone with access to the state or its backups can read.
+   * @default 'full', or 'no-errors' in a registry that HTTP or WebSocket serves without authentication
+   */
+  readonly history?: 'full' | 'no-errors' | 'none' | undefined;
   /**
    * Which missed runs to execute late. `'latest'` executes only the most recent missed run, and `'none'`
    * skips them all. A number n executes up to n of the most recent missed runs, oldest first. A run that is
@@ -59,8 +75,8 @@ export interface ScheduleContext {
   /** The number of this attempt. It starts at 1, and includes attempts on other nodes. */
   readonly attempt: number;
   /**
-   * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. A job that quits early is
-   * retried only if it throws.
+   * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. To stop early and be retried,
+   * the job must throw. A job that returns has succeeded.
    */
   readonly signal: AbortSignal;
   /**
@@ -74,6 +90,9 @@ export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record
   readonly maxAttempts: number;
   /** Whether attempts that a graceful handover cut short are exempt from `maxAttempts`. */
   readonly excusesHandovers: boolean;
+  readonly retryDelaysMs: readonly number[];
+  /** Undefined unless the application has chosen one. */
+  readonly historyMode: HistoryMode | undefined;
   readonly maxCatchUp: number;
   readonly timeoutMs: number;
 }
@@ -94,7 +113,9 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     cron,
     timeZone = 'UTC',
     record,
-    maxAttempts = 3,
+    retryDelaysMs,
+    maxAttempts = Array.isArray(retryDelaysMs) ? retryDelaysMs.length + 1 : 3,
+    history,
     catchUp = 'latest',
     timeoutMs = Infinity,
     signal,
@@ -109,6 +130,12 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     Number.isInteger(maxAttempts) && maxAttempts > 0,
     'a positive integer',
     maxAttempts,
+  );
+  checkOption(
+    'retryDelaysMs',
+    retryDelaysMs === undefined || (Array.isArray(retryDelaysMs) && [...retryDelaysMs].every(isRetryDelay)),
+    'a list of delays from 0 ms to one year, such as [60_000, 600_000]',
+    Array.isArray(retryDelaysMs) ? retryDelaysMs.find((ms) => !isRetryDelay(ms)) : retryDelaysMs,
   );
   const maxCatchUp = typeof catchUp === 'number' ? catchUp : { none: 0, latest: 1 }[catchUp];
   checkOption(
@@ -131,7 +158,22 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     record === undefined || isRecord,
     'a SharedRecord, such as the result of inPostgres(pool, name)',
   );
-  const calendar = new Calendar(cron, timeZone);
-  const excusesHandovers = options.maxAttempts === undefined;
-  return { name, calendar, record, maxAttempts, excusesHandovers, maxCatchUp, timeoutMs, signal };
+  return {
+    name,
+    calendar: new Calendar(cron, timeZone),
+    record,
+    maxAttempts,
+    excusesHandovers: options.maxAttempts === undefined,
+    retryDelaysMs: [...(retryDelaysMs ?? [])],
+    // An application's own configuration may have a field of this name, so another value is no error. It
+    // could also be a failed attempt to keep errors out of the state.
+    historyMode: history === undefined || HISTORY_MODES.includes(history) ? history : 'no-errors',
+    maxCatchUp,
+    timeoutMs,
+    signal,
+  };
+}
+
+function isRetryDelay(ms: unknown): boolean {
+  return typeof ms === 'number' && ms >= 0 && ms <= MAX_RETRY_DELAY_MS;
 }

@@ -4,7 +4,7 @@ import { Backlog } from './backlog.js';
 import { Calendar } from './calendar.js';
 import type { Registration } from './registration.js';
 import { iso } from './reports.js';
-import { attemptLimit, failedRun, retryDelayMs } from './retries.js';
+import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
 import {
   isUnfinished,
   type Loss,
@@ -56,8 +56,8 @@ export class Planner {
    * were due in this interval do not count as missed.
    */
   #failover: { readonly from: number; readonly until: number } | null = null;
-  /** An upper bound on when the backoff after an attempt ends, on the monotonic clock. */
-  #backoff: { readonly attemptId: string; readonly until: number } | null = null;
+  /** When this planner first saw that an attempt waits for its retry, on the monotonic clock. */
+  #backoff: { readonly attemptId: string; readonly since: number } | null = null;
   #reportedAttemptId: string | null = null;
 
   constructor(schedule: Registration, leader: LeaderContext) {
@@ -181,21 +181,39 @@ export class Planner {
   /** Continues a run that was interrupted or has failed. */
   #resume(state: State, run: Run, now: number): Write | Wait {
     const { reports, history } = this.#schedule;
-    const limit = attemptLimit(this.#schedule, run, now >= history.nextDueMs);
+    const { nextDueMs } = history;
+    const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
     const end = (ended: Run, what: string): Write => ({
       state: withRun(state, ended),
       report: () => reports.attemptEnded(ended, limit, what),
     });
     if (run.retryAtMs === null)
-      return end(failedRun(run, 'interrupted', limit, now), 'has no recorded result');
+      return end(failedRun(this.#schedule, run, 'interrupted', { now, nextDueMs }), 'has no recorded result');
     // Give up if the attempt limit has been lowered since the retry was planned.
     if (run.attempt >= limit) return end({ ...run, retryAtMs: null }, 'did not succeed');
-    // Also measure the backoff on this node's clock. `retryAtMs` is too late if the node that stored it had a
-    // fast clock.
+    const isRequested = state.requestedRunAtMs !== undefined;
+    const waitMs = this.#backoffLeftMs(run, run.retryAtMs - now, isRequested ? 0 : nextDueMs - now);
+    if (waitMs > 0) return { untilMs: now + Math.ceil(waitMs) };
+    // An operator who asks for the run that waits for a configured delay means this retry, not a further run.
+    const isSameRun = this.#schedule.retryDelaysMs.length > 0 && state.requestedRunAtMs === run.scheduledAtMs;
+    return this.#claim(isSameRun ? { ...state, requestedRunAtMs: undefined } : state, run);
+  }
+
+  /**
+   * Returns the time until `run` may be retried. It is also measured on this node's clock, because the stored
+   * times are too late if the node that stored them had a fast clock.
+   *
+   * @param storedMs the time until the stored `retryAtMs`
+   * @param otherRunMs the time until another run is due, which cuts the wait down to the default delay
+   */
+  #backoffLeftMs(run: Run, storedMs: number, otherRunMs: number): number {
+    const clock = this.#clock;
     if (this.#backoff?.attemptId !== run.attemptId)
-      this.#backoff = { attemptId: run.attemptId, until: this.#clock.now() + retryDelayMs(run) };
-    const waitMs = Math.min(run.retryAtMs - now, this.#backoff.until - this.#clock.now());
-    return waitMs > 0 ? { untilMs: now + Math.ceil(waitMs) } : this.#claim(state, run);
+      this.#backoff = { attemptId: run.attemptId, since: clock.now() };
+    const seenMs = clock.now() - this.#backoff.since;
+    const waitedMs = Math.max(seenMs, clock.wallNow() - (run.finishedAtMs ?? Infinity));
+    const cutMs = Math.max(otherRunMs, defaultDelayMs(run) - waitedMs);
+    return Math.min(storedMs, retryDelayMs(this.#schedule, run) - seenMs, cutMs);
   }
 
   async #nextTick(state: State, after: number, now: number): Promise<Write | Wait> {

@@ -2,8 +2,13 @@ import { RaftError } from '../core/errors.js';
 import { abortable } from '../replicas/abortable.js';
 import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
 import type { Clock } from '../runtime/clock.js';
+import { errorField } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import { checkVersion, FORMAT_VERSION, type State } from './state.js';
+import { reasonOf } from '../runtime/reason.js';
+import { byteLength } from './history-budget.js';
+import { withEntries } from './recent.js';
+import { type Document, decodeDocument, encodeDocument } from './record-document.js';
+import type { State } from './state.js';
 import type { StateStore } from './store.js';
 
 const CALL_TIMEOUT_MS = 10_000;
@@ -21,6 +26,9 @@ const MAX_SCHEDULES = 500;
 const POLL_SIZE = 100_000;
 const MIN_POLL_MS = 1_000;
 const MAX_POLL_MS = 60_000;
+
+/** How databases describe a value that does not fit. */
+const SIZE_ERROR = /too (?:large|long|big)|size|length/i;
 
 /** An open `StateStore`. */
 interface User {
@@ -58,6 +66,7 @@ export class RecordStore {
   #queuedWrites: Batch | null = null;
   /** The next `LARGE_RECORD` warning is emitted when the number of schedules exceeds this limit. */
   #limit = MAX_SCHEDULES;
+  #wasSwapRejected = false;
   #cancelPoll: () => void = () => {};
   #cancelCall: () => void = () => {};
 
@@ -132,16 +141,45 @@ export class RecordStore {
         else states.set(name, state);
       }
       const before = this.#text;
-      const text = JSON.stringify({ version: FORMAT_VERSION, schedules: Object.fromEntries(states) });
-      if (await this.#call((options) => this.#record.swap(before, text, options))) {
-        this.#update(text, states);
-        return new Set(valid);
-      }
+      if (await this.#store(states)) return new Set(valid);
       // The swap failed, so reload the record and retry. The leader of another group may have updated its own
       // schedules in the same record, and such an update does not conflict with these writes.
       await this.#load();
       if (this.#text === before) return new Set();
     }
+  }
+
+  /** Swaps the record. If it rejects the write for its size, tries once more with less history. */
+  async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
+    const document = encodeDocument(states, this.#record.maxBytes);
+    try {
+      const isStored = await this.#swap(document);
+      this.#wasSwapRejected = false;
+      return isStored;
+    } catch (cause) {
+      const smaller = encodeDocument(states, this.#maxBytesAfter(cause));
+      this.#wasSwapRejected = true;
+      // A mismatch is no conflict here, because the rejected swap may have taken effect.
+      if (smaller.text.length < document.text.length && (await this.#swap(smaller))) return true;
+      throw cause;
+    }
+  }
+
+  /**
+   * Returns the size limit that a rejected swap suggests. Only `TOO_LARGE` is certain. Any other error may be
+   * an outage, which must not erase the history, so the limit is then the size that the record has now.
+   */
+  #maxBytesAfter(cause: unknown): number {
+    const code = errorField(cause, 'code');
+    if (code === 'TOO_LARGE') return 0;
+    const mayBeSize = SIZE_ERROR.test(reasonOf(cause)) || (this.#wasSwapRejected && code !== 'TIMEOUT');
+    return mayBeSize ? byteLength(this.#text ?? '') : Infinity;
+  }
+
+  async #swap({ text, states }: Document): Promise<boolean> {
+    const isStored = await this.#call((options) => this.#record.swap(this.#text, text, options));
+    if (isStored) this.#update(text, states);
+    return isStored;
   }
 
   /**
@@ -151,7 +189,7 @@ export class RecordStore {
   #validWrites(writes: readonly Write[]): readonly Write[] {
     const valid = new Map<string, Write>();
     for (const write of writes)
-      if (!valid.has(write.name) && isSameValue(this.#states.get(write.name), write.expected))
+      if (!valid.has(write.name) && isSameState(this.#states.get(write.name), write.expected))
         valid.set(write.name, write);
     return [...valid.values()];
   }
@@ -214,19 +252,9 @@ function isSameValue(a: unknown, b: unknown): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b);
 }
 
-function decodeDocument(text: string): ReadonlyMap<string, unknown> {
-  let cause: unknown;
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch (error) {
-    cause = error;
-  }
-  checkVersion(document);
-  const { version, schedules } = Object(document);
-  if (version === FORMAT_VERSION && typeof schedules === 'object' && schedules !== null)
-    return new Map(Object.entries(schedules));
-  const message =
-    "the record holds other data, such as a replica's lease; give schedules a record with a different name";
-  throw new RaftError('STORE_MISMATCH', message, { cause });
+/** Ignores the history, which the write of any other schedule may have shortened. */
+function isSameState(a: unknown, b: unknown): boolean {
+  const withoutHistory = (state: unknown): unknown =>
+    Object(state).recent === undefined ? state : withEntries(state as State, []);
+  return a === b || isSameValue(withoutHistory(a), withoutHistory(b));
 }

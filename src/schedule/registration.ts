@@ -11,6 +11,7 @@ import type { JobFault } from '../wire/metrics-reply.js';
 import { History } from './history.js';
 import type { ResolvedSchedule, ScheduleContext } from './options.js';
 import { Pacer } from './pacer.js';
+import type { HistoryMode } from './recent.js';
 import { RecordStore } from './record-store.js';
 import { Reports } from './reports.js';
 import { inRegistry, type StateStore } from './store.js';
@@ -39,6 +40,9 @@ export interface Shared {
 /** Represents one `schedule` call, and holds everything that the schedule's runner and controls need. */
 export interface Registration extends ResolvedSchedule {
   readonly job: (context: ScheduleContext) => unknown;
+  readonly historyMode: HistoryMode;
+  /** The name of this process in the history. */
+  readonly instance: string;
   readonly clock: Clock;
   readonly shared: Shared;
   /**
@@ -78,7 +82,7 @@ export function register(
   options: ResolvedSchedule,
   job: Registration['job'],
 ): Registration {
-  const { host, generation, namePrefix = '' } = SCHEDULING.of(raft);
+  const { host, generation, instance, log, registry, namePrefix = '' } = SCHEDULING.of(raft);
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
@@ -87,11 +91,14 @@ export function register(
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options.record);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
+  const isStatePublic = options.record === undefined && registry?.isPublic === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
   const registration: Registration = {
     ...options,
     name,
     job,
+    historyMode: options.historyMode ?? (isStatePublic ? 'no-errors' : 'full'),
+    instance,
     clock,
     shared,
     failoverMs,
@@ -99,7 +106,7 @@ export function register(
     store: openStore(),
     openStore,
     history: new History(options.calendar, clock, failoverMs),
-    reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error) }),
+    reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error), log }),
     generation: generation(),
     isOver: false,
   };
@@ -113,10 +120,11 @@ export function findRegistration(raft: ScheduleTarget, name: string): Registrati
 }
 
 function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
-  const { host, hasRegistry, leaseRecord } = SCHEDULING.of(raft);
+  const { host, registry, leaseRecord } = SCHEDULING.of(raft);
   if (record === undefined) {
-    if (hasRegistry) return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites);
-    const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';
+    if (registry)
+      return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, registry.isHalfFull);
+    const alternative = registry === null ? ', or set `registry: true` on every node' : '';
     throw new RaftError(
       'BAD_OPTION',
       `record: schedule ${JSON.stringify(name)} has nowhere to keep its state; pass a record that only this service uses, such as inPostgres(pool, \`\${serviceName}-schedules\`)${alternative}`,

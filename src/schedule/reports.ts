@@ -1,44 +1,80 @@
 import { RaftError } from '../core/errors.js';
+import type { AttemptFields } from '../runtime/health/logger.js';
+import { ATTEMPT_FIELDS, type ScheduleLog } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { reasonOf } from '../runtime/reason.js';
-import type { JobFault } from '../wire/metrics-reply.js';
+import type { AttemptCounts, JobFault, ScheduleAttempt } from '../wire/metrics-reply.js';
+import { type AttemptNotes, entryOf, recentOf } from './recent.js';
 import type { Loss, Run, State } from './state.js';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
 
+const ENDINGS: Partial<Record<ScheduleAttempt['result'], string>> = {
+  failed: 'failed',
+  timedOut: 'timed out',
+  interrupted: 'was interrupted',
+};
+
 export interface ReportSinks {
   readonly warn: (warning: RaftWarning) => void;
   readonly onError: (error: RaftError) => void;
+  readonly log: ScheduleLog | undefined;
 }
 
-/** Reports one schedule's late and lost runs to the application, as events and in `health.jobFaults`. */
+interface LocalLoss {
+  readonly text: string;
+  /** Set if the run was lost because its attempts failed. */
+  readonly scheduledAtMs?: number;
+  readonly isCleared: (state: State) => boolean;
+}
+
+/**
+ * Reports one schedule's attempts, and its late and lost runs, to the application: in the log, as events and in
+ * `health.jobFaults`.
+ */
 export class Reports {
   readonly #name: string;
   readonly #sinks: ReportSinks;
   /** Why the next run is late, or null if it is on time. */
   #delay: string | null = null;
   /** Lost runs that only this node knows about, because the stored state does not record them. */
-  #localLoss: { readonly text: string; readonly isCleared: (state: State) => boolean } | null = null;
+  #localLoss: LocalLoss | null = null;
+  /** This node's last failed attempt. The stored history may lack the attempt, or its error. */
+  #lastFailure: ScheduleAttempt | null = null;
+  readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
   constructor(name: string, sinks: ReportSinks) {
     this.#name = name;
     this.#sinks = sinks;
   }
 
+  /** The outcomes of the attempts that ran on this node. */
+  get counts(): AttemptCounts {
+    return { ...this.#counts };
+  }
+
   /** Returns the problem that `health.jobFaults` shows for this schedule, or null if there is none. */
   fault(state: State): JobFault | null {
     if (this.#localLoss?.isCleared(state) === true) this.#localLoss = null;
     if (this.#delay !== null) return this.#fault('retrying', this.#delay);
-    if (this.#localLoss !== null) return this.#fault('failed', this.#localLoss.text);
-    if (state.loss === undefined) return null;
-    const verb = state.loss.cause === 'failed' ? 'gave up on' : 'skipped';
-    return this.#fault('failed', `${verb} the ${runsOf(state.loss)}; use runNow() to make up for a run`);
+    const { loss, run } = state;
+    if (this.#localLoss !== null)
+      return this.#fault('failed', this.#localLoss.text + this.#why(state, this.#localLoss.scheduledAtMs));
+    if (loss !== undefined) {
+      const runs = `the ${runsOf(loss)}; use runNow() to make up for a run`;
+      const text =
+        loss.cause === 'failed' ? `gave up on ${runs}${this.#why(state, loss.lastMs)}` : `skipped ${runs}`;
+      return this.#fault('failed', text);
+    }
+    if (run === null || run.retryAtMs === null || run.result === 'pending') return null;
+    const text = `will retry the run for ${iso(run.scheduledAtMs)} at ${iso(run.retryAtMs)}`;
+    return this.#fault('retrying', text + this.#why(state, run.scheduledAtMs));
   }
 
   hungFault({ scheduledAtMs }: Run): JobFault {
     return this.#fault(
       'hung',
-      `is blocked, because the run for ${iso(scheduledAtMs)} has not ended although its signal was aborted; make the job return when the signal is aborted, or restart the process`,
+      `is blocked, because the run for ${iso(scheduledAtMs)} has not ended although its signal was aborted; make the job throw when the signal is aborted, or restart the process`,
     );
   }
 
@@ -46,19 +82,48 @@ export class Reports {
     this.#sinks.warn({ code: 'JOB_NOT_RUNNING', message });
   }
 
+  attemptStarted(run: Run): void {
+    const { log } = this.#sinks;
+    log?.(this.#name, this.#message(`started ${attemptOf(run)}`), this.#fieldsOf(run));
+  }
+
+  attemptSucceeded(run: Run, wasAborted: boolean): void {
+    const { log, warn } = this.#sinks;
+    this.#counts.succeeded++;
+    log?.(
+      this.#name,
+      this.#message(`completed ${attemptOf(run)} in ${durationOf(run)} ms`),
+      this.#fieldsOf(run),
+    );
+    if (!wasAborted) return;
+    const message = this.#message(
+      `counts ${attemptOf(run)} as a success, although the job returned after its signal was aborted (after ${durationOf(run)} ms). If its work is incomplete, repeat it with runNow(). To stop early and be retried, a job must throw`,
+    );
+    warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
+  }
+
+  /** Reports an attempt of this node that threw or timed out. */
+  attemptFailed(run: Run, notes: AttemptNotes, limit: number, cause: unknown): void {
+    this.#counts[run.result === 'interrupted' ? 'interrupted' : 'failed']++;
+    this.#lastFailure = entryOf(run, notes);
+    this.attemptEnded(run, limit, `failed: ${reasonOf(cause)} (after ${durationOf(run)} ms)`, cause);
+  }
+
+  /** Reports an attempt that did not succeed, wherever it ran. */
   attemptEnded(run: Run, limit: number, what: string, cause?: unknown): void {
     const { attempt, scheduledAtMs, result, retryAtMs, startedAtMs } = run;
     const action = retryAtMs === null ? 'gave up on' : 'will retry';
     const condition = result === 'timedOut' && retryAtMs !== null ? ' once the job has returned' : '';
     const summary = `${action} the run for ${iso(scheduledAtMs)}${condition}`;
-    const text = `${summary}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`;
+    const message = this.#message(`${summary}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`);
     // Also remember the failed run in memory, so that `health` shows it. The outage that made the run fail
     // may also prevent the failure from being stored.
     const isCleared = (state: State): boolean =>
       state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
-    if (retryAtMs === null) this.#localLoss ??= { text: summary, isCleared };
-    if (result === 'interrupted' && retryAtMs !== null) this.warn('SCHEDULE_INTERRUPTED', text);
-    else this.#sinks.onError(new RaftError('JOB_FAILED', this.#message(text), { cause }));
+    if (retryAtMs === null) this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
+    if (result === 'interrupted' && retryAtMs !== null)
+      this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
+    else this.#sinks.onError(this.#about(run, new RaftError('JOB_FAILED', message, { cause })));
   }
 
   skipped(loss: Loss, reason: string): void {
@@ -104,6 +169,30 @@ export class Reports {
     this.#sinks.warn({ code, message: this.#message(text) });
   }
 
+  /** Returns a sentence on where and why a run last failed, or an empty string if that is unknown. */
+  #why(state: State, scheduledAtMs: number | undefined): string {
+    const isFailure = (entry: ScheduleAttempt): boolean =>
+      entry.scheduledAtMs === scheduledAtMs && entry.result in ENDINGS;
+    const stored = recentOf(state).findLast(isFailure);
+    const own = this.#lastFailure;
+    const isOwnLatest = own !== null && isFailure(own) && own.startedAtMs >= (stored?.startedAtMs ?? 0);
+    const failure = isOwnLatest ? own : stored;
+    if (failure === undefined) return '';
+    const { attempt, result, instance, error } = failure;
+    return `. Attempt ${attempt} ${ENDINGS[result]} on ${instance}${error === undefined ? '' : `: ${error}`}`;
+  }
+
+  /** Makes the logger add the fields of an attempt to the entry for `problem`. */
+  #about<Problem extends RaftWarning | RaftError>(run: Run, problem: Problem): Problem {
+    ATTEMPT_FIELDS.define(problem, () => this.#fieldsOf(run));
+    return problem;
+  }
+
+  #fieldsOf(run: Run): AttemptFields {
+    const fields = { schedule: this.#name, scheduledAt: iso(run.scheduledAtMs), attempt: run.attempt };
+    return run.finishedAtMs === null ? fields : { ...fields, durationMs: durationOf(run) };
+  }
+
   #stateError(text: string, cause: unknown): void {
     this.#sinks.onError(new RaftError('SCHEDULE_STATE_FAILED', this.#message(text), { cause }));
   }
@@ -119,4 +208,13 @@ export class Reports {
 
 export function runsOf({ firstMs, lastMs }: Pick<Loss, 'firstMs' | 'lastMs'>): string {
   return firstMs === lastMs ? `run for ${iso(firstMs)}` : `runs from ${iso(firstMs)} through ${iso(lastMs)}`;
+}
+
+/** Returns the duration of an attempt that has ended. It is 0 if the wall clock stepped back meanwhile. */
+export function durationOf({ startedAtMs, finishedAtMs }: Pick<Run, 'startedAtMs' | 'finishedAtMs'>): number {
+  return Math.max(0, Math.round((finishedAtMs ?? startedAtMs) - startedAtMs));
+}
+
+function attemptOf({ attempt, scheduledAtMs }: Run): string {
+  return `attempt ${attempt} of the run for ${iso(scheduledAtMs)}`;
 }

@@ -2,6 +2,7 @@ import type { ResolvedSchedule } from './options.js';
 import type { Run } from './state.js';
 
 type Limit = Pick<ResolvedSchedule, 'maxAttempts' | 'excusesHandovers'>;
+type Delays = Pick<ResolvedSchedule, 'retryDelaysMs'>;
 
 /**
  * Returns how many attempts `run` gets. An attempt that is interrupted by a leadership handover does not
@@ -14,17 +15,37 @@ export function attemptLimit({ maxAttempts, excusesHandovers }: Limit, run: Run,
   return maxAttempts + (excusesHandovers && !isNextDue ? (run.handovers ?? 0) : 0);
 }
 
-/** Returns the delay before `run` is retried. The delay doubles with each failure. */
-export function retryDelayMs({ attempt, handovers = 0 }: Run): number {
-  return Math.min(1_000 * 2 ** Math.max(0, attempt - handovers - 1), 60_000);
+/** Returns the default delay before `run` is retried. It doubles with each failure. */
+export function defaultDelayMs(run: Run): number {
+  return Math.min(1_000 * 2 ** earlierFailures(run), 60_000);
 }
 
-/** Ends an attempt that did not succeed, and plans the next attempt if `limit` allows another. */
-export function failedRun(run: Run, result: Run['result'], limit: number, now: number): Run {
-  return {
-    ...run,
-    result,
-    finishedAtMs: now,
-    retryAtMs: run.attempt < limit ? now + retryDelayMs(run) : null,
-  };
+/**
+ * Returns the delay before `run` is retried, unless other work cuts it short. An interruption says nothing
+ * about the job's dependencies, so it always gets the default delay.
+ */
+export function retryDelayMs({ retryDelaysMs }: Delays, run: Run): number {
+  const hasFailed = run.result === 'failed' || run.result === 'timedOut';
+  const configuredMs = retryDelaysMs[earlierFailures(run)] ?? retryDelaysMs.at(-1);
+  return hasFailed && configuredMs !== undefined ? configuredMs : defaultDelayMs(run);
+}
+
+/**
+ * Ends an attempt that did not succeed, and plans the next attempt if the limit allows another. A waiting
+ * retry blocks the schedule, so a long delay ends when the next run is due.
+ */
+export function failedRun(
+  schedule: Limit & Delays,
+  run: Run,
+  result: Run['result'],
+  { now, nextDueMs }: { readonly now: number; readonly nextDueMs: number },
+): Run {
+  const ended = { ...run, result, finishedAtMs: now, retryAtMs: null };
+  if (run.attempt >= attemptLimit(schedule, run, now >= nextDueMs)) return ended;
+  const delayMs = Math.min(retryDelayMs(schedule, ended), Math.max(nextDueMs - now, defaultDelayMs(run)));
+  return { ...ended, retryAtMs: now + delayMs };
+}
+
+function earlierFailures({ attempt, handovers = 0 }: Run): number {
+  return Math.max(0, attempt - handovers - 1);
 }

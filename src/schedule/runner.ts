@@ -20,6 +20,7 @@ import { Attempt } from './attempt.js';
 import { HungWatch } from './hung-watch.js';
 import { OverdueWatch } from './overdue.js';
 import { Planner, type Write } from './planner.js';
+import { withRecent } from './recent.js';
 import type { Registration } from './registration.js';
 import { decodeState, INITIAL, isSameWrite, isState, type Run, type State, withOutcome } from './state.js';
 import { Sleeper } from './timers.js';
@@ -298,7 +299,10 @@ export class Runner implements Task {
   }
 
   async #write(next: Write): Promise<void> {
-    const write = { ...next, state: { ...next.state, writeId: crypto.randomUUID() } };
+    const { historyMode, instance } = this.#schedule;
+    const own = next.claim === undefined ? (this.#attempt?.notesOn(next.state.run) ?? null) : { instance };
+    const state = withRecent({ ...next.state, writeId: crypto.randomUUID() }, historyMode, own);
+    const write = { ...next, state };
     // Set `#state` before writing, so that `#onChange` recognizes this write. If someone else's write
     // follows, `#onChange` clears `#state`.
     this.#state = write.state;
@@ -344,7 +348,11 @@ export class Runner implements Task {
     if (isState(state)) {
       this.#announced = state;
       this.#observe(state);
-      if (this.#state !== null && isSameWrite(this.#state, state)) return;
+      if (this.#state !== null && isSameWrite(this.#state, state)) {
+        // Keep the stored copy, because the store may have shortened its history.
+        this.#state = state;
+        return;
+      }
     }
     this.#state = null;
     this.#sleeper.wake();

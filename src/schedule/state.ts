@@ -35,6 +35,8 @@ export interface State {
   /** The `scheduledAt` of a manual run that has yet to start. */
   readonly requestedRunAtMs?: number | undefined;
   readonly loss?: Loss | undefined;
+  /** The history, which `isState` does not validate. Read it with `recentOf`. */
+  readonly recent?: unknown;
 }
 
 /**
@@ -99,9 +101,13 @@ export function checkVersion(value: unknown): void {
     );
 }
 
+/** Whether `ms` is within the range of a `Date`. */
+export function isTime(ms: unknown): boolean {
+  return typeof ms === 'number' && Math.abs(ms) <= 8.64e15;
+}
+
 export function isState(value: unknown): value is State {
   const { version, cursorMs, definitions, run, lastSuccessAtMs, loss, requestedRunAtMs } = Object(value);
-  const isTime = (ms: unknown): boolean => typeof ms === 'number' && !Number.isNaN(new Date(ms).getTime());
   return (
     version === FORMAT_VERSION &&
     isTime(cursorMs) &&

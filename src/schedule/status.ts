@@ -1,10 +1,12 @@
-import type { ScheduleRunStatus, ScheduleStatus } from '../wire/metrics-reply.js';
-import type { Calendar } from './calendar.js';
-import type { History } from './history.js';
-import type { Run } from './state.js';
+import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../wire/metrics-reply.js';
+import { recentOf } from './recent.js';
+import type { Registration } from './registration.js';
+import { durationOf } from './reports.js';
+import type { Run, State } from './state.js';
 
-export function statusOf(name: string, calendar: Calendar, history: History): ScheduleStatus {
-  const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs } = history.state;
+export function statusOf({ name, calendar, history, reports }: Registration): ScheduleStatus {
+  const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = history.state;
+  const lastDurationMs = lastDurationOf(history.state);
   const next = history.nextDueMs;
   return {
     name,
@@ -15,7 +17,21 @@ export function statusOf(name: string, calendar: Calendar, history: History): Sc
     nextRunAtMs: next === Infinity ? null : next,
     ...(pausedAtMs !== undefined && { pausedAtMs }),
     ...(requestedRunAtMs !== undefined && { requestedRunAtMs }),
+    ...(loss !== undefined && { lostRuns: { firstMs: loss.firstMs, lastMs: loss.lastMs } }),
+    ...(lastDurationMs !== null && { lastDurationMs }),
+    attemptCounts: reports.counts,
   };
+}
+
+/** Ignores interrupted attempts, because after a crash their end is unknown. */
+function lastDurationOf(state: State): number | null {
+  const isComplete = ({
+    result,
+    finishedAtMs,
+  }: Pick<ScheduleAttempt | Run, 'result' | 'finishedAtMs'>): boolean =>
+    finishedAtMs !== null && result !== 'interrupted';
+  const last = state.run !== null && isComplete(state.run) ? state.run : recentOf(state).findLast(isComplete);
+  return last === undefined ? null : durationOf(last);
 }
 
 function runStatusOf({

@@ -1,6 +1,8 @@
 import type { RaftNode } from '../node/node.js';
 import type { DatumListener } from '../node/registry/watchers.js';
 import type { CallLimit } from '../replicas/call-limit.js';
+import { errorField } from '../runtime/errors.js';
+import { withEntries } from './recent.js';
 import type { State } from './state.js';
 
 /**
@@ -24,12 +26,22 @@ export interface StateStore {
   close(): void;
 }
 
-/** Keeps a schedule's state under its own registry key. */
-export function inRegistry(node: RaftNode, name: string, writes: CallLimit): StateStore {
+/**
+ * Keeps a schedule's state under its own registry key. The history is left out if the registry is short of
+ * space, or rejects the value for its size.
+ */
+export function inRegistry(
+  node: RaftNode,
+  name: string,
+  writes: CallLimit,
+  isHalfFull: () => boolean,
+): StateStore {
   const key = `raftbeat/schedules/${name}`;
   let ifTimestamp = 0;
   let onValue: ((value: unknown) => void) | undefined;
   const onDatum: DatumListener = (datum) => onValue?.(datum?.value);
+  const publish = async (state: State): Promise<number> =>
+    (await writes.run(() => node.publish(key, state, { ifTimestamp }))).timestamp;
   return {
     watch(listener) {
       onValue = listener;
@@ -41,11 +53,17 @@ export function inRegistry(node: RaftNode, name: string, writes: CallLimit): Sta
       return datum?.value;
     },
     async write(state) {
-      if (state === undefined) await node.remove(key, { ifTimestamp });
-      ifTimestamp =
-        state === undefined
-          ? 0
-          : (await writes.run(() => node.publish(key, state, { ifTimestamp }))).timestamp;
+      if (state === undefined) {
+        await node.remove(key, { ifTimestamp });
+        ifTimestamp = 0;
+        return;
+      }
+      try {
+        ifTimestamp = await publish(isHalfFull() ? withEntries(state, []) : state);
+      } catch (error) {
+        if (errorField(error, 'code') !== 'TOO_LARGE' || state.recent === undefined) throw error;
+        ifTimestamp = await publish(withEntries(state, []));
+      }
     },
     close: () => void node.unlisten(key, onDatum),
   };

@@ -230,7 +230,16 @@ export interface ScheduleStatus {
   readonly pausedAtMs?: number;
   /** The `scheduledAt` of a manual run that has not started yet. */
   readonly requestedRunAtMs?: number;
+  /** The first and last `scheduledAt` of the failed or skipped runs that `health.jobFaults` lists. */
+  readonly lostRuns?: { readonly firstMs: number; readonly lastMs: number };
+  /** The duration of the last attempt that succeeded, failed or timed out. */
+  readonly lastDurationMs?: number;
+  /** The outcomes of the attempts in this process, since the schedule was registered. */
+  readonly attemptCounts?: AttemptCounts;
 }
+
+/** Numbers of attempts by outcome. An attempt that timed out has failed. */
+export type AttemptCounts = Readonly<Record<'succeeded' | 'failed' | 'interrupted', number>>;
 
 /** The latest attempt of a scheduled run. Times are in ms since the epoch. */
 export interface ScheduleRunStatus {
@@ -247,14 +256,34 @@ export interface ScheduleRunStatus {
   readonly isManual?: boolean;
 }
 
+/** One attempt in a schedule's history. Times are in ms since the epoch. */
+export interface ScheduleAttempt {
+  readonly scheduledAtMs: number;
+  /** The number of the attempt within its run, starting at 1. */
+  readonly attempt: number;
+  /** `unknown` means that the history lacks the outcome, for example because an older release stored it. */
+  readonly result: 'running' | 'succeeded' | 'failed' | 'timedOut' | 'interrupted' | 'unknown';
+  readonly startedAtMs: number;
+  /** After a crash, this is when the next leader noticed the interruption. */
+  readonly finishedAtMs: number | null;
+  /** The id of the node or host that made the attempt, or the label of the replica. */
+  readonly instance: string;
+  /** Set if `runNow` requested the run. */
+  readonly isManual?: boolean;
+  /** Set if the job returned after its signal was aborted. It succeeded, but its work may be incomplete. */
+  readonly wasAborted?: boolean;
+  /** The first 200 characters of the error, with the credentials and query strings of URLs masked. */
+  readonly error?: string;
+}
+
 /**
  * A problem with a `whileLeader` job or a schedule. A job is reported if it would not run even if its node
- * became the leader. A schedule is reported if one of its runs is late or lost.
+ * became the leader. A schedule is reported if one of its runs is late, lost or waiting for a retry.
  */
 export interface JobFault {
   /**
    * - `failed`: a job threw without `retry`, or a schedule has lost a run.
-   * - `retrying`: a job threw and will be retried, or a scheduled run is late.
+   * - `retrying`: a job threw and will be retried, or a scheduled run is late or waits for a retry.
    * - `hung`: a job did not end after its signal was aborted.
    */
   readonly state: 'failed' | 'retrying' | 'hung';

@@ -7,8 +7,14 @@ export interface LogFields {
   readonly event: 'makeLeader' | 'leaderLost' | 'schedule' | 'warning' | 'error';
   /** The group that the log entry is about. Only a host sets this field. */
   readonly group?: string;
-  /** The schedule that was registered. */
+  /** The schedule that the log entry is about. */
   readonly schedule?: string;
+  /** When the scheduled run was due, in ISO 8601 format. */
+  readonly scheduledAt?: string;
+  /** The number of the attempt within that run. */
+  readonly attempt?: number;
+  /** How long the attempt took. */
+  readonly durationMs?: number;
   /** The leader that was elected or lost. */
   readonly leader?: string;
   /** The term of that leader. */
@@ -20,6 +26,8 @@ export interface LogFields {
   /** The number of similar entries that the rate limit dropped before this one. */
   readonly suppressed?: number;
 }
+
+export type AttemptFields = Pick<LogFields, 'schedule' | 'scheduledAt' | 'attempt' | 'durationMs'>;
 
 /** A logger that takes the fields first and the message second, such as pino or `console`. */
 export interface Logger {
@@ -59,12 +67,14 @@ export function withFields(logger: MessageLogger): Logger {
 
 const WINDOW_MS = 10_000;
 const ENTRIES_PER_WINDOW = 10;
+const MIN_WINDOWS = 1_000;
 
 /** Writes to the user's logger, which may throw or reject. */
 export class LogWriter {
   readonly #logger: Logger;
   readonly #clock: Pick<Clock, 'now'>;
   readonly #windows = new Map<string, { readonly endsAt: number; entries: number }>();
+  #maxWindows = MIN_WINDOWS;
 
   constructor(logger: Logger, clock: Pick<Clock, 'now'>) {
     this.#logger = logger;
@@ -80,14 +90,15 @@ export class LogWriter {
   }
 
   /**
-   * Like `write`, with a rate limit for each event and code, so that a burst of one kind of entry cannot
-   * suppress other kinds.
+   * Like `write`, with a rate limit for each event, code and schedule, so that a burst of one kind of entry
+   * cannot suppress other kinds.
    */
   writeLimited(level: keyof Logger, fields: LogFields, message: string, onFailure?: () => void): void {
-    const kind = `${fields.event} ${fields.code}`;
+    const kind = `${fields.event} ${fields.code} ${fields.schedule}`;
     const now = this.#clock.now();
     const window = this.#windows.get(kind);
     if (window === undefined || now >= window.endsAt) {
+      this.#forgetEnded(now);
       this.#windows.set(kind, { endsAt: now + WINDOW_MS, entries: 1 });
       const suppressed = (window?.entries ?? 0) - ENTRIES_PER_WINDOW;
       this.write(level, suppressed > 0 ? { ...fields, suppressed } : fields, message, onFailure);
@@ -97,5 +108,12 @@ export class LogWriter {
     if (window.entries > ENTRIES_PER_WINDOW) return;
     const notice = ` (suppressing similar entries for ${Math.ceil((window.endsAt - now) / 1_000)} s)`;
     this.write(level, fields, window.entries === ENTRIES_PER_WINDOW ? message + notice : message, onFailure);
+  }
+
+  /** Bounds the memory of an application that keeps creating schedules with new names. */
+  #forgetEnded(now: number): void {
+    if (this.#windows.size < this.#maxWindows) return;
+    for (const [kind, { endsAt }] of this.#windows) if (now >= endsAt) this.#windows.delete(kind);
+    this.#maxWindows = Math.max(MIN_WINDOWS, 2 * this.#windows.size);
   }
 }

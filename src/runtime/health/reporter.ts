@@ -3,7 +3,8 @@ import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
 import { createDebug } from '../../workarounds/esbuild/debug.js';
 import type { Clock } from '../clock.js';
 import { errorField } from '../errors.js';
-import { type LogFields, type Logger, LogWriter } from './logger.js';
+import { HiddenGetter } from '../hidden-getter.js';
+import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
 import { StderrFallback } from './stderr-fallback.js';
 import type { RaftWarning } from './warnings.js';
 
@@ -15,7 +16,11 @@ export interface ReporterOptions {
   readonly logger?: Logger | undefined;
 }
 
-export type ScheduleLog = (schedule: string, message: string) => void;
+/** Logs a line about a schedule. Lines about attempts are rate-limited, for each schedule separately. */
+export type ScheduleLog = (schedule: string, message: string, attempt?: AttemptFields) => void;
+
+/** The log fields of a warning or an error that concerns an attempt of a scheduled run. */
+export const ATTEMPT_FIELDS: HiddenGetter<AttemptFields | undefined> = new HiddenGetter('attempt fields');
 
 /**
  * Logs leader changes, warnings and errors. A warning or an error that reaches neither a logger nor a
@@ -40,8 +45,11 @@ export class Reporter {
   get scheduleLog(): ScheduleLog | undefined {
     const log = this.#log;
     if (log === null) return undefined;
-    return (schedule, message) =>
-      log.write('info', { node: this.#ip, event: 'schedule', schedule }, `raftbeat: ${message}`);
+    return (schedule, message, attempt) => {
+      const fields: LogFields = { node: this.#ip, event: 'schedule', schedule, ...attempt };
+      if (attempt === undefined) log.write('info', fields, `raftbeat: ${message}`);
+      else log.writeLimited('info', fields, `raftbeat: ${message}`);
+    };
   }
 
   /** @param group the name of the group that emitted the event, on a host */
@@ -63,7 +71,12 @@ export class Reporter {
     const fallBack = (): void => {
       if (!hasListener) this.#stderr.print(event, problem);
     };
-    const fields = { ...this.#fields(event, group), code, ...stackOf(problem) };
+    const fields = {
+      ...this.#fields(event, group),
+      code,
+      ...ATTEMPT_FIELDS.of(problem),
+      ...stackOf(problem),
+    };
     if (this.#log === null) fallBack();
     else
       this.#log.writeLimited(event === 'error' ? 'error' : 'warn', fields, `raftbeat: ${message}`, fallBack);

@@ -1,16 +1,34 @@
-import type { ScheduleStatus } from '../../wire/metrics-reply.js';
+import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.js';
 import type { ScheduleLog } from '../health/reporter.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
 import type { ResolvedRuntimeOptions } from '../options.js';
 import type { Task, TaskHooks } from './types.js';
 
+/**
+ * A registered schedule, as the dashboard and the admin command see it. They cannot import the schedule code,
+ * which may even belong to another copy of the package.
+ */
+export interface HostedSchedule {
+  status(): ScheduleStatus;
+  /** Returns the recent attempts, oldest first. They contain errors, so only authorized clients may see them. */
+  attempts(): readonly ScheduleAttempt[];
+  /** Returns the schedule's entry for `health.jobFaults`, even if that list is full. It may quote an error. */
+  fault(): JobFault | null;
+  /** See `ScheduleControl`. */
+  readonly control: {
+    runNow(options?: { readonly scheduledAt?: Date | undefined }): Promise<Date>;
+    pause(): Promise<void>;
+    resume(): Promise<void>;
+  };
+}
+
 /** What `raftbeat/schedule` needs from a node, host or replica beyond its public API. */
 export class ScheduleHost {
   readonly options: Pick<ResolvedRuntimeOptions, 'clock' | 'handoverMs' | 'timing'>;
   readonly warn: (warning: RaftWarning) => void;
   /** The schedules that are registered in this process, by name. */
-  readonly schedules: Map<string, { status(): ScheduleStatus }> = new Map();
+  readonly schedules: Map<string, HostedSchedule> = new Map();
 
   constructor(options: ScheduleHost['options'], warn: ScheduleHost['warn']) {
     this.options = options;
@@ -36,7 +54,15 @@ export interface Scheduling {
   readonly log: ScheduleLog | undefined;
   /** A prefix for schedule names, so that the schedules of different groups on one host do not collide. */
   readonly namePrefix?: string;
-  readonly hasRegistry?: boolean;
+  /** The id of the node or host, or the label of the replica. */
+  readonly instance: string;
+  /** Null if the node has no registry. Absent for groups and replicas, which cannot have one. */
+  readonly registry?: {
+    /** Whether clients can read the registry without authentication. */
+    readonly isPublic: boolean;
+    /** Whether the registry holds more than half of `maxDataSize`. */
+    readonly isHalfFull: () => boolean;
+  } | null;
   /**
    * The adapter for the database record that stores a replica's lease. Schedules cannot be stored in the same
    * database record.

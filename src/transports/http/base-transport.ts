@@ -1,4 +1,5 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { TlsOptions } from 'node:tls';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { withoutAdminCommands } from '../../node/controller.js';
@@ -63,6 +64,16 @@ export abstract class BaseHttpTransport implements Transport {
     this.#options = options;
     this.path = options.path ?? '/raft';
     this.maxRequestBytes = options.bodyLimitBytes ?? BODY_LIMIT_BYTES;
+  }
+
+  /** @internal */
+  get isUnauthenticated(): boolean {
+    const { secret, server, listen = true, tls } = this.#options;
+    // `tls` protects only the transport's own server. A mounted handler cannot know about its server.
+    const { requestCert, rejectUnauthorized = true } = (server ??
+      (listen ? tls : undefined) ??
+      {}) as TlsOptions;
+    return secret === undefined && !(requestCert === true && rejectUnauthorized);
   }
 
   /**

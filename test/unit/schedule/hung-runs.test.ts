@@ -15,7 +15,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       service.add({ ...EVERY_MINUTE, timeoutMs: 500 }, () => service.starts.length === 1 && stuck.shut);
       await service.runTo(41);
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('once the job has returned')]);
-      expect(service.leader.faults).toEqual([]);
+      expect(service.leader.faults).toMatchObject(fault('retrying', 'timed out'));
       await service.runTo(42);
       expect(service.leader.faults).toMatchObject(fault('hung', iso(40)));
       await service.runTo(110);
@@ -74,7 +74,7 @@ test('if a job times out and keeps running, it counts as hung one election timeo
   const cluster = new ScheduleCluster([A], { handoverMs: 200 });
   void cluster.add({ timeoutMs: 500 }, hang);
   await cluster.runTo(11.499);
-  expect(cluster.faults()).toEqual([]);
+  expect(cluster.faults()).toMatchObject(fault('retrying', 'timed out'));
   await cluster.runTo(11.5);
   expect(cluster.faults()).toMatchObject(fault('hung', `${iso(10)} has not ended`));
 });

@@ -13,7 +13,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, ({ scheduledAt }) => scheduledAt.getTime() === START + 40_000 && fail());
       await service.runTo(42);
-      expect(service.leader.faults).toEqual([]);
+      expect(service.leader.faults).toMatchObject(fault('retrying', `will retry the run for ${iso(40)}`));
       await service.runTo(50);
       await service.stop(service.leader);
       await service.runTo(99);
@@ -68,7 +68,7 @@ describe('a run that has used up its attempts', () => {
   test('stays in the health report across a restart, until a later run succeeds', async () => {
     const { cluster, record } = singleNode({ maxAttempts: 2 }, fail);
     await cluster.runTo(10.5);
-    expect(cluster.faults()).toEqual([]);
+    expect(cluster.faults()).toMatchObject([{ state: 'retrying' }]);
     await cluster.runTo(12);
     await cluster.restart(0);
     void cluster.add({ record });

@@ -35,7 +35,7 @@ test.each([
     await cluster.runTo(21);
     expect(cluster.ticks()).toEqual([]);
     expect(new Set(cluster.errorCodes)).toEqual(new Set(['SCHEDULE_STATE_FAILED']));
-    expect(swap.mock.calls.length).toBeLessThan(10);
+    expect(swap.mock.calls.length).toBeLessThan(20);
     swap.mockRestore();
     await cluster.runTo(31);
     expect(cluster.ticks().at(-1)).toBe(30);

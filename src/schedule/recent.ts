@@ -1,0 +1,112 @@
+// The history of a schedule: its recent attempts, which are kept in the `recent` field of its state.
+//
+// Nothing depends on the history. Older releases leave it untouched, a store may drop any entry to save space
+// (`history-budget.ts`), and a damaged entry is ignored.
+import type { ScheduleAttempt } from '../wire/metrics-reply.js';
+import { isTime, type Run, type State } from './state.js';
+
+/** How many successes a schedule keeps. It separately keeps as many attempts that did not succeed. */
+const KEPT = 5;
+
+const RESULTS: readonly unknown[] = ['running', 'succeeded', 'failed', 'timedOut', 'interrupted'];
+
+export const HISTORY_MODES = ['full', 'no-errors', 'none'] as const;
+export type HistoryMode = (typeof HISTORY_MODES)[number];
+
+/**
+ * What only the instance that made an attempt knows about it. These fields must stay out of `Run`, because
+ * older releases copy unknown fields of a run to endpoints that need no authentication.
+ */
+export type AttemptNotes = Pick<ScheduleAttempt, 'instance' | 'wasAborted' | 'error'>;
+
+/** Returns the valid entries of a stored state, oldest first. */
+export function recentOf(state: unknown): readonly ScheduleAttempt[] {
+  const { recent } = Object(state);
+  return Array.isArray(recent) ? recent.filter(isAttempt) : [];
+}
+
+/** Returns the history as operators see it. Only the state's current attempt can still be running. */
+export function attemptsOf(state: State): readonly ScheduleAttempt[] {
+  const { run } = state;
+  const isRunning = (entry: ScheduleAttempt): boolean => run?.result === 'running' && isEntryOf(run, entry);
+  return recentOf(state).map((entry) =>
+    entry.result === 'running' && !isRunning(entry) ? { ...entry, result: 'unknown' } : entry,
+  );
+}
+
+/**
+ * Updates the history to match the state's current attempt.
+ * @param own null unless this instance made that attempt. The entry of another instance is never created here
+ */
+export function withRecent(state: State, mode: HistoryMode, own: AttemptNotes | null): State {
+  if (mode === 'none') return withEntries(state, []);
+  const entries = state.run === null ? recentOf(state) : updated(recentOf(state), state.run, own);
+  return withEntries(state, mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry));
+}
+
+export function withEntries(state: State, recent: readonly ScheduleAttempt[]): State {
+  return { ...state, recent: recent.length === 0 ? undefined : recent };
+}
+
+/** Returns the entry for an attempt, or null if the job was never called. */
+export function entryOf(run: Run, { instance, wasAborted, error }: AttemptNotes): ScheduleAttempt | null {
+  const { scheduledAtMs, attempt, result, startedAtMs, finishedAtMs, isManual } = run;
+  if (result === 'pending') return null;
+  return {
+    scheduledAtMs,
+    attempt,
+    result,
+    startedAtMs,
+    finishedAtMs,
+    instance,
+    ...(isManual === true && { isManual }),
+    ...(wasAborted === true && { wasAborted }),
+    ...(error !== undefined && { error }),
+  };
+}
+
+function updated(
+  entries: readonly ScheduleAttempt[],
+  run: Run,
+  own: AttemptNotes | null,
+): readonly ScheduleAttempt[] {
+  const known = entries.find((entry) => isEntryOf(run, entry));
+  const notes = own ?? known;
+  if (notes === undefined) return entries;
+  const others = entries.filter((entry) => entry !== known);
+  const entry = entryOf(run, notes);
+  if (entry === null) return others;
+  // An attempt in progress displaces nothing, or every success would first push out a failure.
+  return entry.result === 'running' ? [...trimmed(others), entry] : trimmed([...others, entry]);
+}
+
+function trimmed(entries: readonly ScheduleAttempt[]): readonly ScheduleAttempt[] {
+  if (entries.length <= KEPT) return entries;
+  const successes = entries.filter(({ result }) => result === 'succeeded').slice(-KEPT);
+  const others = entries.filter(({ result }) => result !== 'succeeded').slice(-KEPT);
+  return entries.filter((entry) => successes.includes(entry) || others.includes(entry));
+}
+
+function isEntryOf(run: Run, entry: ScheduleAttempt): boolean {
+  // A pending run has given back the attempt that it claimed.
+  const attempt = run.result === 'pending' ? run.attempt + 1 : run.attempt;
+  return (
+    entry.startedAtMs === run.startedAtMs &&
+    entry.scheduledAtMs === run.scheduledAtMs &&
+    entry.attempt === attempt &&
+    entry.isManual === run.isManual
+  );
+}
+
+function isAttempt(value: unknown): value is ScheduleAttempt {
+  const { scheduledAtMs, attempt, result, startedAtMs, finishedAtMs, instance, error } = Object(value);
+  return (
+    isTime(scheduledAtMs) &&
+    Number.isInteger(attempt) &&
+    RESULTS.includes(result) &&
+    isTime(startedAtMs) &&
+    (finishedAtMs === null || isTime(finishedAtMs)) &&
+    typeof instance === 'string' &&
+    (error === undefined || typeof error === 'string')
+  );
+}
