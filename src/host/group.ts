@@ -6,6 +6,8 @@ import type { Elector } from '../runtime/elector.js';
 import type { JobOptions, JobRunner, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
 import { SCHEDULING, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import type { LeaderView } from '../runtime/leader-view.js';
+import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
+import type { InstanceView } from '../runtime/operations/report.js';
 import type { GroupDriver } from './group-driver.js';
 
 /** The object behind a `RaftGroup`; see `HostedGroup`. */
@@ -16,6 +18,7 @@ export interface GroupBackend {
   readonly driver: GroupDriver | null;
   readonly runner: JobRunner;
   scheduling(): Scheduling;
+  instanceView(): InstanceView;
   resign(to?: string): Promise<string>;
   leave(): Promise<void>;
   /** Passes an event to the host, and then calls the group's listeners. */
@@ -37,6 +40,7 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
     this.name = backend.name;
     this.#backend = backend;
     SCHEDULING.define(this, () => backend.scheduling());
+    OPERATIONS.define(this, () => createOperations(backend.scheduling(), () => backend.instanceView()));
   }
 
   /**

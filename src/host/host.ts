@@ -15,7 +15,9 @@ import { Reporter } from '../runtime/health/reporter.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
-import type { Receive } from '../runtime/transport.js';
+import { withSchedulesCommand } from '../runtime/operations/command.js';
+import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
+import { viewOf } from '../runtime/operations/report.js';
 import { Waiters } from '../runtime/waiters.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
@@ -115,6 +117,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       onEvent: (group, name, event) => this.#onGroupEvent(group, name, event),
       warn: (code, message) => this.emit('warning', { code, message }),
     };
+    const scheduling = { host: this.#groupHost.schedules, log: this.#groupHost.scheduleLog };
+    OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('host', this.metrics())));
   }
 
   /** This host's id. */
@@ -306,7 +310,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#driver = driver;
     try {
       for (const group of this.#groups.values()) this.#open(driver, group);
-      const receive: Receive = (request) => driver.receive(request);
+      const receive = withSchedulesCommand((request) => driver.receive(request), OPERATIONS.of(this));
       await transport.start(
         ip,
         receive,

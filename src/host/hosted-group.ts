@@ -6,6 +6,7 @@ import { notRunning } from '../runtime/errors.js';
 import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView } from '../runtime/leader-view.js';
+import type { InstanceView } from '../runtime/operations/report.js';
 import type { Waiters } from '../runtime/waiters.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { type GroupBackend, RaftGroup } from './group.js';
@@ -84,6 +85,16 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
       log: this.#host.scheduleLog,
       instance: this.#host.ip,
       namePrefix: `${this.name}/`,
+    };
+  }
+
+  instanceView(): InstanceView {
+    return {
+      instance: this.#host.ip,
+      kind: 'group',
+      isRunning: this.#driver !== null,
+      leader: this.view.leader?.ip ?? null,
+      jobFaults: this.jobFaults().map((fault) => ({ ...fault, group: this.name })),
     };
   }
 

@@ -28,6 +28,9 @@ import {
 import { SCHEDULING, ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView } from '../runtime/leader-view.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
+import { withSchedulesCommand } from '../runtime/operations/command.js';
+import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
+import { viewOf } from '../runtime/operations/report.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { createCore, createPeers } from './create-core.js';
 import { type DriverHooks, NodeDriver } from './driver.js';
@@ -110,6 +113,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
             },
     };
     SCHEDULING.define(this, () => scheduling);
+    OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('node', this.metrics())));
     HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob);
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = createPeers(this.#options);
@@ -421,7 +425,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     });
     await transport.start(
       ip,
-      receive,
+      withSchedulesCommand(receive, OPERATIONS.of(this)),
       (error) => this.emit('error', error),
       (warning) => this.emit('warning', warning),
     );

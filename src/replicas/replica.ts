@@ -23,6 +23,8 @@ import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
 import type { JobOptions, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
 import type { Scheduling } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
+import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
+import { viewOf } from '../runtime/operations/report.js';
 import { resolveRuntimeOptions } from '../runtime/options.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
@@ -107,6 +109,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
       leaseRecord: record,
     };
     SCHEDULING.define(this, () => scheduling);
+    OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('replica', this.metrics())));
     this.#forwardEvents();
   }
 

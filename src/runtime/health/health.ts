@@ -28,11 +28,11 @@ export function stoppedHealth(ip: string): Health {
  * metrics replies over the network without the secret.
  */
 export function redactJobErrors<Reply extends { readonly health: Health }>(reply: Reply): Reply {
-  const jobFaults = reply.health.jobFaults.map((fault) => ({
-    ...fault,
-    message: "see this node's log",
-  }));
-  return { ...reply, health: { ...reply.health, jobFaults } };
+  return { ...reply, health: { ...reply.health, jobFaults: reply.health.jobFaults.map(redactFault) } };
+}
+
+export function redactFault(fault: JobFault): JobFault {
+  return { ...fault, message: "see this node's log" };
 }
 
 /**

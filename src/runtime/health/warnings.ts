@@ -1,6 +1,7 @@
 /** A condition that needs an operator's attention, although no call has failed. */
 export interface RaftWarning {
   /**
+   * - `AUTHORIZE_FAILED`: a dashboard's `authorize` function threw or timed out, so a request was denied.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership
    *   change.
    * - `EMPTY_STORE`: a durable store was empty at startup.
@@ -54,6 +55,7 @@ export interface RaftWarning {
    *   quorum and the data.
    */
   readonly code:
+    | 'AUTHORIZE_FAILED'
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'

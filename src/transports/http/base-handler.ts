@@ -51,6 +51,11 @@ export abstract class BaseHandler {
     type: string,
   ): HttpReply | null | Promise<HttpReply | null>;
 
+  /** Whether the route `type` has its own defense against other sites. */
+  protected acceptsBrowserPosts(_type: string): boolean {
+    return false;
+  }
+
   async serve(req: IncomingMessage, res: ServerResponse, type: string): Promise<void> {
     // A client that disconnects mid-request must not crash the process.
     req.on('error', ignore);
@@ -61,7 +66,8 @@ export abstract class BaseHandler {
     try {
       // Browsers send Origin with every method except GET and HEAD. Reject such requests, so that a web page
       // cannot act as a peer, even if DNS rebinding makes the page appear same-origin.
-      if (req.headers.origin !== undefined && req.method !== 'GET' && req.method !== 'HEAD')
+      const isRead = req.method === 'GET' || req.method === 'HEAD';
+      if (req.headers.origin !== undefined && !isRead && !this.acceptsBrowserPosts(type))
         throw new RaftError('UNAUTHORIZED', 'requests with an Origin header must use GET or HEAD');
       const reply = await this.answer(req, res, type);
       if (reply !== null) send(res, reply, this.signers.get(res));

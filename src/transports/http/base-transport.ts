@@ -4,6 +4,7 @@ import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { withoutAdminCommands } from '../../node/controller.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { grantingSchedules } from '../../runtime/operations/command.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import {
   jsonResponse,
@@ -141,14 +142,8 @@ export abstract class BaseHttpTransport implements Transport {
   ): Promise<void> {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
-    const { secret, remoteOrders = secret !== undefined } = this.#options;
     const settings = settingsOf(this.#options);
-    const parts = this.assemble(
-      local,
-      remoteOrders ? receive : withoutAdminCommands(receive),
-      settings,
-      warn,
-    );
+    const parts = this.assemble(local, this.#withAdminRules(receive), settings, warn);
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.acceptLink;
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;
@@ -189,6 +184,12 @@ export abstract class BaseHttpTransport implements Transport {
     settings: HttpSettings,
     warn: (warning: RaftWarning) => void,
   ): HttpParts;
+
+  #withAdminRules(receive: Receive): Receive {
+    const { secret, remoteOrders = secret !== undefined } = this.#options;
+    if (!remoteOrders) return withoutAdminCommands(receive);
+    return secret === undefined ? receive : grantingSchedules(receive);
+  }
 
   #checkConnection({ socket }: IncomingMessage): void {
     if (this.#running?.listener === null) this.#warnIfExposed(exposedAddressOfSocket(socket));

@@ -2,6 +2,7 @@ import * as http from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { parseJson } from '../../wire/parse-json.js';
+import type { SchedulesRequest } from '../../wire/schedules.js';
 import { aborted, stopped } from '../shared/rpc-channel.js';
 import { PeerAgent, type PeerRequestOptions } from './agent.js';
 import { AUTH_HEADER, type Signature } from './auth.js';
@@ -170,7 +171,7 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
    * @throws RaftError `ABORTED`, `UNREACHABLE`, `BAD_REPLY`, `UNAUTHORIZED` (unsigned reply),
    * `TOO_LARGE`
    */
-  async request(to: string, request: RaftRequest, signal: AbortSignal): Promise<unknown> {
+  async request(to: string, request: RaftRequest | SchedulesRequest, signal: AbortSignal): Promise<unknown> {
     const body = JSON.stringify(request);
     const path = `${this.options.path}/${request.type}`;
     const signature = this.options.auth?.sign({ method: 'POST', path, to, body }) ?? null;

@@ -5,7 +5,7 @@ import type { Receive } from '../../runtime/transport.js';
 import { AUTH_HEADER, type HttpAuth } from './auth.js';
 import { BaseHandler, type HttpReply, jsonResponse, remoteAddressOf } from './base-handler.js';
 import type { HttpSettings } from './options.js';
-import { PAGE_METHODS, StatusPage } from './page.js';
+import { StatusPage } from './page.js';
 import {
   CONTENT_TYPE,
   decodeHeader,
@@ -48,7 +48,7 @@ export class HttpHandler extends BaseHandler {
     super(options.bodyLimitBytes);
     this.#options = options;
     this.#localHeader = encodeHeader(options.local);
-    this.#page = options.ui === null ? null : new StatusPage(options.receive, options.ui.token);
+    this.#page = options.ui === null ? null : new StatusPage(options.receive, options.ui);
   }
 
   override close(): Promise<void> {
@@ -56,14 +56,18 @@ export class HttpHandler extends BaseHandler {
     return super.close();
   }
 
+  protected override acceptsBrowserPosts(type: string): boolean {
+    return type === 'ui' && this.#options.ui?.controls === true;
+  }
+
   protected override answer(
     req: IncomingMessage,
     res: ServerResponse,
     type: string,
-  ): HttpReply | null | Promise<HttpReply> {
+  ): HttpReply | Promise<HttpReply | null> {
     const { method = '' } = req;
-    const page = Object.hasOwn(PAGE_METHODS, type) ? this.#page : null;
-    const all: Readonly<Record<string, readonly string[]>> = page === null ? ROUTES : PAGE_METHODS;
+    const page = this.#page !== null && Object.hasOwn(this.#page.methods, type) ? this.#page : null;
+    const all: Readonly<Record<string, readonly string[]>> = page?.methods ?? ROUTES;
     const allowed = Object.hasOwn(all, type) ? all[type] : undefined;
     if (allowed === undefined) return this.#rejectUnknown(req, res, type);
     if (!allowed.includes(method)) {
@@ -74,8 +78,8 @@ export class HttpHandler extends BaseHandler {
       );
     }
     if (type === LEADER_CHECK) return this.#checkLeader(req);
-    if (method === 'POST') return this.#post(req, res, type);
-    return page === null ? this.#get(req, type) : page.answer(req, res, type);
+    if (page !== null) return page.answer(req, res, type);
+    return method === 'POST' ? this.#post(req, res, type) : this.#get(req, type);
   }
 
   /**

@@ -18,7 +18,7 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
  * - `GET /is-leader`, for load balancers: 200 while this node holds the lease, otherwise 503. It
  *   needs no secret.
  * - `GET /ui`, the status page.
- * - `POST /resign` and `/members`, the admin commands; see `remoteOrders`.
+ * - `POST /resign`, `/members` and `/schedules`, the admin commands; see `remoteOrders`.
  */
 export class HttpTransport extends BaseHttpTransport {
   protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {

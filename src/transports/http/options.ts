@@ -2,6 +2,7 @@ import type { Server } from 'node:http';
 import { Server as TlsServer } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
 import { checkOption } from '../../core/errors.js';
+import { isSendableToken } from '../../observe/dashboard/token.js';
 import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import { HttpAuth } from './auth.js';
 
@@ -75,6 +76,7 @@ export interface HttpTransportOptions {
    * Whether to accept admin commands: `POST {path}/resign` (`npx raftbeat resign`) and `POST {path}/members`
    * (`npx raftbeat members`). With a `secret`, the commands must be signed. Without a `secret`, anyone who
    * can reach the port can send them, so you should require client certificates with `tls.requestCert`.
+   * `POST {path}/schedules` (`npx raftbeat schedules`) always requires a `secret`.
    *
    * @default true with `secret`, otherwise false
    */
@@ -84,9 +86,12 @@ export interface HttpTransportOptions {
    * Whether to serve the status page at `GET {path}/ui`. To restrict access, pass a `token` of at
    * least 16 characters; clients then send it as `Authorization: Bearer ...` or `?token=...`.
    *
+   * With a token, `errors: true` shows the errors of jobs, and `controls: true` lets clients run, pause and
+   * resume schedules. `errors` defaults to `controls`. With controls, `?token=...` is not accepted.
+   *
    * @default true without a `secret`, false with one
    */
-  readonly ui?: boolean | { readonly token: string };
+  readonly ui?: boolean | { readonly token: string; readonly errors?: boolean; readonly controls?: boolean };
 
   /**
    * The maximum difference between a signed request's timestamp and the local clock, in ms. A
@@ -146,8 +151,15 @@ export interface HttpSettings {
   readonly bodyLimitBytes: number;
   readonly address: (ip: string) => string;
   readonly tls: HttpTlsOptions | null;
-  /** The status page settings, or null if the page is disabled. If `token` is null, the page is public. */
-  readonly ui: { readonly token: string | null } | null;
+  /** Null if the status page is disabled. */
+  readonly ui: UiSettings | null;
+}
+
+export interface UiSettings {
+  /** Null if the page is public. */
+  readonly token: string | null;
+  readonly errors: boolean;
+  readonly controls: boolean;
 }
 
 export function settingsOf(options: HttpTransportOptions): HttpSettings {
@@ -159,8 +171,16 @@ export function settingsOf(options: HttpTransportOptions): HttpSettings {
     bodyLimitBytes,
     address,
     tls: options.tls ?? (server instanceof TlsServer ? {} : null),
-    ui: typeof ui === 'object' ? ui : ui ? { token: null } : null,
+    ui: ui === false ? null : uiSettingsOf(ui === true ? { token: null } : ui),
   };
+}
+
+function uiSettingsOf({
+  token,
+  errors,
+  controls,
+}: Pick<UiSettings, 'token'> & Partial<UiSettings>): UiSettings {
+  return { token, errors: (errors ?? controls) === true, controls: controls === true };
 }
 
 /** Strips trailing newlines, which secret files usually have. */
@@ -186,6 +206,12 @@ export function validate(options: HttpTransportOptions): void {
   );
   expect('remoteOrders', remoteOrders, (it) => typeof it === 'boolean', 'a boolean');
   expect('ui', ui, isUi, 'a boolean or { token }, where the token has at least 16 characters', false);
+  if (typeof ui === 'object' && ui.controls === true)
+    checkOption(
+      'ui.token',
+      isSendableToken(ui.token),
+      'printable ASCII characters, because controls need it in a header',
+    );
   expect('authWindowMs', authWindowMs, isInteger(1), 'a positive integer');
   expect('bodyLimitBytes', bodyLimitBytes, isInteger(1), 'a positive integer');
   expect('bind.port', port, isInteger(1, 65_535), 'an integer from 1 to 65535');

@@ -1,50 +1,81 @@
-import { createHash } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RaftError } from '../../core/errors.js';
-import { statusPage } from '../../observe/status-page.js';
+import {
+  asksForHtml,
+  checkToken,
+  type PageRequest,
+  pageRequestOf,
+  respond,
+} from '../../observe/dashboard/respond.js';
+import { htmlResponse, PAGE_HEADERS, type PageResponse } from '../../observe/dashboard/responses.js';
+import { askLocally } from '../../runtime/operations/command.js';
+import { reportOf, viewOf } from '../../runtime/operations/report.js';
 import type { Receive } from '../../runtime/transport.js';
 import { errorReply } from '../../wire/error-reply.js';
-import { constantTimeEqual } from './auth.js';
+import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
+import type { JobsReport, SchedulesReply, SchedulesRequest } from '../../wire/schedules.js';
 import type { HttpReply } from './base-handler.js';
+import type { UiSettings } from './options.js';
 
 const UPDATE_MS = 500;
 const MAX_VIEWERS = 32;
-/** A client of the status page is disconnected if it has more than this many unread bytes. */
+/** A client of the event stream is disconnected if it has more than this many unread bytes. */
 const MAX_WAITING_BYTES = 262_144;
 
-export const PAGE_METHODS: Readonly<Record<string, readonly string[]>> = {
-  ui: ['GET', 'HEAD'],
-  events: ['GET'],
-};
+const CLIENT_NAME = 'the status page';
 
-/** Serves the self-contained status page and the server-sent events that update it. */
+/** Serves the dashboard at `ui`, and a stream of the node's metrics at `events`. */
 export class StatusPage {
+  /** The allowed methods for each path. */
+  readonly methods: Readonly<Record<string, readonly string[]>>;
   readonly #receive: Receive;
-  readonly #token: string | null;
+  readonly #settings: UiSettings;
   readonly #viewers = new Set<ServerResponse>();
   #timer: NodeJS.Timeout | null = null;
   #isFetching = false;
 
-  /** @param token the access token, or null for a public page */
-  constructor(receive: Receive, token: string | null) {
+  constructor(receive: Receive, settings: UiSettings) {
+    this.methods = { ui: settings.controls ? ['GET', 'HEAD', 'POST'] : ['GET', 'HEAD'], events: ['GET'] };
     this.#receive = receive;
-    this.#token = token;
+    this.#settings = settings;
   }
 
   /**
-   * Returns the page if the path is `ui`, or starts the event stream if the path is `events`.
-   * @throws RaftError `UNAUTHORIZED`,
-   * `BUSY`
+   * Answers a request to `ui`, or starts the event stream and returns null.
+   *
+   * @throws RaftError `BUSY`
    */
-  answer(req: IncomingMessage, res: ServerResponse, type: string): HttpReply | null {
-    if (this.#token !== null && !constantTimeEqual(tokenOf(req), this.#token)) {
-      res.setHeader('www-authenticate', 'Bearer realm="raftbeat"');
-      throw new RaftError('UNAUTHORIZED', 'missing or invalid status page token; add ?token=... to the URL');
-    }
-    if (type === 'events') return this.#addViewer(res);
-    const html = statusPage();
-    res.setHeaders(new Headers({ ...HEADERS, 'content-security-policy': policyOf(html) }));
-    return { status: 200, type: 'text/html; charset=utf-8', body: html };
+  async answer(req: IncomingMessage, res: ServerResponse, type: string): Promise<HttpReply | null> {
+    const request = pageRequestOf(req);
+    const response = type === 'events' ? checkToken(request, this.#settings) : await this.#respond(request);
+    if (response === null) return this.#addViewer(res);
+    const { status, headers, body } = response;
+    if (!res.headersSent) res.setHeaders(new Headers(headers));
+    return { status, type: headers['content-type'] as string, body };
+  }
+
+  async #respond(request: PageRequest): Promise<PageResponse> {
+    const refusal = checkToken(request, this.#settings);
+    if (refusal === null) return respond(request, { ...this.#settings, ask: (query) => this.#ask(query) });
+    // The status is 401 for every client without the token, but a browser also gets the page, which asks for it.
+    return asksForHtml(request) && request.header('accept')?.includes('text/html')
+      ? htmlResponse(401)
+      : refusal;
+  }
+
+  async #ask(request: SchedulesRequest): Promise<SchedulesReply> {
+    const reply = await askLocally(this.#receive, request, {
+      name: CLIENT_NAME,
+      errors: this.#settings.errors,
+    });
+    const isRefused =
+      'code' in reply ? ['UNAUTHORIZED', 'UNSUPPORTED'].includes(reply.code) : !('kind' in reply);
+    if (request.action !== undefined || !isRefused) return reply;
+    // An application's wrapper of `receive` has copied or rejected the request, or the node is of an older release.
+    const metrics = await this.#receive({ type: 'metrics' }, CLIENT_NAME);
+    return 'code' in metrics
+      ? metrics
+      : reportOfMetrics(metrics as RaftMetrics | HostMetrics, request.schedule);
   }
 
   close(): void {
@@ -55,7 +86,7 @@ export class StatusPage {
   #addViewer(viewer: ServerResponse): null {
     if (this.#viewers.size >= MAX_VIEWERS)
       throw new RaftError('BUSY', `too many status page viewers (limit ${MAX_VIEWERS})`);
-    viewer.writeHead(200, { ...HEADERS, 'content-type': 'text/event-stream' }).flushHeaders();
+    viewer.writeHead(200, { ...PAGE_HEADERS, 'content-type': 'text/event-stream' }).flushHeaders();
     this.#viewers.add(viewer);
     viewer.once('close', () => {
       this.#viewers.delete(viewer);
@@ -78,7 +109,7 @@ export class StatusPage {
   async #sendUpdate(): Promise<void> {
     if (this.#isFetching) return this.#broadcast(':\n\n');
     this.#isFetching = true;
-    const metrics = await this.#receive({ type: 'metrics' }, 'the status page').catch(errorReply);
+    const metrics = await this.#receive({ type: 'metrics' }, CLIENT_NAME).catch(errorReply);
     this.#isFetching = false;
     this.#broadcast(`data: ${JSON.stringify({ now: Date.now(), metrics })}\n\n`);
   }
@@ -91,45 +122,14 @@ export class StatusPage {
   }
 }
 
-/**
- * Disables caching, framing and MIME sniffing, and keeps a token in the URL out of the Referer
- * header.
- */
-const HEADERS = {
-  'cache-control': 'no-store',
-  'referrer-policy': 'no-referrer',
-  'x-content-type-options': 'nosniff',
-  'x-frame-options': 'DENY',
-  'cross-origin-opener-policy': 'same-origin',
-  'cross-origin-resource-policy': 'same-origin',
-};
-
-/**
- * Builds a Content-Security-Policy that allows only the page's inline script and style, and
- * same-origin events.
- */
-function policyOf(html: string): string {
-  return [
-    "default-src 'none'",
-    `script-src '${hashOf(html, 'script')}'`,
-    `style-src '${hashOf(html, 'style')}'`,
-    'img-src data:',
-    "connect-src 'self'",
-    "base-uri 'none'",
-    "form-action 'none'",
-    "frame-ancestors 'none'",
-  ].join('; ');
-}
-
-function hashOf(html: string, tag: string): string {
-  const content = html.slice(html.indexOf(`<${tag}>`) + tag.length + 2, html.indexOf(`</${tag}>`));
-  // Convert line endings to LF, as browsers do before they compute the hash. In a Windows checkout, the page
-  // has CRLF line endings.
-  const normalized = content.replaceAll(/\r\n?/g, '\n');
-  return `sha256-${createHash('sha256').update(normalized).digest('base64')}`;
-}
-
-function tokenOf({ headers, url = '' }: IncomingMessage): string {
-  const [, bearer] = /^Bearer (.+)$/i.exec(headers.authorization ?? '') ?? [];
-  return bearer ?? new URLSearchParams(url.replace(/^[^?]*/, '')).get('token') ?? '';
+/** Builds a report without attempts and errors. */
+function reportOfMetrics(metrics: RaftMetrics | HostMetrics, only: string | undefined): JobsReport {
+  const schedules = (metrics.schedules ?? [])
+    .filter(({ name }) => only === undefined || name === only)
+    .map((status) => ({
+      status: () => status,
+      attempts: () => [],
+      fault: () => metrics.health.jobFaults.find(({ schedule }) => schedule === status.name) ?? null,
+    }));
+  return reportOf(viewOf('groups' in metrics ? 'host' : 'node', metrics), schedules, Date.now(), false);
 }

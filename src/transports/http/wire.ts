@@ -38,7 +38,9 @@ export function decodeHeader(headers: IncomingHttpHeaders, name: string): string
 /**
  * The allowed methods per request type. `GET` is read-only and serves operators and health checks.
  */
-export const METHODS: Readonly<Record<Exclude<RaftRequest['type'], 'metrics'>, readonly string[]>> = {
+export const METHODS: Readonly<
+  Record<Exclude<RaftRequest['type'], 'metrics'> | 'schedules', readonly string[]>
+> = {
   vote: ['POST'],
   beat: ['POST'],
   transfer: ['POST'],
@@ -55,6 +57,7 @@ export const METHODS: Readonly<Record<Exclude<RaftRequest['type'], 'metrics'>, r
   state: ['GET', 'HEAD', 'POST'],
   resign: ['POST'],
   members: ['POST'],
+  schedules: ['POST'],
   nacosGet: ['POST'],
   nacosCommit: ['POST'],
   nacosDelete: ['POST'],

@@ -1,0 +1,151 @@
+/** @module raftbeat/dashboard */
+
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { checkOption, type ErrorReply, RaftError } from '../core/errors.js';
+import type { RaftHost } from '../host/host.js';
+import type { Elector } from '../runtime/elector.js';
+import { OPERATIONS, type Operations } from '../runtime/operations/operations.js';
+import { reasonOf } from '../runtime/reason.js';
+import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { type PageRequest, pageRequestOf, queryOf, respond } from './dashboard/respond.js';
+import type { PageResponse } from './dashboard/responses.js';
+import { isSendableToken, MIN_TOKEN_LENGTH } from './dashboard/token.js';
+
+export type { ActionReply, JobsReport, ScheduleAction, ScheduleReport } from '../wire/schedules.js';
+
+const AUTHORIZE_TIMEOUT_MS = 10_000;
+
+/**
+ * Options for {@link dashboard}. Set `token` or `authorize`. If you set both, a request must pass both.
+ *
+ * @typeParam FrameworkRequest the type of request that `authorize` receives
+ */
+export interface DashboardOptions<FrameworkRequest = IncomingMessage> {
+  /**
+   * An access token of at least 16 ASCII characters; surrounding whitespace is ignored. The page asks for it,
+   * and other clients send it as `Authorization: Bearer ...`. While `controls` is off, `?token=...` also works.
+   */
+  readonly token?: string | undefined;
+
+  /**
+   * Decides whether a request may read the data (`'view'`) or change a schedule (`'control'`). Only a result
+   * of exactly `true` within 10 s allows it. It receives the request that the handler was called with, so
+   * annotate the parameter to get the type of Express or Fetch. An exception denies the request and emits an
+   * `AUTHORIZE_FAILED` warning.
+   */
+  readonly authorize?:
+    | ((request: FrameworkRequest, access: 'view' | 'control') => boolean | PromiseLike<boolean>)
+    | undefined;
+
+  /**
+   * Whether clients may run, pause and resume schedules.
+   *
+   * @default false
+   */
+  readonly controls?: boolean | undefined;
+}
+
+/** A request handler that answers on any path. It reads no request body. */
+export interface Dashboard {
+  /** Serves a request of `node:http`, Express or NestJS. In Fastify, pass `request.raw` and `reply.hijack().raw`. */
+  (request: IncomingMessage, response: ServerResponse): void;
+  /** Serves a request of the Fetch API, as in a Next.js route. The function is bound, and never rejects. */
+  readonly fetch: (request: Request) => Promise<Response>;
+}
+
+/**
+ * Returns a handler for a page that shows the leader, the jobs in trouble and each schedule's recent attempts
+ * with their errors. `raftbeat schedules` can use the same URL.
+ *
+ * @param raft a `RaftNode`, `Replica`, `RaftGroup` or `RaftHost`
+ * @throws RaftError `BAD_OPTION` if an option is invalid, or if there is neither `token` nor `authorize`
+ */
+export function dashboard<FrameworkRequest = IncomingMessage>(
+  raft: Elector | RaftHost,
+  options: DashboardOptions<FrameworkRequest>,
+): Dashboard {
+  checkOption(
+    'raft',
+    OPERATIONS.isOn(raft),
+    'a RaftNode, Replica, RaftGroup or RaftHost of this release or a later one',
+  );
+  const { token = null, authorize, controls = false } = validate(options);
+  const serve = (request: PageRequest, original: unknown): Promise<PageResponse> =>
+    respond(request, {
+      token,
+      controls,
+      authorize:
+        authorize &&
+        ((access) =>
+          runAuthorize(() => authorize(original as FrameworkRequest, access), OPERATIONS.of(raft))),
+      ask: (query) => OPERATIONS.of(raft).handle(query, { name: 'the dashboard', errors: true }),
+    });
+  const handler = (request: IncomingMessage, response: ServerResponse): void => {
+    const expected =
+      'a node:http response. In Fastify, pass reply.hijack().raw; with a Fetch request, call .fetch(request)';
+    checkOption('response', typeof response?.writeHead === 'function', expected);
+    serve(pageRequestOf(request), request)
+      .then((answer) => send(response, answer))
+      .catch(() => response.destroy());
+  };
+  const fetch = async (request: Request): Promise<Response> => {
+    const { method, url } = request;
+    const header = (name: string): string | undefined => request.headers.get(name) ?? undefined;
+    const { status, headers, body } = await serve({ method, query: queryOf(url), header }, request);
+    return new Response(method === 'HEAD' ? null : body, { status, headers });
+  };
+  return Object.assign(handler, { fetch });
+}
+
+function validate<FrameworkRequest>(
+  options: DashboardOptions<FrameworkRequest>,
+): DashboardOptions<FrameworkRequest> {
+  checkOption(
+    'options',
+    typeof options === 'object' && options !== null,
+    'an object with token or authorize',
+  );
+  const { token, authorize, controls, ...unknown } = options;
+  checkUnknownOptions('dashboard', unknown, { token, authorize });
+  if (token === undefined && authorize === undefined)
+    throw new RaftError(
+      'BAD_OPTION',
+      'dashboard requires token or authorize, but both are undefined. If the token comes from an environment variable, check that it is set',
+    );
+  const isToken =
+    typeof token === 'string' && token.trim().length >= MIN_TOKEN_LENGTH && isSendableToken(token);
+  const expected = `a string of at least ${MIN_TOKEN_LENGTH} printable ASCII characters, for example from "openssl rand -hex 32"`;
+  checkOption('token', token === undefined || isToken, expected);
+  checkOption('authorize', authorize === undefined || typeof authorize === 'function', 'a function');
+  checkOption('controls', controls === undefined || typeof controls === 'boolean', 'true or false', controls);
+  return options;
+}
+
+/** Returns null if the application allows the request. The client never sees the text of an exception. */
+async function runAuthorize(authorize: () => unknown, { warn }: Operations): Promise<ErrorReply | null> {
+  let timer: NodeJS.Timeout | undefined;
+  const timeout = new Promise<never>((_, reject) => {
+    const expire = (): void => reject(new Error(`no result within ${AUTHORIZE_TIMEOUT_MS} ms`));
+    timer = setTimeout(expire, AUTHORIZE_TIMEOUT_MS);
+  });
+  try {
+    if ((await Promise.race([authorize(), timeout])) === true) return null;
+    return { code: 'UNAUTHORIZED', message: "the application's authorize function denied this request" };
+  } catch (error) {
+    const message = `the dashboard denied a request, because its authorize function failed: ${reasonOf(error)}`;
+    warn({ code: 'AUTHORIZE_FAILED', message });
+    return {
+      code: 'UNAUTHORIZED',
+      message: "the application's authorize function failed; see the instance's log",
+    };
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+/** Writes the response, unless the client has disconnected or other code, such as a timeout, has answered. */
+function send(response: ServerResponse, { status, headers, body }: PageResponse): void {
+  if (response.headersSent || response.destroyed) return;
+  response.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(body) });
+  response.end(body);
+}

@@ -1,0 +1,41 @@
+import type { HostMetrics, JobFault, RaftMetrics } from '../../wire/metrics-reply.js';
+import type { JobsReport, ScheduleReport } from '../../wire/schedules.js';
+import { redactFault, redactJobErrors } from '../health/health.js';
+import type { HostedSchedule } from '../jobs/schedule-host.js';
+
+/** The part of a report that does not depend on the client. Its `jobFaults` may include those of schedules. */
+export type InstanceView = Omit<JobsReport, 'nowMs' | 'errors' | 'schedules'>;
+
+/** Describes a node, replica or host by its metrics. */
+export function viewOf(kind: JobsReport['kind'], all: RaftMetrics | HostMetrics): InstanceView {
+  const { schedules: _schedules, ...metrics } = all;
+  const { ip: instance, isRunning, health } = metrics;
+  const leader = 'leader' in metrics ? metrics.leader : null;
+  return { instance, kind, isRunning, leader, jobFaults: health.jobFaults, metrics };
+}
+
+/** @param errors whether the client may see the texts of errors */
+export function reportOf(
+  { metrics, jobFaults, ...view }: InstanceView,
+  schedules: readonly Pick<HostedSchedule, 'status' | 'attempts' | 'fault'>[],
+  nowMs: number,
+  errors: boolean,
+): JobsReport {
+  const shown = (fault: JobFault): JobFault => (errors ? fault : redactFault(fault));
+  return {
+    ...view,
+    nowMs,
+    errors,
+    jobFaults: jobFaults.filter(({ schedule }) => schedule === undefined).map(shown),
+    schedules: schedules.map((schedule): ScheduleReport => {
+      const fault = schedule.fault();
+      const attempts = schedule.attempts();
+      return {
+        ...schedule.status(),
+        fault: fault && shown(fault),
+        attempts: errors ? attempts : attempts.map(({ error: _error, ...attempt }) => attempt),
+      };
+    }),
+    ...(metrics !== undefined && { metrics: errors ? metrics : redactJobErrors(metrics) }),
+  };
+}

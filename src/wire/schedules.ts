@@ -1,0 +1,76 @@
+// The request with which an operator inspects and controls schedules, and its replies.
+import { type ErrorReply, RaftError, shortText } from '../core/errors.js';
+import { Fields } from './fields.js';
+import type { HostMetrics, JobFault, RaftMetrics, ScheduleAttempt, ScheduleStatus } from './metrics-reply.js';
+
+const ACTIONS = ['runNow', 'pause', 'resume'] as const;
+
+/** This is enough for `group/name`. */
+const MAX_NAME_LENGTH = 2_000;
+
+export type ScheduleAction = (typeof ACTIONS)[number];
+
+/** Asks for a report or, with `action`, changes a schedule. */
+export interface SchedulesRequest {
+  readonly type: 'schedules';
+  /** Limits the report to this schedule. An action requires it. */
+  readonly schedule?: string | undefined;
+  readonly action?: ScheduleAction | undefined;
+  /** The `scheduledAt` for `runNow`. */
+  readonly scheduledAtMs?: number | undefined;
+}
+
+export interface ScheduleReport extends ScheduleStatus {
+  readonly fault: JobFault | null;
+  /** The recent attempts, oldest first. */
+  readonly attempts: readonly ScheduleAttempt[];
+}
+
+/** The jobs and schedules of an elector or a host, as one instance sees them. */
+export interface JobsReport {
+  /** The id or label of the instance that answered. */
+  readonly instance: string;
+  readonly kind: 'node' | 'replica' | 'group' | 'host';
+  /** The instance's wall clock. */
+  readonly nowMs: number;
+  readonly isRunning: boolean;
+  /** Null for a host, where each group has its own leader. */
+  readonly leader: string | null;
+  /** Whether the report includes the texts of errors. */
+  readonly errors: boolean;
+  /** The problems of this instance's `whileLeader` jobs. */
+  readonly jobFaults: readonly JobFault[];
+  readonly schedules: readonly ScheduleReport[];
+  /** The metrics without `schedules`. A group has none. */
+  readonly metrics?: RaftMetrics | HostMetrics;
+}
+
+/** Confirms that an action has been stored. */
+export interface ActionReply {
+  readonly action: ScheduleAction;
+  readonly schedule: string;
+  /** The `scheduledAt` of the run that `runNow` requested. */
+  readonly scheduledAtMs?: number;
+}
+
+export type SchedulesReply = JobsReport | ActionReply | ErrorReply;
+
+/** Validates an untrusted request. @throws RaftError `BAD_REQUEST` */
+export function decodeSchedulesRequest(raw: unknown): SchedulesRequest {
+  const fields = new Fields(raw, 'request', 'BAD_REQUEST');
+  const schedule = fields.has('schedule') ? fields.text('schedule', MAX_NAME_LENGTH) : undefined;
+  const action = fields.has('action') ? readAction(fields.text('action', MAX_NAME_LENGTH)) : undefined;
+  const scheduledAtMs = fields.has('scheduledAtMs') ? fields.integer('scheduledAtMs') : undefined;
+  if (action !== undefined && schedule === undefined)
+    throw new RaftError('BAD_REQUEST', `the action ${action} requires the name of a schedule`);
+  if (scheduledAtMs !== undefined && action !== 'runNow')
+    throw new RaftError('BAD_REQUEST', 'scheduledAt applies only to the action runNow');
+  return { type: 'schedules', schedule, action, scheduledAtMs };
+}
+
+/** @throws RaftError `BAD_REQUEST` */
+export function readAction(text: string): ScheduleAction {
+  const action = ACTIONS.find((known) => known === text);
+  if (action !== undefined) return action;
+  throw new RaftError('BAD_REQUEST', `action must be runNow, pause or resume, got ${shortText(text)}`);
+}
