@@ -1,7 +1,7 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
 import { HttpClient, RawHttpClient, type RawHttpClientOptions } from '../transports/http/client.js';
-import { settingsOf } from '../transports/http/options.js';
+import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.js';
 import { readRevision } from '../wire/data.js';
 import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.js';
 import type { Fields } from '../wire/fields.js';
@@ -66,13 +66,13 @@ export async function sendAdminCommand(
   }
 }
 
-function httpOptions({ endpoint, isTls }: Address, { tls }: ClientOptions): RawHttpClientOptions {
-  const { bodyLimitBytes } = settingsOf({});
+export function httpOptions({ endpoint, isTls }: Address, clientOptions: ClientOptions): RawHttpClientOptions {
+  const { tls, bodyLimitBytes = BODY_LIMIT_BYTES } = clientOptions;
   return { address: () => endpoint, bodyLimitBytes, tls: isTls ? tls : null };
 }
 
 /** @param hint appended to the message of a `TIMEOUT` error */
-async function withTimeout<T>(
+export async function withTimeout<T>(
   { url }: Address,
   { timeoutMs }: ClientOptions,
   ask: (signal: AbortSignal) => Promise<T>,

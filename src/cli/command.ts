@@ -19,9 +19,12 @@ export function usageError(message: string): RaftError {
   return new RaftError('BAD_OPTION', message);
 }
 
+/** Matches control characters, line separators, and the characters that reorder text. */
+export const UNPRINTABLE: RegExp = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]+/gu;
+
 /** Strips control characters, so that untrusted text cannot inject terminal escape sequences. */
 export function sanitize(text: string): string {
-  return text.replaceAll(/\p{Cc}+/gu, ' ');
+  return text.replaceAll(UNPRINTABLE, ' ');
 }
 
 /** Recognizes both our own usage errors and those from `parseArgs`. */

@@ -7,10 +7,11 @@ import { demo } from './demo.js';
 import { members } from './members.js';
 import { recover } from './recover.js';
 import { resign } from './resign.js';
+import { schedules } from './schedules.js';
 import { state } from './state.js';
 import { witness } from './witness.js';
 
-const COMMANDS: Readonly<Record<string, Command>> = { demo, state, resign, members, recover, witness };
+const COMMANDS: Readonly<Record<string, Command>> = { demo, state, schedules, resign, members, recover, witness };
 
 const HELP = `raftbeat: leader election inside Node services
 

@@ -23,6 +23,8 @@ export const CLIENT_HELP = `  --json            print JSON
 export interface ClientOptions {
   readonly timeoutMs: number;
   readonly tls: SecureContextOptions;
+  /** The maximum size of a reply. @default the transports' limit */
+  readonly bodyLimitBytes?: number;
   /** The cluster's secrets. The first secret signs admin commands. */
   readonly secret?: readonly string[] | undefined;
 }

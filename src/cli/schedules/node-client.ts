@@ -1,0 +1,42 @@
+// Sends the signed `schedules` command to a node or host.
+import { RaftError } from '../../core/errors.js';
+import { HttpClient } from '../../transports/http/client.js';
+import { settingsOf } from '../../transports/http/options.js';
+import { replyFields } from '../../wire/error-reply.js';
+import type { SchedulesRequest } from '../../wire/schedules.js';
+import { type Address, readAddress } from '../address.js';
+import { fetchState, httpOptions, withTimeout } from '../client.js';
+import type { ClientOptions } from '../options.js';
+import { errorIn, lostReply, withAdvice } from './replies.js';
+
+/** Returns the undecoded reply. @throws RaftError if the command fails */
+export async function askNode(
+  url: string,
+  options: ClientOptions & { readonly secret: readonly string[] },
+  request: SchedulesRequest,
+): Promise<unknown> {
+  const address = readAddress(url.replace(/\/raft\/ui\/*$/, '/raft'));
+  const ip = await fetchId(address, options);
+  const { auth } = settingsOf({ secret: options.secret });
+  const client = new HttpClient({ ...httpOptions(address, options), path: address.path, auth });
+  const reply = await withTimeout(address, options, (signal) => client.request(ip, request, signal))
+    .catch((error: RaftError) => {
+      if (error.code !== 'UNAUTHORIZED') throw lostReply(error, request);
+      throw withAdvice(error, `the secret is wrong, or ${ip} has none, in which case it refuses this command`);
+    })
+    .finally(() => client.close());
+  const error = errorIn(reply);
+  if (error === null) return reply;
+  if (error.code !== 'UNSUPPORTED') throw error;
+  throw new RaftError('UNSUPPORTED', `${ip} runs an older release without the schedules command; upgrade it, or ask another node`);
+}
+
+/** Returns the id of the node or host, which the signature must cover. */
+async function fetchId(address: Address, options: ClientOptions): Promise<string> {
+  try {
+    return replyFields(await fetchState(address, options)).ip('ip');
+  } catch (error) {
+    if ((error as RaftError).code !== 'BAD_REPLY') throw error;
+    throw withAdvice(error as RaftError, 'if this is the URL of a dashboard, set RAFTBEAT_UI_TOKEN or pass --token-file');
+  }
+}
