@@ -66,7 +66,10 @@ export async function sendAdminCommand(
   }
 }
 
-export function httpOptions({ endpoint, isTls }: Address, clientOptions: ClientOptions): RawHttpClientOptions {
+export function httpOptions(
+  { endpoint, isTls }: Address,
+  clientOptions: ClientOptions,
+): RawHttpClientOptions {
   const { tls, bodyLimitBytes = BODY_LIMIT_BYTES } = clientOptions;
   return { address: () => endpoint, bodyLimitBytes, tls: isTls ? tls : null };
 }

@@ -11,7 +11,15 @@ import { schedules } from './schedules.js';
 import { state } from './state.js';
 import { witness } from './witness.js';
 
-const COMMANDS: Readonly<Record<string, Command>> = { demo, state, schedules, resign, members, recover, witness };
+const COMMANDS: Readonly<Record<string, Command>> = {
+  demo,
+  state,
+  schedules,
+  resign,
+  members,
+  recover,
+  witness,
+};
 
 const HELP = `raftbeat: leader election inside Node services
 

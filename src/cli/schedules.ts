@@ -2,7 +2,14 @@ import { parseArgs } from 'node:util';
 import type { ScheduleAction, SchedulesRequest } from '../wire/schedules.js';
 import { parseTime } from '../wire/time.js';
 import { type Command, usageError } from './command.js';
-import { CLIENT_FLAGS, CLIENT_HELP, read, readClientOptions, readSecret, SECRET_FILE_HELP } from './options.js';
+import {
+  CLIENT_FLAGS,
+  CLIENT_HELP,
+  read,
+  readClientOptions,
+  readSecret,
+  SECRET_FILE_HELP,
+} from './options.js';
 import { askDashboard, checkToken } from './schedules/dashboard-client.js';
 import { describeAction, describeList, describeSchedule, jsonOf } from './schedules/format.js';
 import { askNode } from './schedules/node-client.js';
@@ -44,7 +51,9 @@ Exit codes: 0: the schedules were listed, or the action was stored; 1: the comma
     const [url, name, more] = positionals;
     const request = readRequest(values, name);
     if (url === undefined || more !== undefined)
-      throw usageError('schedules: expected a URL and at most one name; quote a name or time that contains spaces');
+      throw usageError(
+        'schedules: expected a URL and at most one name; quote a name or time that contains spaces',
+      );
     const reply = await ask(url, request, values);
     if (request.action !== undefined) {
       const done = readActionReply(reply, request.action);
@@ -69,7 +78,8 @@ function readRequest(flags: Flags, schedule: string | undefined): SchedulesReque
   const [action, another] = given.filter((each) => typeof each === 'string');
   if (another !== undefined)
     throw usageError('schedules: give only one of --run-now, --run-again, --pause and --resume');
-  if (action !== undefined && !schedule) throw usageError("schedules: an action requires the schedule's name");
+  if (action !== undefined && !schedule)
+    throw usageError("schedules: an action requires the schedule's name");
   return { type: 'schedules', schedule, action, scheduledAtMs: times[0] };
 }
 
@@ -83,7 +93,9 @@ function ask(url: string, request: SchedulesRequest, flags: Flags): Promise<unkn
   const secret = token === undefined ? readSecret(secretFile) : undefined;
   // A URL that was copied from the browser may have a query or a fragment.
   const bare = url.trim().replace(/[?#].*/s, '');
-  return secret === undefined ? askDashboard(bare, options, token, request) : askNode(bare, { ...options, secret }, request);
+  return secret === undefined
+    ? askDashboard(bare, options, token, request)
+    : askNode(bare, { ...options, secret }, request);
 }
 
 function readToken(file: string | undefined): string | undefined {

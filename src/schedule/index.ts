@@ -37,9 +37,10 @@ export async function schedule(
   checkOption('job', typeof job === 'function', 'a function', job);
   const registration = register(raft, resolved, job);
   const { name, history, reports, shared, store, signal } = registration;
-  const { host, runTask } = SCHEDULING.of(raft);
+  const { host, runTask, namePrefix } = SCHEDULING.of(raft);
   let runner: Runner | null = null;
   host.schedules.set(name, {
+    namePrefix,
     status: () => statusOf(registration),
     attempts: () => attemptsOf(history.state),
     fault: () => runner?.fault() ?? runner?.runFault() ?? null,

@@ -40,14 +40,18 @@ export async function askDashboard(
   const headers = { 'x-raftbeat': '1', ...(token !== undefined && { authorization: `Bearer ${token}` }) };
   const send: Send = async (method, path, query) => {
     const outgoing = { method, path: `${path}?${query}`, headers, body: '' };
-    const answer = await withTimeout(address, options, (signal) => client.send(address.url, outgoing, signal));
+    const answer = await withTimeout(address, options, (signal) =>
+      client.send(address.url, outgoing, signal),
+    );
     return { ...answer, reply: tryParseJson(answer.body.toString()) };
   };
   try {
     // Read first, even for an action, so that a mistyped URL never sends a POST to another route.
     const { path, answer } = await find(address, send, request, token);
     const report = replyOf(address, answer, token);
-    return request.action === undefined ? report : replyOf(address, await act(address, send, path, request), token);
+    return request.action === undefined
+      ? report
+      : replyOf(address, await act(address, send, path, request), token);
   } finally {
     client.close();
   }
@@ -88,14 +92,19 @@ async function act(address: Address, send: Send, path: string, request: Schedule
   try {
     const answer = await send('POST', path, queryOf({ action, schedule, scheduledAt }));
     if (isFromDashboard(answer)) return answer;
-    throw new RaftError('BAD_REPLY', `a proxy or middleware at ${address.url} answered with status ${answer.status}`);
+    throw new RaftError(
+      'BAD_REPLY',
+      `a proxy or middleware at ${address.url} answered with status ${answer.status}`,
+    );
   } catch (error) {
     throw lostReply(error as RaftError, request);
   }
 }
 
 function queryOf(parameters: Readonly<Record<string, string | undefined>>): string {
-  const given = Object.entries(parameters).filter((entry): entry is [string, string] => entry[1] !== undefined);
+  const given = Object.entries(parameters).filter(
+    (entry): entry is [string, string] => entry[1] !== undefined,
+  );
   return String(new URLSearchParams(given));
 }
 
@@ -111,7 +120,10 @@ function replyOf({ url }: Address, { status, reply }: Answer, token: string | un
   if (error === null) return reply;
   if (status !== 401) throw error;
   const problem = token === undefined ? 'requires a token' : 'rejected the token';
-  throw new RaftError('UNAUTHORIZED', `${url} ${problem}; set RAFTBEAT_UI_TOKEN to the dashboard's token, or pass --token-file`);
+  throw new RaftError(
+    'UNAUTHORIZED',
+    `${url} ${problem}; set RAFTBEAT_UI_TOKEN to the dashboard's token, or pass --token-file`,
+  );
 }
 
 /** Says what answered instead of a dashboard. */

@@ -7,7 +7,8 @@ import type { Report } from './replies.js';
 
 /** `JSON.stringify` escapes only some of the characters that a terminal acts on. */
 export function jsonOf(value: object): string {
-  const escaped = (character: string): string => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  const escaped = (character: string): string =>
+    `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`;
   return JSON.stringify(value).replaceAll(UNPRINTABLE, (run) => [...run].map(escaped).join(''));
 }
 
@@ -15,7 +16,9 @@ export function describeAction({ action, schedule, scheduledAtMs }: ActionReply)
   const name = JSON.stringify(schedule);
   if (action === 'pause') return sanitize(`Paused ${name}. A run that has begun still finishes.`);
   if (action === 'resume') return sanitize(`Resumed ${name}.`);
-  return sanitize(`Requested a run of ${name} for ${time(scheduledAtMs)}. Repeat the command without the action to see the result.`);
+  return sanitize(
+    `Requested a run of ${name} for ${time(scheduledAtMs)}. Repeat the command without the action to see the result.`,
+  );
 }
 
 export function describeList(report: Report): string {
@@ -33,7 +36,8 @@ export function describeList(report: Report): string {
   ];
   return paragraphs(
     lines(headline(report)),
-    table(['SCHEDULE', 'STATE', 'LAST RUN', 'RESULT', 'NEXT RUN'], rows) || lines(`No schedule is registered on ${instance}.`),
+    table(['SCHEDULE', 'STATE', 'LAST RUN', 'RESULT', 'NEXT RUN'], rows) ||
+      lines(`No schedule is registered on ${instance}.`),
     lines(...problems),
     schedules.length === 0 ? '' : "Add a schedule's name to the command to see its attempts and errors.",
   );
@@ -62,14 +66,19 @@ export function describeSchedule(report: Report): string {
       ...(requestedRunAtMs === undefined ? [] : [`Requested run: ${time(requestedRunAtMs)}`]),
       ...(fault ? [fault.message] : []),
     ),
-    table(['SCHEDULED AT', 'ATTEMPT', 'INSTANCE', 'STARTED', 'DURATION', 'RESULT', 'ERROR'], rows) || 'No attempts are recorded.',
-    unfinished === undefined ? '' : `To repeat the last unsuccessful run, add --run-again ${time(unfinished.scheduledAtMs)}`,
+    table(['SCHEDULED AT', 'ATTEMPT', 'INSTANCE', 'STARTED', 'DURATION', 'RESULT', 'ERROR'], rows) ||
+      'No attempts are recorded.',
+    unfinished === undefined
+      ? ''
+      : `To repeat the last unsuccessful run, add --run-again ${time(unfinished.scheduledAtMs)}`,
   );
 }
 
 function headline({ instance, kind, isRunning, leader, errors }: Report): string {
   const leadership = leader === null ? 'There is no leader' : `${leader} is the leader`;
-  const status = isRunning ? `Answered by ${instance}${kind === 'host' ? '' : `. ${leadership}`}` : `${instance} is stopped`;
+  const status = isRunning
+    ? `Answered by ${instance}${kind === 'host' ? '' : `. ${leadership}`}`
+    : `${instance} is stopped`;
   return `${status}.${errors ? '' : " Errors are hidden; use the cluster's secret, or a token with `errors: true`."}`;
 }
 
@@ -83,7 +92,13 @@ function lastResultOf({ lastRun, attempts }: ScheduleReport): string {
   return attempt === undefined ? resultOf(lastRun) : `${resultOf(attempt)} on ${attempt.instance}`;
 }
 
-function resultOf({ result, wasAborted }: { readonly result: string; readonly wasAborted?: boolean }): string {
+function resultOf({
+  result,
+  wasAborted,
+}: {
+  readonly result: string;
+  readonly wasAborted?: boolean;
+}): string {
   if (wasAborted) return 'returned after abort';
   return result === 'timedOut' ? 'timed out' : result;
 }

@@ -22,13 +22,19 @@ export async function askNode(
   const reply = await withTimeout(address, options, (signal) => client.request(ip, request, signal))
     .catch((error: RaftError) => {
       if (error.code !== 'UNAUTHORIZED') throw lostReply(error, request);
-      throw withAdvice(error, `the secret is wrong, or ${ip} has none, in which case it refuses this command`);
+      throw withAdvice(
+        error,
+        `the secret is wrong, or ${ip} has none, in which case it refuses this command`,
+      );
     })
     .finally(() => client.close());
   const error = errorIn(reply);
   if (error === null) return reply;
   if (error.code !== 'UNSUPPORTED') throw error;
-  throw new RaftError('UNSUPPORTED', `${ip} runs an older release without the schedules command; upgrade it, or ask another node`);
+  throw new RaftError(
+    'UNSUPPORTED',
+    `${ip} runs an older release without the schedules command; upgrade it, or ask another node`,
+  );
 }
 
 /** Returns the id of the node or host, which the signature must cover. */
@@ -37,6 +43,9 @@ async function fetchId(address: Address, options: ClientOptions): Promise<string
     return replyFields(await fetchState(address, options)).ip('ip');
   } catch (error) {
     if ((error as RaftError).code !== 'BAD_REPLY') throw error;
-    throw withAdvice(error as RaftError, 'if this is the URL of a dashboard, set RAFTBEAT_UI_TOKEN or pass --token-file');
+    throw withAdvice(
+      error as RaftError,
+      'if this is the URL of a dashboard, set RAFTBEAT_UI_TOKEN or pass --token-file',
+    );
   }
 }

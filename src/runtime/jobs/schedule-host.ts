@@ -10,6 +10,8 @@ import type { Task, TaskHooks } from './types.js';
  * which may even belong to another copy of the package.
  */
 export interface HostedSchedule {
+  /** The `namePrefix` of the schedule's group. The name cannot tell, because a group's name may contain `/`. */
+  readonly namePrefix: string | undefined;
   status(): ScheduleStatus;
   /** Returns the recent attempts, oldest first. They contain errors, so only authorized clients may see them. */
   attempts(): readonly ScheduleAttempt[];

@@ -97,7 +97,7 @@ async function handle(
 /** A group sees only its own schedules among those of its host. */
 function schedulesOf({ host, namePrefix }: Target): ReadonlyMap<string, HostedSchedule> {
   if (namePrefix === undefined) return host.schedules;
-  return new Map([...host.schedules].filter(([name]) => name.startsWith(namePrefix)));
+  return new Map([...host.schedules].filter(([, schedule]) => schedule.namePrefix === namePrefix));
 }
 
 function unknownSchedule(name: string, instance: string, known: readonly string[]): RaftError {

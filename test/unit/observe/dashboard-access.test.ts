@@ -32,7 +32,11 @@ describe.each(['node:http', 'Fetch'])('through %s,', (style) => {
       const request = new Request(`http://${origin}/any/path${query}`, { method, headers });
       if (style === 'node:http') return send(origin, `/any/path${query}`, { method, headers });
       const response = await jobs.fetch(request);
-      return { status: response.status, headers: Object.fromEntries(response.headers), text: await response.text() };
+      return {
+        status: response.status,
+        headers: Object.fromEntries(response.headers),
+        text: await response.text(),
+      };
     };
     const post = (headers: Record<string, string>, query = ACTION) => ask(query, headers, 'POST');
     return { ask, post, warnings };
@@ -42,7 +46,10 @@ describe.each(['node:http', 'Fetch'])('through %s,', (style) => {
     const { ask } = await mount({ token: TOKEN });
     expect(await ask('')).toMatchObject({
       status: 200,
-      headers: { 'content-security-policy': expect.stringContaining("default-src 'none'"), 'x-frame-options': 'DENY' },
+      headers: {
+        'content-security-policy': expect.stringContaining("default-src 'none'"),
+        'x-frame-options': 'DENY',
+      },
       text: expect.stringMatching(/^<!doctype html>/),
     });
     expect(await ask('', {}, 'HEAD')).toMatchObject({ status: 200, text: '' });
@@ -66,13 +73,19 @@ describe.each(['node:http', 'Fetch'])('through %s,', (style) => {
     expect((await (await mount({ token: TOKEN })).ask(`?json&token=${TOKEN}`)).status).toBe(200);
     const { ask, post } = await mount({ token: TOKEN, controls: true });
     const query = `token=${encodeURIComponent(TOKEN)}`;
-    expect(await ask(`?json&${query}`)).toMatchObject({ status: 401, text: expect.stringContaining('not accepted') });
+    expect(await ask(`?json&${query}`)).toMatchObject({
+      status: 401,
+      text: expect.stringContaining('not accepted'),
+    });
     expect((await post({ 'x-raftbeat': '1' }, `${ACTION}&${query}`)).status).toBe(401);
   });
 
   test('actions are off by default', async () => {
     const { post } = await mount({ token: TOKEN });
-    expect(await post({ ...BEARER, 'x-raftbeat': '1' })).toMatchObject({ status: 403, text: expect.stringContaining('controls: true') });
+    expect(await post({ ...BEARER, 'x-raftbeat': '1' })).toMatchObject({
+      status: 403,
+      text: expect.stringContaining('controls: true'),
+    });
   });
 
   test.each<[Record<string, string>, number]>([
@@ -108,10 +121,13 @@ describe.each(['node:http', 'Fetch'])('through %s,', (style) => {
     expect([(await ask('?json')).status, (await post({ 'x-raftbeat': '1' })).status]).toEqual([200, 403]);
   });
 
-  test.each([false, undefined, 1, 'true', {}])('a result of %j from authorize denies the request', async (result) => {
-    const { ask, warnings } = await mount({ authorize: () => result as boolean });
-    expect([(await ask('?json')).status, warnings]).toEqual([403, []]);
-  });
+  test.each([false, undefined, 1, 'true', {}])(
+    'a result of %j from authorize denies the request',
+    async (result) => {
+      const { ask, warnings } = await mount({ authorize: () => result as boolean });
+      expect([(await ask('?json')).status, warnings]).toEqual([403, []]);
+    },
+  );
 
   test('with a token and authorize, a request must pass both', async () => {
     const authorize = vi.fn().mockReturnValueOnce(false).mockReturnValue(true);
@@ -133,7 +149,10 @@ describe.each(['node:http', 'Fetch'])('through %s,', (style) => {
 test('a request is denied if authorize has not settled after 10 s', async () => {
   vi.useFakeTimers();
   const { node, warnings } = stoppedNode();
-  const authorize = vi.fn().mockReturnValueOnce(true).mockReturnValue(new Promise(() => {}));
+  const authorize = vi
+    .fn()
+    .mockReturnValueOnce(true)
+    .mockReturnValue(new Promise(() => {}));
   const ask = () => dashboard(node, { authorize }).fetch(new Request('http://app/?json'));
   expect([(await ask()).status, vi.getTimerCount()]).toEqual([200, 0]);
   const answer = ask();
@@ -145,7 +164,10 @@ test('a request is denied if authorize has not settled after 10 s', async () => 
 test("authorize receives the framework's own request, with the type that it declares", async () => {
   const { node } = stoppedNode();
   const app = express();
-  app.use('/jobs', dashboard(node, { authorize: (request: express.Request) => request.query.user === 'ann' }));
+  app.use(
+    '/jobs',
+    dashboard(node, { authorize: (request: express.Request) => request.query['user'] === 'ann' }),
+  );
   const ip = await listening(createServer(app));
   expect((await send(ip, '/jobs?json&user=ann')).status).toBe(200);
   expect((await send(ip, '/jobs/?json&user=bob')).status).toBe(403);
@@ -157,27 +179,35 @@ test("authorize receives the framework's own request, with the type that it decl
   dashboard(node, { authorize: (request) => expectTypeOf(request).toEqualTypeOf<IncomingMessage>() });
 });
 
-test.each(['the client disconnects', 'other code answers'])('the server survives if %s during authorize', async (event) => {
-  const { node } = stoppedNode();
-  let allow = (_: boolean): void => {};
-  const pending = new Promise<boolean>((resolve) => {
-    allow = resolve;
-  });
-  const server = createServer(dashboard(node, { authorize: () => pending }));
-  const ip = await listening(server);
-  const client = dial(ip);
-  client.write('GET /?json HTTP/1.1\r\nhost: app\r\n\r\n');
-  const [, response] = await once(server, 'request');
-  const writeHead = vi.spyOn(event === 'other code answers' ? response.writeHead(504) : response, 'writeHead');
-  if (event === 'the client disconnects') await Promise.all([once(response, 'close'), client.destroy()]);
-  allow(true);
-  expect((await send(ip, '/?json')).status).toBe(200);
-  expect(writeHead).not.toHaveBeenCalled();
-});
+test.each(['the client disconnects', 'other code answers'])(
+  'the server survives if %s during authorize',
+  async (event) => {
+    const { node } = stoppedNode();
+    let allow = (_: boolean): void => {};
+    const pending = new Promise<boolean>((resolve) => {
+      allow = resolve;
+    });
+    const server = createServer(dashboard(node, { authorize: () => pending }));
+    const ip = await listening(server);
+    const client = dial(ip);
+    client.write('GET /?json HTTP/1.1\r\nhost: app\r\n\r\n');
+    const [, response] = await once(server, 'request');
+    const writeHead = vi.spyOn(
+      event === 'other code answers' ? response.writeHead(504) : response,
+      'writeHead',
+    );
+    if (event === 'the client disconnects') await Promise.all([once(response, 'close'), client.destroy()]);
+    allow(true);
+    expect((await send(ip, '/?json')).status).toBe(200);
+    expect(writeHead).not.toHaveBeenCalled();
+  },
+);
 
 test('the handler explains what to do if it is not given a node:http response', () => {
   const jobs = dashboard(stoppedNode().node, { token: TOKEN }) as (...args: unknown[]) => void;
-  expect(() => jobs(new Request('http://app/'))).toThrow(/^response: .*reply\.hijack\(\)\.raw.*\.fetch\(request\)/);
+  expect(() => jobs(new Request('http://app/'))).toThrow(
+    /^response: .*reply\.hijack\(\)\.raw.*\.fetch\(request\)/,
+  );
 });
 
 test.each([

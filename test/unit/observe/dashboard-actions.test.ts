@@ -12,7 +12,9 @@ beforeEach(() => void vi.spyOn(console, 'error').mockImplementation(() => {}));
 afterEach(() => void vi.restoreAllMocks());
 
 async function call(jobs: Dashboard, query: string, method = 'GET') {
-  const response = await jobs.fetch(new Request(`http://app/jobs?${query}`, { method, headers: { 'x-raftbeat': '1' } }));
+  const response = await jobs.fetch(
+    new Request(`http://app/jobs?${query}`, { method, headers: { 'x-raftbeat': '1' } }),
+  );
   return { status: response.status, body: JSON.parse(await response.text()) };
 }
 
@@ -47,7 +49,9 @@ describe.each(KINDS)('on %s, the dashboard of a follower', (kind) => {
         {
           name,
           fault: { state: 'failed', message: expect.stringContaining('mail server is down') },
-          attempts: [{ scheduledAtMs: wallMs(40), instance: service.leader.ip, error: 'mail server is down' }],
+          attempts: [
+            { scheduledAtMs: wallMs(40), instance: service.leader.ip, error: 'mail server is down' },
+          ],
         },
       ],
     });
@@ -90,7 +94,9 @@ describe.each(KINDS)('on %s, the dashboard of a follower', (kind) => {
     const { raft } = service.leader;
     await service.finish(raft.whileLeader(() => Promise.reject(new Error('poller broke'))).catch(() => {}));
     const { body } = await call(dashboard(raft, OPEN), 'json');
-    expect(body.jobFaults).toMatchObject([{ state: 'failed', message: expect.stringContaining('poller broke') }]);
+    expect(body.jobFaults).toMatchObject([
+      { state: 'failed', message: expect.stringContaining('poller broke') },
+    ]);
   });
 });
 
@@ -104,7 +110,11 @@ test.each([
   ['action=pause&schedule=NAME&scheduledAt=2020-01-01T00:00Z', 400, 'applies only to the action runNow'],
   ['action=runNow&schedule=NAME&scheduledAt=', 400, 'is not a date'],
   ['action=runNow&schedule=NAME&scheduledAt=2020-01-01T00:00', 400, 'has no time zone'],
-  ['action=runNow&schedule=NAME&scheduledAt=2999-01-01T00:00Z', 400, '2999-01-01T00:00:00.000Z is in the future'],
+  [
+    'action=runNow&schedule=NAME&scheduledAt=2999-01-01T00:00Z',
+    400,
+    '2999-01-01T00:00:00.000Z is in the future',
+  ],
   ['action=runNow&schedule=NAME&scheduled_at=2020-01-01T00:00Z', 400, 'did you mean "scheduledAt"'],
   ['action=runNow&schedule=NAME&scheduledAtMs=1', 400, 'did you mean "scheduledAt"'],
 ])('POST ?%s gets status %d and changes nothing', async (query, status, text) => {
@@ -128,7 +138,9 @@ test('while the database is down, the data is still served and an action fails w
     status: 503,
     body: { code: 'OUTCOME_UNKNOWN', message: expect.stringMatching(/ECONNREFUSED.*may still take effect/) },
   });
-  expect(console.error).toHaveBeenCalledWith(expect.stringMatching(/requested pause, which failed: .*ECONNREFUSED/));
+  expect(console.error).toHaveBeenCalledWith(
+    expect.stringMatching(/requested pause, which failed: .*ECONNREFUSED/),
+  );
   expect((await call(jobs, 'json')).status).toBe(200);
 });
 
@@ -137,7 +149,10 @@ test('an action fails if the database never answers', async () => {
   vi.spyOn(service.record, 'read').mockReturnValue(new Promise(() => {}));
   const answer = call(jobs, 'action=pause&schedule=report', 'POST');
   await service.runTo(70);
-  expect(await answer).toMatchObject({ status: 503, body: { message: expect.stringContaining('did not respond') } });
+  expect(await answer).toMatchObject({
+    status: 503,
+    body: { message: expect.stringContaining('did not respond') },
+  });
 });
 
 test('?json&schedule= returns one schedule, or 404 with some of the names', async () => {
@@ -157,7 +172,11 @@ test('?json&schedule= returns one schedule, or 404 with some of the names', asyn
 test("a host's dashboard covers all groups, and a group's only its own", async () => {
   const { service, follower, jobs, post } = await afterFailure('groups');
   const host = follower.process as RaftHost;
-  void schedule(host.group('jobs/eu'), { name: 'report', ...EVERY_MINUTE, record: follower.record }, () => {});
+  void schedule(
+    host.group('jobs/eu'),
+    { name: 'report', ...EVERY_MINUTE, record: follower.record },
+    () => {},
+  );
   expect((await call(jobs, 'json')).body.schedules).toMatchObject([{ name: 'jobs/report' }]);
   expect((await post('action=pause&schedule=jobs/eu/report')).status).toBe(404);
   const all = dashboard(host, OPEN);
@@ -193,7 +212,9 @@ test('every action is logged, without a rate limit', async () => {
 test('without a logger, an action is printed to stderr', async () => {
   const { follower, post } = await afterFailure('nodes');
   await post('action=pause&schedule=NAME');
-  expect(console.error).toHaveBeenCalledExactlyOnceWith(`raftbeat ${follower.ip}: schedule "report": the dashboard paused it`);
+  expect(console.error).toHaveBeenCalledExactlyOnceWith(
+    `raftbeat ${follower.ip}: schedule "report": the dashboard paused it`,
+  );
 });
 
 test('a second copy of the package controls an elector behind a Proxy', async () => {
@@ -201,7 +222,10 @@ test('a second copy of the package controls an elector behind a Proxy', async ()
   vi.resetModules();
   expect((await import('raftbeat')).RaftNode).not.toBe(RaftNode);
   const copy = await import('raftbeat/dashboard');
-  const proxy = new Proxy({}, { get: (_, key) => (typeof key === 'symbol' ? undefined : Reflect.get(follower.raft, key)) });
+  const proxy = new Proxy(
+    {},
+    { get: (_, key) => (typeof key === 'symbol' ? undefined : Reflect.get(follower.raft, key)) },
+  );
   const jobs = copy.dashboard(proxy as RaftNode, OPEN);
   const run = () => service.finish(call(jobs, 'action=runNow&schedule=report', 'POST'));
   expect([(await run()).status, (await run()).status]).toEqual([200, 409]);

@@ -28,7 +28,10 @@ async function failing(transport: Transport, kind = 'node') {
   await process.start();
   await controlSchedule(raft, 'report').runNow();
   const status = () => process.metrics().schedules?.[0];
-  await vi.waitUntil(() => status()?.lastRun?.attempt === 2 && status()?.lastRun?.result === 'failed', PATIENCE_MS);
+  await vi.waitUntil(
+    () => status()?.lastRun?.attempt === 2 && status()?.lastRun?.result === 'failed',
+    PATIENCE_MS,
+  );
   await raft.whileLeader(fail).catch(() => {});
   return { ip, logger, isPaused: () => status()?.pausedAtMs !== undefined };
 }
@@ -42,7 +45,10 @@ function wrapped(inner: Transport, wrap: (receive: Receive) => Receive): Transpo
   };
 }
 
-const copying = (receive: Receive): Receive => (request, from) => receive(structuredClone(request), from);
+const copying =
+  (receive: Receive): Receive =>
+  (request, from) =>
+    receive(structuredClone(request), from);
 
 describe.each([HttpTransport, WebSocketTransport])('the schedules command over $name', (Class) => {
   async function sender(options: HttpTransportOptions) {
@@ -69,7 +75,10 @@ describe.each([HttpTransport, WebSocketTransport])('the schedules command over $
     expect(await command(ip, { ...PAUSE, action: 'deleteState' })).toMatchObject({ code: 'BAD_REQUEST' });
     expect(await command(ip, { ...PAUSE, schedule: name })).toEqual({ action: 'pause', schedule: name });
     expect(isPaused()).toBe(true);
-    expect(logger.info).toHaveBeenCalledWith(expect.anything(), expect.stringMatching(/an admin command from \S+ paused it/));
+    expect(logger.info).toHaveBeenCalledWith(
+      expect.anything(),
+      expect.stringMatching(/an admin command from \S+ paused it/),
+    );
   });
 
   test.each<HttpTransportOptions>([{}, { remoteOrders: true }, { secret: SECRET, remoteOrders: false }])(
@@ -78,7 +87,10 @@ describe.each([HttpTransport, WebSocketTransport])('the schedules command over $
       const { ip, isPaused } = await failing(new Class(options));
       const command = await sender(options);
       for (const request of [{ type: 'schedules' }, PAUSE])
-        expect(await command(ip, request)).toEqual({ code: 'UNAUTHORIZED', message: expect.stringContaining('with a secret') });
+        expect(await command(ip, request)).toEqual({
+          code: 'UNAUTHORIZED',
+          message: expect.stringContaining('with a secret'),
+        });
       expect(isPaused()).toBe(false);
     },
   );
@@ -102,7 +114,9 @@ test.each(['node', 'host'])('a %s refuses the schedules command from a custom tr
 
 test('a wrapper that copies requests makes the node refuse the schedules command', async () => {
   const { ip, isPaused } = await failing(wrapped(new HttpTransport({ secret: SECRET }), copying));
-  expect(await ask(await client({ secret: SECRET }), ip, PAUSE as never)).toMatchObject({ code: 'UNAUTHORIZED' });
+  expect(await ask(await client({ secret: SECRET }), ip, PAUSE as never)).toMatchObject({
+    code: 'UNAUTHORIZED',
+  });
   expect(isPaused()).toBe(false);
 });
 
@@ -123,7 +137,12 @@ describe('/raft/ui', () => {
   ])('with %j has errors: %s, controls: %s', async (options, errors, controls) => {
     const { ip, isPaused } = await failing(new HttpTransport(options));
     const { body, text } = await send(ip, '/raft/ui?json', { headers });
-    expect(body).toMatchObject({ errors, controls, jobFaults: [{}], schedules: [{ fault: {}, attempts: [{}, {}] }] });
+    expect(body).toMatchObject({
+      errors,
+      controls,
+      jobFaults: [{}],
+      schedules: [{ fault: {}, attempts: [{}, {}] }],
+    });
     expect(text.includes('hunter2')).toBe(errors);
     expect((await send(ip, '/raft/state')).text).not.toContain('hunter2');
     expect([(await pause(ip)).status, isPaused()]).toEqual(controls ? [200, true] : [405, false]);
@@ -137,25 +156,42 @@ describe('/raft/ui', () => {
     expect((await pause(ip, { origin, authorization: '' })).status).toBe(401);
     expect(isPaused()).toBe(false);
     expect((await pause(ip, { origin, 'sec-fetch-site': 'same-origin' })).status).toBe(200);
-    for (const path of ['ui?json&', 'events?']) expect((await send(ip, `/raft/${path}token=${encodeURIComponent(TOKEN)}`)).status).toBe(401);
+    for (const path of ['ui?json&', 'events?'])
+      expect((await send(ip, `/raft/${path}token=${encodeURIComponent(TOKEN)}`)).status).toBe(401);
   });
 
   test('gives a browser without the token the page, which asks for it', async () => {
     const { ip } = await failing(new HttpTransport({ ui: { token: TOKEN } }));
     const browser = { headers: { accept: 'text/html,*/*' } };
-    expect(await send(ip, '/raft/ui', browser)).toMatchObject({ status: 401, text: expect.stringMatching(/^<!doctype/) });
-    expect(await send(ip, '/raft/ui?json', browser)).toMatchObject({ status: 401, body: { code: 'UNAUTHORIZED' } });
+    expect(await send(ip, '/raft/ui', browser)).toMatchObject({
+      status: 401,
+      text: expect.stringMatching(/^<!doctype/),
+    });
+    expect(await send(ip, '/raft/ui?json', browser)).toMatchObject({
+      status: 401,
+      body: { code: 'UNAUTHORIZED' },
+    });
   });
 
   test.each([
     ['node', 'report'],
     ['host', 'jobs/report'],
   ])('shows the metrics of a %s behind a wrapper that copies requests', async (kind, name) => {
-    const { ip } = await failing(wrapped(new HttpTransport({ ui: { token: TOKEN, controls: true } }), copying), kind);
+    const { ip } = await failing(
+      wrapped(new HttpTransport({ ui: { token: TOKEN, controls: true } }), copying),
+      kind,
+    );
     const { body, text } = await send(ip, '/raft/ui?json', { headers });
-    expect(body).toMatchObject({ kind, errors: false, metrics: { ip }, schedules: [{ name, fault: { state: 'failed' }, attempts: [] }] });
+    expect(body).toMatchObject({
+      kind,
+      errors: false,
+      metrics: { ip },
+      schedules: [{ name, fault: { state: 'failed' }, attempts: [] }],
+    });
     expect(text).not.toContain('hunter2');
-    expect((await send(ip, '/raft/ui?json&schedule=other', { headers })).body).toMatchObject({ schedules: [] });
+    expect((await send(ip, '/raft/ui?json&schedule=other', { headers })).body).toMatchObject({
+      schedules: [],
+    });
     expect((await pause(ip)).status).toBe(403);
   });
 
