@@ -1,6 +1,6 @@
 import { RaftError } from '../core/errors.js';
 import { LeaseAbortController } from '../runtime/jobs/lease-signal.js';
-import type { LeaderContext, TaskHooks } from '../runtime/jobs/types.js';
+import type { LeaderContext, RunningAttempt, TaskHooks } from '../runtime/jobs/types.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import type { AttemptNotes } from './recent.js';
 import type { Registration } from './registration.js';
@@ -29,6 +29,7 @@ export class Attempt {
   readonly #options: AttemptOptions;
   readonly #controller = new LeaseAbortController(() => this.checkLeadership());
   #leader: LeaderContext | null = null;
+  readonly #since: number;
   #hang: { readonly from: number; readonly fault: JobFault } | null = null;
   #cancelTimeout: () => void = () => {};
 
@@ -36,6 +37,7 @@ export class Attempt {
     this.#run = run;
     this.#notes = { instance: options.schedule.instance };
     this.#options = options;
+    this.#since = options.hooks.options.clock.now();
   }
 
   /**
@@ -50,6 +52,13 @@ export class Attempt {
   /** The time left until the attempt counts as hung. It is Infinity while the signal has not been aborted. */
   get msUntilHung(): number {
     return (this.#hang?.from ?? Infinity) - this.#options.hooks.options.clock.now();
+  }
+
+  /** Null once the job function has ended or its signal has been aborted. */
+  get running(): RunningAttempt | null {
+    if (this.isSettled || this.#hang !== null) return null;
+    const isCritical = this.#run.attempt > 1 || this.#options.schedule.maxAttempts === 1;
+    return { since: this.#since, isCritical };
   }
 
   /** Returns the current state of the run if `leader` started this attempt, and null otherwise. */

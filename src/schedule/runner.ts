@@ -13,7 +13,7 @@
 // - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`).
 // - A node whose own attempt hangs reports that attempt (`HungWatch`).
 import { RaftError, type RaftErrorCode } from '../core/errors.js';
-import type { LeaderContext, Task, TaskHooks } from '../runtime/jobs/types.js';
+import type { LeaderContext, RunningAttempt, Task, TaskHooks } from '../runtime/jobs/types.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { AdoptionWatch } from './adoption.js';
 import { Attempt } from './attempt.js';
@@ -147,6 +147,10 @@ export class Runner implements Task {
   runFault(): JobFault | null {
     const { reports, history } = this.#schedule;
     return this.#isClosed || this.fault() !== null ? null : reports.fault(history.state);
+  }
+
+  runningAttempt(): RunningAttempt | null {
+    return this.#attempt?.running ?? null;
   }
 
   get hungFault(): JobFault | null {

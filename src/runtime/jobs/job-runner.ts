@@ -28,6 +28,7 @@
  * 1. No overlap. The core keeps its lease while the jobs drain, so no other node can start a job.
  * 2. No silently idle leader. A leader starts each job, hands over, or reports a fault (`#supervise`).
  * 3. A failing job does not take the cluster down. The job backs off, not the node (`Job`, `JobFailover`).
+ *    Nor does it keep a scheduled run from completing (`FailureStreak`).
  */
 
 import type { RaftError } from '../../core/errors.js';
@@ -37,6 +38,7 @@ import { detached } from '../async-context.js';
 import { notRunning } from '../errors.js';
 import { Waiters } from '../waiters.js';
 import { FailedJobs } from './failed-jobs.js';
+import type { FailureStreak } from './failure-streak.js';
 import { Handover } from './handover.js';
 import { IdleWarnings } from './idle-warnings.js';
 import { Job } from './job.js';
@@ -409,9 +411,10 @@ export class JobRunner {
     const election = this.#owner.election();
     if (election === null || !this.#owner.isLeader() || this.#state.name !== 'leading') return;
     const { leadership, warnings } = this.#state;
-    const hasJustFailed = [...this.#jobs].some((job) => job.hasFailedIn(leadership));
+    const streaks = [...this.#jobs].flatMap((job) => job.failuresIn(leadership) ?? []);
+    const hasJustFailed = streaks.length > 0;
     const handsOver = hasJustFailed
-      ? this.#failover.tryBegin(election)
+      ? streaks.some((streak) => !this.#waitsForAttempt(streak)) && this.#failover.tryBegin(election)
       : this.#failed.needsFailover && this.#failover.tryRepeat(election);
     if (handsOver) {
       void this.#failOver(election);
@@ -426,6 +429,15 @@ export class JobRunner {
     this.#cancelTimer();
     this.#cancelTimer = detached(() => clock.setTimer(() => this.#supervise(), waitMs));
     warnings.report(this.#blockingFaults());
+  }
+
+  #waitsForAttempt(streak: FailureStreak): boolean {
+    const now = this.#options.clock.now();
+    for (const { task } of this.#calls) {
+      const attempt = task.runningAttempt?.();
+      if (attempt && streak.waitsFor(attempt, now)) return true;
+    }
+    return false;
   }
 
   #onFault(): void {

@@ -2,6 +2,7 @@ import { RaftError, textOf } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
 import { errorField } from '../errors.js';
+import { FailureStreak } from './failure-streak.js';
 import { LeaseAbortController } from './lease-signal.js';
 import { isGoodRun } from './turns.js';
 import type { JobFunction, JobOptions, LeaderContext, Task, TaskHooks } from './types.js';
@@ -30,7 +31,7 @@ type JobState =
   | { readonly name: 'running' | 'returned'; readonly attempt: Attempt }
   | { readonly name: 'aborted' }
   | { readonly name: 'hung'; readonly fault: JobFault }
-  | { readonly name: 'backoff'; readonly failedIn: LeaderContext };
+  | { readonly name: 'backoff' };
 
 /** What a job needs from its runner. */
 export interface JobHooks extends TaskHooks {
@@ -58,6 +59,7 @@ export class Job implements Task {
    * job runs successfully.
    */
   #failedAfterMs: number | null = null;
+  #streak: FailureStreak | null = null;
   #retryFault: { readonly fault: JobFault; readonly expiresAt: number } | null = null;
   #cancelTimer: () => void = () => {};
   #wake: () => void = () => {};
@@ -130,11 +132,12 @@ export class Job implements Task {
   }
 
   /**
-   * Whether the job is backing off after a failure that happened during `leadership`. If so, no other node
-   * has tried the job since the failure.
+   * Returns the job's latest failures if it is backing off after a failure during `leadership`, and otherwise
+   * null. No other node has tried the job since these failures.
    */
-  hasFailedIn(leadership: LeaderContext): boolean {
-    return !this.#isClosed && this.#state.name === 'backoff' && this.#state.failedIn === leadership;
+  failuresIn(leadership: LeaderContext): FailureStreak | null {
+    const isBackingOff = !this.#isClosed && this.#state.name === 'backoff';
+    return isBackingOff && this.#streak?.leadership === leadership ? this.#streak : null;
   }
 
   async #attempt(leadership: LeaderContext): Promise<void> {
@@ -164,8 +167,11 @@ export class Job implements Task {
       this.#enter({ name: 'returned', attempt });
     } else if (this.#retry) {
       this.#hooks.onRetry(ranMs, this.#failedAfterMs === null);
+      if (this.#failedAfterMs === null || this.#streak?.leadership !== leadership)
+        this.#streak = new FailureStreak(leadership);
+      this.#streak.add(clock.now());
       this.#failedAfterMs = ranMs;
-      this.#backOff(leadership, failure.cause);
+      this.#backOff(failure.cause);
       abortFailed(attempt, failure.cause);
     } else {
       this.close();
@@ -195,14 +201,14 @@ export class Job implements Task {
     });
   }
 
-  #backOff(failedIn: LeaderContext, cause: unknown): void {
+  #backOff(cause: unknown): void {
     const { clock, timing } = this.#hooks.options;
     const doubledMs = Math.max(2 * this.#backoffMs, MIN_BACKOFF * timing.leaderTimeoutMs);
     this.#backoffMs = Math.min(doubledMs, MAX_BACKOFF * timing.leaderTimeoutMs);
     const message = `the whileLeader job failed: ${textOf(cause)}; this node backs off for ${this.#backoffMs} ms and then retries whenever it is the leader`;
     const expiresAt = clock.now() + FAULT_LIFETIME * this.#backoffMs;
     this.#retryFault = { fault: { state: 'retrying', message }, expiresAt };
-    this.#enter({ name: 'backoff', failedIn });
+    this.#enter({ name: 'backoff' });
     this.#after(this.#backoffMs, () => this.#enter({ name: 'waiting' }));
     this.#hooks.emitError(new RaftError('JOB_FAILED', message, { cause }));
     this.#hooks.onFault();

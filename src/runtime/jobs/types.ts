@@ -31,7 +31,8 @@ export interface JobOptions extends WaitOptions {
    * can try the job. With `false`, `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`)
    * reports the failure, and this node backs off before it runs the job again. The backoff starts at 2
    * election timeouts and doubles with each failure, up to 20 election timeouts. The node can still lead and
-   * run its other jobs during that backoff.
+   * run its other jobs during that backoff. While a scheduled run is in progress, the handover waits for the
+   * job's third failure in a row, and up to an hour longer if that attempt is a retry or the only one.
    *
    * @default false
    */
@@ -105,6 +106,16 @@ export interface Task {
    * causes a failover. It appears only in the health report, because the task emits its own warning.
    */
   runFault?(): JobFault | null;
+  /** Returns the scheduled attempt that a handover would abort now, or null if there is none. */
+  runningAttempt?(): RunningAttempt | null;
+}
+
+/** An attempt of a scheduled run that has started, and has neither ended nor been aborted. */
+export interface RunningAttempt {
+  /** When it started, on the monotonic clock. */
+  readonly since: number;
+  /** Whether it is a retry or the run's only attempt, so that an interruption puts the run at risk. */
+  readonly isCritical: boolean;
 }
 
 /** What a task needs from its runner. */

@@ -1,4 +1,4 @@
-import type { JobFault, RaftWarning, ScheduleStatus } from 'raftbeat';
+import type { JobFault, RaftWarning, ScheduleAttempt, ScheduleStatus } from 'raftbeat';
 import {
   controlSchedule,
   type ScheduleContext,
@@ -6,6 +6,7 @@ import {
   type ScheduleOptions,
   schedule,
 } from 'raftbeat/schedule';
+import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../constants.js';
 import { NodeCluster, type NodeClusterOptions, type Peer } from '../virtual/node-cluster.js';
 import { World } from '../virtual/time.js';
@@ -105,6 +106,11 @@ export class ScheduleCluster extends NodeCluster {
     return this.node(A).metrics().schedules?.[0];
   }
 
+  /** The history of the first schedule on the first node. */
+  get history(): readonly ScheduleAttempt[] {
+    return attemptsOn(this.node(A));
+  }
+
   faults({ node }: Peer = this.peer(A)): readonly JobFault[] {
     return node.metrics().health.jobFaults;
   }
@@ -116,6 +122,12 @@ export class ScheduleCluster extends NodeCluster {
   get errorCodes(): string[] {
     return this.peers.flatMap(({ errors }) => errors.map(({ code }) => code));
   }
+}
+
+/** Returns the history of the first schedule of a node, group or replica. */
+export function attemptsOn(raft: object): readonly ScheduleAttempt[] {
+  const [first] = SCHEDULING.of(raft).host.schedules.values();
+  return first?.attempts() ?? [];
 }
 
 export const delay = ({ host }: Peer, ms: number): Promise<void> =>

@@ -1,4 +1,11 @@
-import { type JobFault, MemoryStore, RaftNode, type ScheduleStatus } from 'raftbeat';
+import {
+  type JobFault,
+  type Logger,
+  MemoryStore,
+  RaftNode,
+  type ScheduleAttempt,
+  type ScheduleStatus,
+} from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { Replica, type SharedRecord } from 'raftbeat/replicas';
 import {
@@ -15,7 +22,7 @@ import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, L, TIMING } from '../constants.js';
 import { Network, TestTransport } from '../virtual/network.js';
 import { type VirtualProcess, World } from '../virtual/time.js';
-import { START } from './schedule-cluster.js';
+import { attemptsOn, START } from './schedule-cluster.js';
 
 export const KINDS = ['nodes', 'groups', 'replicas'] as const;
 export type Kind = (typeof KINDS)[number];
@@ -68,6 +75,11 @@ export class Instance {
     return this.process.metrics().schedules?.[0] as ScheduleStatus;
   }
 
+  /** The history of the first schedule, as the dashboard gets it. */
+  get attempts(): readonly ScheduleAttempt[] {
+    return attemptsOn(this.raft);
+  }
+
   get control() {
     return controlSchedule(this.raft, 'report');
   }
@@ -90,9 +102,9 @@ export class Instance {
   }
 
   #create(): Instance['process'] {
-    const { kind, network, lease, random, stores, handoverMs } = this.#service;
+    const { kind, network, lease, random, stores, handoverMs, leaderTimeoutMs, logger } = this.#service;
     const { ip, clock } = this;
-    const shared = { clock, random: () => random.next(), leaderTimeoutMs: L, handoverMs };
+    const shared = { clock, random: () => random.next(), leaderTimeoutMs, handoverMs, logger };
     if (kind === 'replicas')
       return new Replica({ ...shared, label: ip, record: this.#connect(lease, () => false) });
     const store = stores.get(ip) ?? (kind === 'nodes' ? new MemoryStore() : new MemoryGroupStore());
@@ -100,7 +112,7 @@ export class Instance {
     const options = {
       ...TIMING,
       ...shared,
-      heartbeatMs: L / 4,
+      heartbeatMs: leaderTimeoutMs / 4,
       ip,
       members: [A, B, C],
       transport: new TestTransport(network, clock),
@@ -149,6 +161,8 @@ export class Service {
   instances: Instance[] = [];
   isRecordDown = false;
   readonly handoverMs: number;
+  readonly leaderTimeoutMs: number;
+  readonly logger: Logger | undefined;
 
   constructor(
     kind: Kind,
@@ -158,9 +172,13 @@ export class Service {
       record = new MemoryRecord(),
       lease = new MemoryRecord() as SharedRecord,
       handoverMs = HANDOVER_MS,
+      leaderTimeoutMs = L,
+      logger = undefined as Logger | undefined,
     } = {},
   ) {
     this.handoverMs = handoverMs;
+    this.leaderTimeoutMs = leaderTimeoutMs;
+    this.logger = logger;
     this.kind = kind;
     this.world = world;
     this.record = record;
@@ -236,7 +254,8 @@ export class Service {
     void Promise.allSettled([promise]).then(() => {
       isSettled = true;
     });
-    if (!(await this.world.until(() => isSettled, 30 * L))) throw new Error('the call did not settle');
+    if (!(await this.world.until(() => isSettled, 30 * this.leaderTimeoutMs)))
+      throw new Error('the call did not settle');
     return promise;
   }
 }
