@@ -1,13 +1,8 @@
 import { Calendar } from './calendar.js';
+import { MAX_COMPARED_TICKS } from './missed-runs.js';
 import type { Registration } from './registration.js';
 import { runsOf } from './reports.js';
 import type { State } from './state.js';
-
-/**
- * After a schedule has changed, at most this many of its new scheduled times are compared with the old ones,
- * because the comparison blocks the event loop.
- */
-const MAX_COMPARED_TICKS = 100;
 
 /**
  * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. The

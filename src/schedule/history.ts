@@ -1,6 +1,6 @@
 import type { Clock } from '../runtime/clock.js';
 import type { Calendar } from './calendar.js';
-import { INITIAL, isUnfinished, resumeAfter, type State } from './state.js';
+import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './state.js';
 
 /**
  * Remembers what this process has seen of a schedule's state. This history determines the next scheduled time
@@ -27,6 +27,8 @@ export class History {
    * recorded run. The value is null until a leader has written the state.
    */
   #cursorMs: number | null = null;
+  /** The last successful attempts that this node has seen, of a regular and of a manual run. */
+  readonly #successes: { regular?: Run; manual?: Run } = {};
   readonly #calendar: Calendar;
   readonly #clock: Clock;
   readonly #maxSkewMs: number;
@@ -66,6 +68,18 @@ export class History {
   }
 
   /**
+   * Returns the attempt with which the unfinished `run` is known to have succeeded, or null. A backup that was
+   * taken during a run has the latest `cursorMs`, so restoring it is not detected as a reset.
+   */
+  successOf(run: Run): Run | null {
+    const success = this.#successes[kindOf(run)];
+    if (success?.scheduledAtMs !== run.scheduledAtMs) return null;
+    // A time can be requested again, and the new run then counts its attempts from 1.
+    const isEarlierAttempt = run.attempt < success.attempt && run.startedAtMs <= success.startedAtMs;
+    return run.attemptId === success.attemptId || isEarlierAttempt ? success : null;
+  }
+
+  /**
    * Records a state that this process has seen, and detects a deletion or a restore from backup.
    * @param hasSeenAll true if this node has been the leader since it last read the state, and therefore knows
    *   of every recorded run
@@ -73,6 +87,7 @@ export class History {
   observe(state: State, hasSeenAll: boolean): void {
     const previous = this.state;
     this.state = state;
+    if (state.run?.result === 'succeeded') this.#successes[kindOf(state.run)] = state.run;
     const [current] = state.definitions;
     const seenMs = this.#cursorMs;
     const neededMs = Math.min(seenMs ?? 0, this.resetAtMs ?? Infinity);
@@ -93,4 +108,8 @@ export class History {
     if (seenMs - now > this.#maxSkewMs) return now;
     return hasSeenAll ? seenMs : Math.max(seenMs, now);
   }
+}
+
+function kindOf({ isManual }: Run): 'regular' | 'manual' {
+  return isManual === true ? 'manual' : 'regular';
 }

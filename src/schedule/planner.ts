@@ -2,6 +2,7 @@ import type { Clock } from '../runtime/clock.js';
 import type { LeaderContext } from '../runtime/jobs/types.js';
 import { Backlog } from './backlog.js';
 import { Calendar } from './calendar.js';
+import { missedRuns } from './missed-runs.js';
 import type { Registration } from './registration.js';
 import { iso } from './reports.js';
 import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
@@ -9,6 +10,7 @@ import {
   isUnfinished,
   type Loss,
   type Run,
+  type Runs,
   resumeAfter,
   type State,
   withDefinition,
@@ -120,14 +122,13 @@ export class Planner {
     const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
     const previous = Calendar.fromId(state.definitions[0]?.id);
     if (previous === null) return write;
-    const first = previous.next(resumeAfter(state, previous.id) ?? now);
-    return this.#skip(
-      write,
-      first,
-      resumeAfter(write.state, calendar.id) ?? now,
-      'the schedule has changed since',
-      previous,
+    const resumesAfter = resumeAfter(write.state, calendar.id) ?? now;
+    const missed = missedRuns(
+      { calendar: previous, after: resumeAfter(state, previous.id) ?? now },
+      { calendar, after: resumesAfter },
+      Math.max(resumesAfter, history.registeredAtMs),
     );
+    return missed === null ? write : this.#skipRuns(write, missed, 'the schedule has changed since');
   }
 
   /**
@@ -138,15 +139,19 @@ export class Planner {
     return { state: withRun(this.#restored(state, cursorMs), run) };
   }
 
+  /** Reports the run that was unfinished when the state was lost, and the runs that may have started since. */
   #restore(state: State, cursorMs: number): Write {
     const { calendar, history } = this.#schedule;
+    const { unfinishedMs } = history;
+    const reason = 'its state was deleted, so the outcome is unknown';
+    const write = { state: this.#restored(state, cursorMs) };
     const unseen = calendar.next(Math.max(history.recordedUntilMs, this.#countsFromMs));
-    return this.#skip(
-      { state: this.#restored(state, cursorMs) },
-      Math.min(history.unfinishedMs ?? unseen, unseen),
-      unseen <= cursorMs ? cursorMs : (history.unfinishedMs ?? cursorMs),
-      'its state was deleted, so the outcome is unknown',
-    );
+    if (unfinishedMs === null) return this.#skip(write, unseen, cursorMs, reason);
+    if (unseen <= cursorMs && calendar.next(unfinishedMs) === unseen)
+      return this.#skip(write, unfinishedMs, cursorMs, reason);
+    // A manual run can have any time, so one range could include runs that have completed or will be caught up.
+    const lost = this.#lose(write, { firstMs: unfinishedMs, lastMs: unfinishedMs }, reason, true);
+    return this.#skip(lost, unseen, cursorMs, reason);
   }
 
   /**
@@ -181,6 +186,8 @@ export class Planner {
   /** Continues a run that was interrupted or has failed. */
   #resume(state: State, run: Run, now: number): Write | Wait {
     const { reports, history } = this.#schedule;
+    const success = history.successOf(run);
+    if (success !== null) return { state: withRun(state, success) };
     const { nextDueMs } = history;
     const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
     const end = (ended: Run, what: string): Write => ({
@@ -249,29 +256,25 @@ export class Planner {
    * Extends `write` to record and report that the runs due from `first` to `until` are skipped. Returns
    * `write` unchanged if there are no such runs.
    */
-  #skip(
-    write: Write,
-    first: number,
-    until: number,
-    reason: string,
-    calendar: Calendar = this.#schedule.calendar,
-  ): Write {
+  #skip(write: Write, first: number, until: number, reason: string): Write {
     if (until < first) return write;
-    const { reports } = this.#schedule;
-    const [last = first] = calendar.backwards(first, until);
-    const loss: Loss = {
-      cause: 'skipped',
-      firstMs: first,
-      lastMs: last,
-      clearedFromMs: this.#clock.wallNow() + 1,
-    };
+    const [last = first] = this.#schedule.calendar.backwards(first, until);
+    return this.#skipRuns(write, { firstMs: first, lastMs: last }, reason);
+  }
+
+  /** Runs that were due during a pause are no fault, so they get only a warning. */
+  #skipRuns(write: Write, runs: Runs, reason: string): Write {
     const { pausedAtMs, resumedAtMs = 0 } = write.state;
-    const wasPaused = pausedAtMs !== undefined || last <= resumedAtMs;
-    return {
-      ...write,
-      state: wasPaused ? write.state : { ...write.state, loss },
-      report: () => reports.skipped(loss, reason),
+    return this.#lose(write, runs, reason, pausedAtMs === undefined && runs.lastMs > resumedAtMs);
+  }
+
+  #lose(write: Write, runs: Runs, reason: string, isFault: boolean): Write {
+    const loss: Loss = { cause: 'skipped', ...runs, clearedFromMs: this.#clock.wallNow() + 1 };
+    const report = (): void => {
+      write.report?.();
+      this.#schedule.reports.skipped(loss, reason);
     };
+    return { ...write, state: isFault ? { ...write.state, loss } : write.state, report };
   }
 
   /**

@@ -5,7 +5,7 @@ import type { RaftWarning } from '../runtime/health/warnings.js';
 import { reasonOf } from '../runtime/reason.js';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../wire/metrics-reply.js';
 import { type AttemptNotes, entryOf, recentOf } from './recent.js';
-import type { Loss, Run, State } from './state.js';
+import type { Loss, Run, Runs, State } from './state.js';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
 
@@ -206,7 +206,7 @@ export class Reports {
   }
 }
 
-export function runsOf({ firstMs, lastMs }: Pick<Loss, 'firstMs' | 'lastMs'>): string {
+export function runsOf({ firstMs, lastMs }: Runs): string {
   return firstMs === lastMs ? `run for ${iso(firstMs)}` : `runs from ${iso(firstMs)} through ${iso(lastMs)}`;
 }
 

@@ -39,14 +39,18 @@ export interface State {
   readonly recent?: unknown;
 }
 
+/** A range of runs, given by their first and last `scheduledAt`. */
+export interface Runs {
+  readonly firstMs: number;
+  readonly lastMs: number;
+}
+
 /**
  * The most recent runs that will never complete. They are stored in the state, so that every node's health
  * shows them, even after a deploy.
  */
-export interface Loss {
+export interface Loss extends Runs {
   readonly cause: 'failed' | 'skipped';
-  readonly firstMs: number;
-  readonly lastMs: number;
   /**
    * The health report lists these lost runs until another run succeeds. That run must either be manual, or
    * have been due at or after this time.

@@ -181,6 +181,25 @@ describe('when a node replaces the stored cron expression,', () => {
   });
 });
 
+test.each([
+  ['5/10 * * * * *', [`runs from ${iso(-15)} through ${iso(-5)}`]],
+  ['*/5 * * * * *', [`runs from ${iso(-15)} through ${iso(-5)}`]],
+  ['0,10,15 * * * * *', [`run for ${iso(-5)}`]],
+  ['*/20 * * * * *', []],
+])('a rollback from %s reports the missed runs that it does not make up', async (cron, lost) => {
+  const record = new ScheduleRecord().edit({ cursorMs: wallMs(-21) });
+  const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(-21) }));
+  record.edit({
+    definitions: [{ id: `${cron} UTC`, firstSeenAtMs: wallMs(-21), replacedAtMs: null }, ...own],
+  });
+  const { cluster } = singleNode({ catchUp: 9 }, undefined, record);
+  await cluster.runTo(1);
+  expect(cluster.ticks()).toEqual([-20, -10, 0]);
+  expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual(
+    lost.map((runs) => expect.stringContaining(`${runs}; the schedule has changed`)),
+  );
+});
+
 test('changing only the whitespace in a cron expression does not count as a schedule change', async () => {
   const record = new ScheduleRecord().edit({ cursorMs: wallMs(-10) });
   const { cluster } = singleNode({ cron: ' */10  * * * * *\n' }, undefined, record);

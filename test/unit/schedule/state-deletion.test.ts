@@ -209,3 +209,83 @@ describe('the leader of a single-node cluster', () => {
     expect(cluster.errorMessages).toEqual(errors);
   });
 });
+
+describe('when a backup from the middle of a run is restored after the run has succeeded,', () => {
+  const slow = ({ attempt }, instance) => instance.work(2_000).then(() => attempt === 1 && fail());
+
+  test.each([
+    ['the first attempt', 41, false],
+    ['the wait for a retry', 42.5, false],
+    ['the retry', 44, false],
+    ['the retry, with a new leader', 44, true],
+  ])('the run is not repeated (backup during %s)', async (_, seconds, failsOver) => {
+    const service = (await elected('replicas')).add(EVERY_MINUTE, slow);
+    await service.runTo(seconds);
+    const backup = service.record.value;
+    await service.runTo(50);
+    if (failsOver) service.kill(service.leader);
+    service.record.value = backup;
+    await service.runTo(60);
+    expect([service.ticks, service.leader.faults]).toEqual([[40, 40], []]);
+    expect(service.leader.status.lastRun).toMatchObject({ attempt: 2, result: 'succeeded' });
+  });
+
+  test.each([
+    ['regular', 10.5],
+    ['manual', 12.5],
+  ])('the %s run is not repeated, but a later request for its time runs', async (_, seconds) => {
+    const { cluster, record } = singleNode({}, (_, peer) => delay(peer, 900));
+    const again = () => cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(10)) }));
+    let backup: string | null = null;
+    cluster.peer(A).host.setTimer(() => {
+      backup = record.value;
+    }, seconds * 1_000);
+    await cluster.runTo(12);
+    await again();
+    await cluster.runTo(14);
+    record.value = backup;
+    await cluster.runTo(17);
+    expect(cluster.ticks()).toEqual([10, 10]);
+    await again();
+    await cluster.runTo(19.5);
+    expect(cluster.ticks()).toEqual([10, 10, 10]);
+  });
+});
+
+describe('when deleteState() drops the retry of a manual run,', () => {
+  test.each([
+    ['after', 11.5],
+    ['before', -25],
+  ])('only that run is reported as lost, if its time is %s a paused run', async (_, seconds) => {
+    const { cluster } = singleNode(
+      { maxAttempts: 9 },
+      ({ scheduledAt }) => scheduledAt.getTime() !== wallMs(10) && fail(),
+    );
+    await cluster.runTo(2);
+    await cluster.finish(cluster.control.pause());
+    await cluster.runTo(12);
+    await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(seconds)) }));
+    await cluster.runTo(13.5);
+    await cluster.finish(cluster.control.deleteState());
+    await cluster.runTo(19);
+    expect(cluster.ticks()).toEqual([seconds, seconds, 10]);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`the missed run for ${iso(seconds)}; its state was deleted`),
+    ]);
+    expect(cluster.status?.lostRuns).toEqual({ firstMs: wallMs(seconds), lastMs: wallMs(seconds) });
+  });
+
+  test('a new leader does not report the completed runs since its time', async () => {
+    const run = storedRun(-35, { result: 'running', isManual: true });
+    const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
+    await cluster.advance(24_500);
+    record.value = null;
+    await cluster.advance(600);
+    await cluster.start();
+    await cluster.advance(4_000);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`the missed run for ${iso(-35)};`),
+      expect.stringContaining(`runs from ${iso(10)} through ${iso(20)};`),
+    ]);
+  });
+});
