@@ -38,7 +38,8 @@ export interface RaftWarning {
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
    * - `SCHEDULE_CONFLICT`: another service has a schedule of the same name in the same record, and took a
    *   run.
-   * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover, and will be retried.
+   * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover. It will be retried,
+   *   unless the job returned instead of throwing.
    * - `SCHEDULE_OVERDUE`: a due run has not started although there is a leader.
    * - `SCHEDULE_SKIPPED`: missed runs will not be made up, usually because of `catchUp`.
    * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped
@@ -49,8 +50,8 @@ export interface RaftWarning {
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
    *   unexpanded variable.
-   * - `UNKNOWN_OPTION`: a member field or an environment variable is ignored, probably because it is
-   *   misspelled.
+   * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's `history` is ignored,
+   *   probably because it is misspelled.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the
    *   quorum and the data.
    */

@@ -80,7 +80,7 @@ export class Handover {
 }
 
 function slowJobText(handoverMs: number): string {
-  return `a job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted, not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs. A scheduled run also counts until its result is stored, so a slow record or registry can cause this too`;
+  return `a job is still running ${handoverMs} ms into a handover and may overlap with the next leader's job. A job must end when its signal is aborted (a scheduled run by throwing), not on leaderLost, which is emitted only after this wait. If it needs more time, raise handoverMs. A scheduled run also counts until its result is stored, so a slow record or registry can cause this too`;
 }
 
 const NOT_AWAITED =

@@ -1,0 +1,172 @@
+import fc from 'fast-check';
+import { RaftError } from 'raftbeat';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, test, vi } from 'vitest';
+import { fitHistory } from '../../../src/schedule/history-budget.js';
+import { recentOf } from '../../../src/schedule/recent.js';
+import { encodeDocument } from '../../../src/schedule/record-document.js';
+import { INITIAL } from '../../../src/schedule/state.js';
+import { A } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import { fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+
+forbidUnhandledRejections();
+
+const RESULTS = { s: 'succeeded', f: 'failed', r: 'running' };
+
+/** Builds states from strings such as `fsr`, with one letter per attempt. All entries have the same size. */
+const statesOf = (lists: readonly string[], padding = '') =>
+  new Map(
+    lists.map((letters, name) => {
+      const recent = [...letters].map((letter, at) => ({
+        scheduledAtMs: 0,
+        attempt: 1,
+        result: RESULTS[letter],
+        startedAtMs: 100 + 10 * at + name,
+        finishedAtMs: 0,
+        instance: 'x'.repeat(1_000 - RESULTS[letter].length) + padding,
+      }));
+      return [`${name}`, { ...INITIAL, ...(recent.length > 0 && { recent }) }];
+    }),
+  );
+
+test.each([
+  [['ssss', 's', 'ff'], 5, ['ss', 's', 'ff']],
+  [['fss', 'sfs'], 4, ['fs', 'fs']],
+  [['fss', 'ss'], 2, ['f', 's']],
+  [['f', 'r', 's'], 2, ['f', 'r', '']],
+  [['f', 'r', 's'], 1, ['f', '', '']],
+  [['ffsr'], 3, ['ffr']],
+  [['ffsr'], 2, ['fr']],
+  [['ffsr'], 1, ['f']],
+  [['f', 'f'], 1, ['', 'f']],
+])('of the histories %j, the %i entries that remain are %j', (lists, count, kept) => {
+  const fitted = fitHistory(statesOf(lists), count * 1_200);
+  const letters = [...fitted.values()].map((state) => recentOf(state).map(({ result }) => result[0]));
+  expect(letters.map((list) => list.join(''))).toEqual(kept);
+});
+
+test('eviction keeps the newest entries of each kind', () => {
+  const [state] = fitHistory(statesOf(['ffss']), 3 * 1_200).values();
+  expect(recentOf(state).map(({ startedAtMs }) => startedAtMs)).toEqual([100, 110, 130]);
+});
+
+test('a document fills its limit in bytes as far as it can, and has at most 32 KiB of history', () => {
+  const lists = fc.array(fc.stringMatching(/^[sfr]{0,11}$/), { maxLength: 12 });
+  const property = fc.property(
+    lists,
+    fc.constantFrom('', '😀é'),
+    fc.nat(50_000),
+    (all, padding, maxBytes) => {
+      const states = statesOf(all, padding);
+      const bare = Buffer.byteLength(encodeDocument(statesOf(all.map(() => ''))).text);
+      const whole = Buffer.byteLength(JSON.stringify({ version: 1, schedules: Object.fromEntries(states) }));
+      const limit = Math.max(bare, Math.min(maxBytes, bare + 32_768));
+      const bytes = Buffer.byteLength(encodeDocument(states, maxBytes).text);
+      expect(bytes).toBeLessThanOrEqual(limit);
+      expect(bytes).toBeGreaterThan(Math.min(whole - 1, limit - 1_200));
+    },
+  );
+  fc.assert(property, { seed: 1 });
+});
+
+test('evictions cause no conflicts, and 60 failing schedules each keep their last error', async () => {
+  const run = async (history) => {
+    const cluster = new ScheduleCluster([A], { registry: false });
+    const record = new MemoryRecord();
+    const swap = vi.spyOn(record, 'swap');
+    for (let at = 0; at < 60; at++)
+      void cluster.add({ name: `${at}`, cron: `${at % 10}/10 * * * * *`, record, history }, () =>
+        Promise.reject(new Error('é'.repeat(100))),
+      );
+    await cluster.runTo(15);
+    return { swaps: swap.mock.calls.length, states: Object.values(JSON.parse(record.value ?? '').schedules) };
+  };
+  const [full, none] = [await run('full'), await run('none')];
+  expect(full.swaps).toBe(none.swaps);
+  expect(new Set(full.states.map((state) => recentOf(state).length))).toEqual(new Set([1, 2]));
+  expect(full.states.every((state) => recentOf(state).at(-1)?.error)).toBe(true);
+});
+
+describe('with a record that holds only 1,000 bytes,', () => {
+  function limited(error: Error, maxBytes?: number) {
+    const record = Object.assign(new ScheduleRecord(), { maxBytes });
+    const realSwap = record.swap.bind(record);
+    const swap = vi
+      .spyOn(record, 'swap')
+      .mockImplementation((expected, next) =>
+        next.length > 1_000 ? Promise.reject(error) : realSwap(expected, next),
+      );
+    return { ...singleNode({ maxAttempts: 1 }, fail, record), swap };
+  }
+
+  test('maxBytes shortens the history before the write', async () => {
+    const { cluster, swap } = limited(new Error('no'), 1_000);
+    await cluster.runTo(61);
+    expect(swap.mock.settledResults.filter(({ type }) => type === 'rejected')).toEqual([]);
+    expect(cluster.history).toHaveLength(3);
+  });
+
+  test.each([
+    new RaftError('TOO_LARGE', 'no'),
+    new Error("Data too long for column 'value'"),
+    new Error('Item size has exceeded the maximum'),
+  ])('a write that is rejected with %s is repeated with less history', async (error) => {
+    const { cluster, record } = limited(error);
+    await cluster.runTo(61);
+    expect(new Set(cluster.errorCodes)).toEqual(new Set(['JOB_FAILED']));
+    expect(cluster.ticks()).toEqual([10, 20, 30, 40, 50, 60]);
+    expect(record.state.run).toMatchObject({ result: 'failed' });
+  });
+
+  test('an error that does not mention the size stops no run either', async () => {
+    const { cluster } = limited(new Error('no'));
+    await cluster.runTo(61);
+    expect(cluster.ticks()).toEqual([10, 20, 30, 40, 50, 60]);
+    expect(cluster.history.length).toBeGreaterThan(1);
+  });
+});
+
+test('an outage does not erase the history', async () => {
+  const { cluster, record } = singleNode({ maxAttempts: 1 }, fail);
+  await cluster.runTo(31);
+  const swap = vi.spyOn(record, 'swap').mockRejectedValue(new Error('ECONNREFUSED'));
+  await cluster.runTo(42);
+  swap.mockRestore();
+  await cluster.runTo(45);
+  expect(cluster.history.map(({ error }) => error)).toEqual(Array(4).fill('mail server is down'));
+});
+
+test('a rejected write that took effect does not run the job twice or not at all', async () => {
+  const { cluster, record } = singleNode({ maxAttempts: 1 });
+  const realSwap = record.swap.bind(record);
+  await cluster.runTo(11);
+  vi.spyOn(record, 'swap').mockImplementationOnce(async (...args) => {
+    await realSwap(...args);
+    throw new Error('the reply took too long');
+  });
+  await cluster.runTo(25);
+  expect(cluster.ticks()).toEqual([10, 20]);
+});
+
+describe('in the registry, no history is stored', () => {
+  const stored = (cluster) => recentOf(cluster.node(A).getDatum('raftbeat/schedules/report').value);
+
+  test('above half of maxDataSize', async () => {
+    const cluster = new ScheduleCluster([A], { registry: { maxDataSize: 10_000 } });
+    void cluster.add();
+    await cluster.runTo(11);
+    expect(stored(cluster)).toHaveLength(1);
+    await cluster.finish(cluster.node(A).publish('large', 'x'.repeat(5_000)));
+    await cluster.runTo(21);
+    expect([stored(cluster), cluster.ticks()]).toEqual([[], [10, 20]]);
+  });
+
+  test('if it would exceed maxValueLength', async () => {
+    const cluster = new ScheduleCluster([A], { registry: { maxValueLength: 500 } });
+    void cluster.add();
+    await cluster.runTo(21);
+    expect([stored(cluster), cluster.ticks(), cluster.errorCodes]).toEqual([[], [10, 20], []]);
+  });
+});

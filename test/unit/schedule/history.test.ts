@@ -1,0 +1,216 @@
+import { RaftNode } from 'raftbeat';
+import { HttpTransport } from 'raftbeat/http';
+import { WebSocketTransport } from 'raftbeat/websocket';
+import { describe, expect, test, vi } from 'vitest';
+import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
+import { shortError } from '../../../src/schedule/short-error.js';
+import { A } from '../../support/constants.js';
+import { forbidUnhandledRejections } from '../../support/promises.js';
+import {
+  delay,
+  EVERY_SECOND,
+  fail,
+  hang,
+  iso,
+  ScheduleCluster,
+  wallMs,
+} from '../../support/schedules/schedule-cluster.js';
+import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+
+forbidUnhandledRejections();
+
+const results = (attempts) => attempts.map(({ result }) => result);
+
+describe.each(KINDS)('for schedules on %s,', (kind) => {
+  test('a new instance shows where, when and why a run failed, until it is run again', async () => {
+    const service = await elected(kind);
+    const { leader: first } = service;
+    const job = (_, instance) => instance.work(200).then(() => instance === first && fail());
+    await service.add(EVERY_MINUTE, job).runTo(50);
+    await service.stop(first);
+    const replacement = service.launch(first.ip);
+    void replacement.add(EVERY_MINUTE, job);
+    await service.runTo(55);
+    expect(replacement.attempts).toEqual(
+      service.starts.map(({ attempt, at }) => ({
+        scheduledAtMs: wallMs(40),
+        attempt,
+        result: 'failed',
+        startedAtMs: expect.closeTo(wallMs(at / 1_000), -2),
+        finishedAtMs: wallMs(0) + at + 200,
+        instance: first.ip,
+        error: 'mail server is down',
+      })),
+    );
+    expect(replacement.faults).toMatchObject(
+      fault('failed', `Attempt 3 failed on ${first.ip}: mail server is down`),
+    );
+    expect(replacement.status.lostRuns).toEqual({ firstMs: wallMs(40), lastMs: wallMs(40) });
+    await service.finish(replacement.control.runNow({ scheduledAt: new Date(wallMs(40)) }));
+    await service.runTo(60);
+    expect(replacement.attempts.at(-1)).toMatchObject({ result: 'succeeded', attempt: 1, isManual: true });
+    expect([service.ticks, replacement.faults]).toEqual([[40, 40, 40, 40], []]);
+  });
+
+  test('the history names an instance that was killed during its attempt', async () => {
+    const service = await elected(kind);
+    const { leader } = service.add(EVERY_MINUTE, ({ attempt }) => attempt === 1 && hang());
+    await service.runTo(42);
+    expect(service.followers[0].attempts).toMatchObject([{ result: 'running', instance: leader.ip }]);
+    service.kill(leader);
+    await service.runTo(50);
+    expect(service.leader.attempts).toMatchObject([
+      { result: 'interrupted', instance: leader.ip },
+      { result: 'succeeded', instance: service.leader.ip },
+    ]);
+  });
+
+  test('a run that returns after its signal was aborted is not repeated, but is warned about and marked', async () => {
+    const service = await elected(kind);
+    service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(9_000, signal).catch(() => {}));
+    await service.runTo(42);
+    await service.stop(service.leader);
+    await service.runTo(60);
+    expect(service.ticks).toEqual([40]);
+    expect(service.leader.attempts).toMatchObject([{ result: 'succeeded', wasAborted: true }]);
+    expect(service.messages('SCHEDULE_INTERRUPTED')).toEqual([
+      expect.stringMatching(`${iso(40)} as a success.*must throw`),
+    ]);
+  });
+
+  test('only the message of a fault quotes the error, and a waiting retry leaves health ok', async () => {
+    const service = await elected(kind);
+    await service.add({ ...EVERY_MINUTE, retryDelaysMs: [30_000] }, fail).runTo(45);
+    for (const { process, faults } of service.instances) {
+      const { health, ...rest } = process.metrics();
+      expect(faults).toMatchObject(fault('retrying', `failed on ${service.leader.ip}: mail server is down`));
+      expect(JSON.stringify([rest, { ...health, jobFaults: [] }])).not.toContain('mail server');
+      expect(health.ok).toBe(true);
+    }
+  });
+});
+
+describe('the history', () => {
+  test('keeps five successes and five other attempts, and successes push out no failure', async () => {
+    const cluster = new ScheduleCluster();
+    void cluster.add({ cron: EVERY_SECOND, maxAttempts: 1 }, () => cluster.attempts.length <= 7 && fail());
+    await cluster.runTo(507);
+    const seconds = cluster.history.map(({ scheduledAtMs }) => (scheduledAtMs - wallMs(0)) / 1_000);
+    expect(seconds).toEqual([3, 4, 5, 6, 7, 503, 504, 505, 506, 507]);
+  });
+
+  test('costs no extra write', async () => {
+    const swaps = async (history) => {
+      const { cluster, record } = singleNode({ history }, ({ attempt }) => attempt === 1 && fail());
+      const swap = vi.spyOn(record, 'swap');
+      await cluster.runTo(35);
+      return swap.mock.calls.length;
+    };
+    expect(await swaps('full')).toBe(await swaps('none'));
+  });
+
+  test('records a timeout', async () => {
+    const { cluster } = singleNode({ timeoutMs: 500, maxAttempts: 1 }, (_, peer) => delay(peer, 700));
+    await cluster.runTo(12);
+    expect(cluster.history).toMatchObject([{ result: 'timedOut', error: 'timed out after 500 ms' }]);
+    expect(cluster.history[0]).not.toHaveProperty('wasAborted');
+  });
+
+  test('drops an attempt that was claimed but never started', async () => {
+    const { cluster, record } = singleNode();
+    const swap = record.swap.bind(record);
+    await cluster.runTo(9);
+    vi.spyOn(record, 'swap').mockImplementationOnce((...args) => {
+      void cluster.node(A).stop();
+      return swap(...args);
+    });
+    await cluster.runTo(12);
+    expect(record.state.run?.result).toBe('pending');
+    expect(record.state).not.toHaveProperty('recent');
+  });
+
+  test('shows a running entry as unknown if it is not the current attempt', async () => {
+    const entry = { ...storedRun(-10, { result: 'running', finishedAtMs: null }), instance: 'old' };
+    const record = new ScheduleRecord().edit({ run: storedRun(0), recent: [entry] });
+    const { cluster } = singleNode({}, undefined, record);
+    await cluster.runTo(11);
+    expect(results(cluster.history)).toEqual(['unknown', 'succeeded']);
+  });
+
+  const valid = { ...storedRun(-10), instance: 'a' };
+  test.each(
+    [
+      'text',
+      { length: 1 },
+      [null, 7, {}],
+      ...Object.keys({ ...valid, error: '' })
+        .filter((field) => !['attemptId', 'retryAtMs'].includes(field))
+        .map((field) => [{ ...valid, [field]: {} }]),
+      [{ ...valid, startedAtMs: 1e16 }],
+    ].map((recent) => ({ recent })),
+  )('counts as empty if it is damaged: %j', async ({ recent }) => {
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ recent }));
+    await cluster.runTo(11);
+    expect([cluster.history.length, cluster.errorCodes]).toEqual([1, []]);
+  });
+
+  test.each([
+    ['no-errors', ['failed', 'failed'], 0],
+    ['none', [], 0],
+    [false, ['failed', 'failed'], 1],
+  ])(
+    'with history: %j, errors are removed from the state but shown locally',
+    async (history, kept, warnings) => {
+      const recent = [{ ...storedRun(0, { result: 'failed' }), instance: 'a', error: 'mail server is full' }];
+      const record = new ScheduleRecord().edit({ recent });
+      const { cluster } = singleNode({ history: history as never, maxAttempts: 1 }, fail, record);
+      await cluster.runTo(12);
+      expect(record.value).not.toContain('mail server');
+      expect(results(cluster.history)).toEqual(kept);
+      expect(cluster.faults()).toMatchObject(fault('failed', `on ${A}: mail server is down`));
+      expect(cluster.warned('UNKNOWN_OPTION')).toHaveLength(warnings);
+    },
+  );
+
+  test.each([
+    ['the registry', undefined, false],
+    ['a record', new ScheduleRecord(), true],
+  ])('behind an unauthenticated transport, stores errors in %s: %s', async (_, record, hasError) => {
+    const cluster = new ScheduleCluster();
+    Object.assign(SCHEDULING.of(cluster.node(A)).registry ?? {}, { isPublic: true });
+    void cluster.add({ record, maxAttempts: 1 }, fail);
+    await cluster.runTo(11);
+    expect(cluster.history.map((entry) => 'error' in entry)).toEqual([hasError]);
+  });
+});
+
+describe.each([HttpTransport, WebSocketTransport])('with %o,', (Transport) => {
+  const tls = { ca: 'ca', cert: 'cert', key: 'key', requestCert: true };
+  test.each([
+    [{}, true],
+    [{ secret: 'x'.repeat(16) }, false],
+    [{ tls }, false],
+    [{ tls: { ...tls, requestCert: false } }, true],
+    [{ tls, listen: false }, true],
+  ])('the options %j make the registry public: %s', (options, isPublic) => {
+    const node = new RaftNode({ ip: '127.0.0.1:1', registry: true, transport: new Transport(options) });
+    expect(SCHEDULING.of(node).registry?.isPublic).toBe(isPublic);
+  });
+});
+
+test.each([
+  ['cannot reach postgres://app:hunter2@db:5432/app', 'cannot reach postgres://***@db:5432/app'],
+  ['redis://:p@ss@cache failed', 'redis://***@cache failed'],
+  ['Invalid URL: amqp://app:a/b?c#d@broker/v', 'Invalid URL: amqp://***@broker/v'],
+  ['GET https://api.test:8443/v1?to=a@b.test&key=k: 503', 'GET https://api.test:8443/v1?*** 503'],
+  ['https://[::1]/@scope?k, https://token@git.test/x', 'https://[::1]/@scope?*** https://***@git.test/x'],
+  ['{"url":"https://a.test/?key=k","status":401}', '{"url":"https://a.test/?***","status":401}'],
+  ['POST /send?api_key=k failed', 'POST /send?*** failed'],
+  ['is ops@example.test right? No: id = ?', 'is ops@example.test right? No: id = ?'],
+  ['x'.repeat(200), 'x'.repeat(200)],
+  ['😀'.repeat(201), `${'😀'.repeat(199)}…`],
+  [`${'x'.repeat(185)} s3://id:hunter2hunter2@b`, `${'x'.repeat(185)} s3://***@b`],
+])('the error %j is stored as %j', (message, stored) => {
+  expect(shortError(new Error(message))).toBe(stored);
+});
