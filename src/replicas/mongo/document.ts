@@ -1,0 +1,129 @@
+import { RaftError } from '../../core/errors.js';
+import { deploymentOf } from '../../workarounds/mongo-topology.js';
+import { abortable } from '../abortable.js';
+import type { RecordCallOptions } from '../record.js';
+import { errorOf, isCollationRejected, isDuplicateId, isJournalRejected } from './errors.js';
+
+export interface Collection {
+  findOne(
+    filter: object,
+    options: object,
+  ): Promise<{ readonly _id: unknown; readonly value?: unknown } | null>;
+  insertOne(document: object, options: object): Promise<unknown>;
+  updateOne(filter: object, update: object, options: object): Promise<{ readonly matchedCount: number }>;
+}
+
+// The following options override the settings of the client and the collection.
+/** Makes writes wait for a majority of the replica set, because a failover can undo any other write. */
+const MAJORITY_WRITE = { writeConcern: { w: 'majority' } };
+/**
+ * A standalone server acknowledges `w: 'majority'` before it has flushed its journal, even with `j: true`, so
+ * a crash can undo such a write.
+ */
+const JOURNALED_WRITE = { writeConcern: { w: 1, j: true } };
+const PRIMARY_READ = { readPreference: 'primary', readConcern: { level: 'majority' } };
+/** Compares values byte by byte. A collection's own collation may treat different values as equal. */
+const EXACT_MATCH = { collation: { locale: 'simple' } };
+const PLAIN_REPLY = { raw: false, promoteValues: true };
+
+/** Reads and swaps the value of the document `{ _id, value }`. */
+export class MongoDocument {
+  readonly #collection: Collection;
+  readonly #id: string;
+  #acceptsCollation = true;
+
+  constructor(collection: Collection, id: string) {
+    this.#collection = collection;
+    this.#id = id;
+  }
+
+  /**
+   * Reads the document with the collection's own collation, which the `_id` index also uses. That collation
+   * may treat two different spellings of an `_id` as equal. A document with the other spelling would make an
+   * insert fail with a duplicate key, so the read must find that document and report the conflict.
+   */
+  async read(options: RecordCallOptions): Promise<string | null> {
+    const document = await call(options, (common) => this.#find(common));
+    if (document === null) return null;
+    if (document._id === this.#id && typeof document.value === 'string') return document.value;
+    const problem =
+      document._id === this.#id
+        ? 'holds other data'
+        : `has the same _id as ${JSON.stringify(document._id)} under the collection's collation`;
+    throw new RaftError(
+      'STORE_MISMATCH',
+      `the document ${JSON.stringify(this.#id)} ${problem}; use another name, or give raftbeat its own collection`,
+    );
+  }
+
+  async swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean> {
+    // The write concern depends on the kind of server, so make the driver connect first.
+    if (deploymentOf(this.#collection) === 'undiscovered')
+      await call(options, (common) => this.#find(common));
+    const write = (concern: object): Promise<boolean> =>
+      call(options, (common) =>
+        expected === null
+          ? this.#insert(next, { ...common, ...concern })
+          : this.#update(expected, next, { ...common, ...concern }),
+      );
+    if (deploymentOf(this.#collection) !== 'standalone') return write(MAJORITY_WRITE);
+    try {
+      return await write(JOURNALED_WRITE);
+    } catch (error) {
+      if (!isJournalRejected(error)) throw error;
+      return write(MAJORITY_WRITE);
+    }
+  }
+
+  #find(options: object): ReturnType<Collection['findOne']> {
+    return this.#collection.findOne({ _id: this.#id }, { ...options, ...PRIMARY_READ });
+  }
+
+  async #insert(value: string, options: object): Promise<boolean> {
+    try {
+      await this.#collection.insertOne({ _id: this.#id, value }, options);
+      return true;
+    } catch (error) {
+      if (isDuplicateId(error)) return false;
+      throw error;
+    }
+  }
+
+  async #update(expected: string, value: string, options: object): Promise<boolean> {
+    const update = async (collation: object): Promise<boolean> => {
+      const filter = { _id: this.#id, value: expected };
+      const reply = await this.#collection.updateOne(
+        filter,
+        { $set: { value } },
+        { ...options, ...collation },
+      );
+      return reply.matchedCount === 1;
+    };
+    if (!this.#acceptsCollation) return update({});
+    try {
+      return await update(EXACT_MATCH);
+    } catch (error) {
+      if (!isCollationRejected(error)) throw error;
+      // A server without collations always compares byte by byte.
+      this.#acceptsCollation = false;
+      return update({});
+    }
+  }
+}
+
+/**
+ * Runs one driver call with time limits, because the driver cannot abort a write. `maxTimeMS` makes the
+ * server give up, and `socketTimeoutMS` makes the driver close an unresponsive connection. `timeoutMS` would
+ * do both, but can crash the process in drivers 6.11 to 6.14.
+ */
+async function call<T>(
+  { signal, timeoutMs }: RecordCallOptions,
+  run: (common: object) => Promise<T>,
+): Promise<T> {
+  const limits = timeoutMs && { maxTimeMS: Math.ceil(timeoutMs), socketTimeoutMS: Math.ceil(timeoutMs) };
+  try {
+    return await abortable(signal, () => run({ ...PLAIN_REPLY, ...limits }));
+  } catch (cause) {
+    throw errorOf(cause);
+  }
+}
