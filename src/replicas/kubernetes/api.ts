@@ -2,6 +2,7 @@
 // lack them.
 import type { IncomingMessage } from 'node:http';
 import type { Agent } from 'node:https';
+import { createAgent } from './agent.js';
 import type { ServiceAccount } from './service-account.js';
 
 /** The location of a Kubernetes Lease, and the settings for reaching its API server. */
@@ -27,10 +28,11 @@ export interface ApiReply {
  */
 export class LeaseApi {
   readonly #address: LeaseAddress;
-  readonly #agent: Agent = new (process.getBuiltinModule('node:https').Agent)({ keepAlive: true });
+  readonly #agent: Agent;
 
   constructor(address: LeaseAddress) {
     this.#address = address;
+    this.#agent = createAgent(address.host);
   }
 
   get(signal: AbortSignal): Promise<ApiReply> {
@@ -83,10 +85,13 @@ export class LeaseApi {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       new ClientRequest(options, resolve).on('error', reject).end(body);
     });
+    const { statusCode: status = 0, socket } = response;
+    // A load balancer picks the API server for each connection, and another server may be healthy.
+    if (status === 429 || status >= 500) response.once('end', () => socket.destroy());
     let text = '';
     for await (const chunk of response.setEncoding('utf8')) text += chunk;
     const retryAfterMs = 1_000 * (Number(response.headers['retry-after']) || 0);
-    return { status: response.statusCode ?? 0, body: parseBody(text), retryAfterMs };
+    return { status, body: parseBody(text), retryAfterMs };
   }
 }
 
