@@ -4,15 +4,25 @@ import { A, B, C, L } from '../../support/constants.js';
 import { Previous } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
 
-const previous = new Previous('ae39967');
-afterAll(() => previous[Symbol.dispose]());
-const OLD = await versionOf(previous);
+async function load(release: 'ae39967' | '19cd40e5'): Promise<Version> {
+  const previous = new Previous(release);
+  afterAll(() => previous[Symbol.dispose]());
+  return versionOf(previous);
+}
+const RELEASES: Readonly<Record<string, Version>> = {
+  ae39967: await load('ae39967'),
+  '19cd40e5': await load('19cd40e5'),
+};
 
 const members = [A, B, C];
 const GROUPS = ['g0', 'g1', 'g2'];
 
 /** The versions of a, b and c. */
-const MIXES = ['old new new', 'new old new', 'new new old', 'new old old', 'old new old', 'old old new'];
+const MIXES = Object.keys(RELEASES).flatMap((release) =>
+  ['old new new', 'new old new', 'new new old', 'new old old', 'old new old', 'old old new'].map((mix) =>
+    mix.replaceAll('old', release),
+  ),
+);
 
 /** The start times of nodes A, B and C, measured in election timeouts. */
 const STARTS = [
@@ -32,7 +42,7 @@ async function startAll<T>(
 ): Promise<T[]> {
   const plan = members.map((ip, at) => ({
     ip,
-    version: mix.split(' ')[at] === 'old' ? OLD : CURRENT,
+    version: RELEASES[mix.split(' ')[at] ?? ''] ?? CURRENT,
     startMs: (starts[at] ?? 0) * L,
   }));
   const started = [];
@@ -44,8 +54,10 @@ async function startAll<T>(
 }
 
 test('the upgrade tests load different classes for the old version and the current version', () => {
-  expect(OLD.RaftNode).not.toBe(CURRENT.RaftNode);
-  expect(OLD.RaftHost).not.toBe(CURRENT.RaftHost);
+  for (const old of Object.values(RELEASES)) {
+    expect(old.RaftNode).not.toBe(CURRENT.RaftNode);
+    expect(old.RaftHost).not.toBe(CURRENT.RaftHost);
+  }
 });
 
 describe.each(MIXES)('a new three-node cluster (node versions: %s)', (mix) => {

@@ -48,14 +48,20 @@ describe('under simulated faults, every invariant holds', () => {
     await expectNoViolations(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
   });
 
-  test('when a cluster mixes version 0.3.0 and the current version', async () => {
-    using release = new Previous('ae39967');
-    const nodes = inTurn((await release.import<typeof import('raftbeat')>('.')).RaftNode, RaftNode);
-    const hosts = inTurn((await release.import<typeof import('raftbeat/host')>('./host')).RaftHost, RaftHost);
-    await expectNoViolations(10, { nodes, allowed: LIVENESS });
-    await expectNoViolations(6, { nodes, allowed: LIVENESS, registry: true });
-    await expectNoViolations(4, { hosts, allowed: LIVENESS, groups: 2 });
-  });
+  test.each(['ae39967', '19cd40e5'] as const)(
+    'when a cluster mixes release %s and the current version',
+    async (version) => {
+      using release = new Previous(version);
+      const nodes = inTurn((await release.import<typeof import('raftbeat')>('.')).RaftNode, RaftNode);
+      const hosts = inTurn(
+        (await release.import<typeof import('raftbeat/host')>('./host')).RaftHost,
+        RaftHost,
+      );
+      await expectNoViolations(10, { nodes, allowed: LIVENESS });
+      await expectNoViolations(6, { nodes, allowed: LIVENESS, registry: true });
+      await expectNoViolations(4, { hosts, allowed: LIVENESS, groups: 2 });
+    },
+  );
 
   test('when some nodes run a future version that sends unknown fields and request types', async () => {
     const rejections: Rejections = new Map();

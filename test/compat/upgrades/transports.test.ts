@@ -13,19 +13,6 @@ import { Previous } from '../../support/previous-release.js';
 import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 import { inTurn } from './in-turn.js';
 
-const previous = new Previous();
-afterAll(() => previous[Symbol.dispose]());
-
-const load = <Exports>(name: string): Promise<Exports> => previous.import(`./${name}`);
-const http = await load<typeof import('raftbeat/http')>('http');
-const websocket = await load<typeof import('raftbeat/websocket')>('websocket');
-const broadcast = await load<typeof import('raftbeat/broadcast')>('broadcast');
-const cluster = await load<typeof import('raftbeat/cluster')>('cluster');
-
-const Http = inTurn(http.HttpTransport, HttpTransport);
-const WebSocket = inTurn(websocket.WebSocketTransport, WebSocketTransport);
-const Broadcast = inTurn(broadcast.BroadcastTransport, BroadcastTransport);
-const Cluster = inTurn(cluster.ClusterTransport, ClusterTransport);
 const secret = 'sixteen characters at least';
 
 /** Emulates a future version's channel, with extra envelope fields and unknown messages. */
@@ -51,15 +38,31 @@ class NextBroadcastTransport extends BroadcastTransport {
 
 const NextBroadcast = inTurn<ChannelOptions, BroadcastTransport>(BroadcastTransport, NextBroadcastTransport);
 
+/** Returns a harness for each transport, which mixes a released version with the current one. */
+async function mixedWith(version: '111a770' | '19cd40e5') {
+  const previous = new Previous(version);
+  afterAll(() => previous[Symbol.dispose]());
+  const http = await previous.import<typeof import('raftbeat/http')>('./http');
+  const websocket = await previous.import<typeof import('raftbeat/websocket')>('./websocket');
+  const broadcast = await previous.import<typeof import('raftbeat/broadcast')>('./broadcast');
+  const cluster = await previous.import<typeof import('raftbeat/cluster')>('./cluster');
+
+  const Http = inTurn(http.HttpTransport, HttpTransport);
+  const WebSocket = inTurn(websocket.WebSocketTransport, WebSocketTransport);
+  const Broadcast = inTurn(broadcast.BroadcastTransport, BroadcastTransport);
+  const Cluster = inTurn(cluster.ClusterTransport, ClusterTransport);
+  const release = `release ${version}`;
+  return [
+    ['HttpTransport', release, overTcp(() => new Http({ secret }))],
+    ['WebSocketTransport', release, overTcp(() => new WebSocket({ secret }))],
+    ['BroadcastTransport', release, overMedium(() => channels((channel) => new Broadcast({ channel })))],
+    ['ClusterTransport', release, overMedium(() => hub((port) => new Cluster({ port })))],
+  ] as const;
+}
+
 describe.each([
-  ['HttpTransport', 'the previous version', overTcp(() => new Http({ secret }))],
-  ['WebSocketTransport', 'the previous version', overTcp(() => new WebSocket({ secret }))],
-  [
-    'BroadcastTransport',
-    'the previous version',
-    overMedium(() => channels((channel) => new Broadcast({ channel }))),
-  ],
-  ['ClusterTransport', 'the previous version', overMedium(() => hub((port) => new Cluster({ port })))],
+  ...(await mixedWith('111a770')),
+  ...(await mixedWith('19cd40e5')),
   [
     'BroadcastTransport',
     'the next version',

@@ -1,6 +1,7 @@
 import { MongoClient } from 'mongodb';
 import pg from 'pg';
-import { inKubernetes, inMongo, inPostgres, type SharedRecord } from 'raftbeat/replicas';
+import type { SharedRecord } from 'raftbeat/replicas';
+import * as current from 'raftbeat/replicas';
 import { MysqlRecord } from '../../../examples/mysql-record.js';
 
 /** A client of the database or Kubernetes API server that stores the replicas' lease. */
@@ -11,9 +12,9 @@ export interface Records {
 
 /**
  * Connects to any supported database, or to a Kubernetes API server. A `kubernetes:` URL has the service
- * account's directory as its path.
+ * account's directory as its path. The adapters come from this version, unless a release's are given.
  */
-export function connect(url: string): Records {
+export function connect(url: string, { inKubernetes, inMongo, inPostgres } = current): Records {
   if (url.startsWith('kubernetes:')) {
     const { hostname, port, pathname: directory } = new URL(url);
     const open = (name: string): SharedRecord => {

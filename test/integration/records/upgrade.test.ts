@@ -1,0 +1,103 @@
+import * as replicas from 'raftbeat/replicas';
+import * as schedules from 'raftbeat/schedule';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
+import { Previous } from '../../support/previous-release.js';
+import { findMongo, startMongod } from '../../support/servers/mongo.js';
+import { makeDirectory } from '../../support/temp-directory.js';
+import { describeOnKubernetes } from './cluster.js';
+import { connect } from './open.js';
+
+const previous = new Previous('19cd40e5');
+afterAll(() => previous[Symbol.dispose]());
+const CURRENT = { ...replicas, ...schedules };
+const RELEASED: typeof CURRENT = {
+  ...(await previous.import<typeof replicas>('./replicas')),
+  ...(await previous.import<typeof schedules>('./schedule')),
+};
+const ORDERS = [
+  ['release 19cd40e5', [RELEASED, CURRENT, RELEASED, CURRENT]],
+  ['this version', [CURRENT, RELEASED, CURRENT, RELEASED]],
+] as const;
+
+/** Starts an instance of a service. Its replica, its records and its schedules all come from `version`. */
+async function start(version: typeof CURRENT, url: string, service: string) {
+  const records = connect(url, version);
+  const label = crypto.randomUUID();
+  const replica = new version.Replica({ record: records.open(service), label, leaderTimeoutMs: 5_000 });
+  cleanups.push(records.close, () => replica.stop());
+  const problems: string[] = [];
+  replica.on('error', ({ code }) => problems.push(code));
+  replica.on(
+    'warning',
+    ({ code }) => ['STRANGER', 'RECORD_ROLLED_BACK'].includes(code) && problems.push(code),
+  );
+  await replica.start();
+  const record = records.open(`${service}-schedules`);
+  /** Registers a schedule that is due every second, and returns the due times of the runs on this instance. */
+  const schedule = (name: string): readonly number[] => {
+    const runs: number[] = [];
+    const options = { name, cron: '* * * * * *', catchUp: 1_000, record };
+    void version.schedule(replica, options, ({ scheduledAt }) => runs.push(scheduledAt.getTime()));
+    return runs;
+  };
+  return { replica, problems, schedule, control: (name: string) => version.controlSchedule(replica, name) };
+}
+
+function upgradeSuite(url: () => string): void {
+  test.each(ORDERS)('both versions take turns holding a lease that %s created', async (_, versions) => {
+    const service = crypto.randomUUID();
+    const tokens: number[] = [];
+    let leader: replicas.Replica | undefined;
+    for (const version of versions) {
+      const { replica, problems } = await start(version, url(), service);
+      if (leader !== undefined) expect((await replica.waitForLeader()).ip).toBe(leader.label);
+      await leader?.stop();
+      tokens.push((await replica.elect()).fencingToken);
+      expect(problems).toEqual([]);
+      leader = replica;
+    }
+    expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => a - b));
+  });
+
+  test.each(ORDERS)('both versions take turns continuing schedules that %s created', async (_, versions) => {
+    const service = crypto.randomUUID();
+    const runs: number[] = [];
+    for (const [at, version] of versions.entries()) {
+      const { replica, problems, schedule, control } = await start(version, url(), service);
+      const [reports, paused] = [schedule('report'), schedule("it's 名")];
+      if (at === 0) await control("it's 名").pause();
+      await expect.poll(() => reports.length).toBeGreaterThan(2);
+      if (at > 0) expect(paused).toEqual([]);
+      if (at === versions.length - 1) {
+        await control("it's 名").resume();
+        await expect.poll(() => paused.length).toBeGreaterThan(0);
+      }
+      await replica.stop();
+      expect(problems).toEqual([]);
+      runs.push(...reports);
+    }
+    // An attempt that stop() interrupts may be repeated, but only once and directly afterwards.
+    const distinct = runs.filter((dueMs, at) => dueMs !== runs[at - 1]);
+    expect(distinct).toEqual(distinct.map((_, at) => runs[0]! + 1_000 * at));
+  });
+}
+
+test('the released version has its own adapters', () => {
+  expect(RELEASED.inMongo).not.toBe(CURRENT.inMongo);
+});
+
+describeOnKubernetes('in a Kubernetes Lease,', ({ account }) => upgradeSuite(() => account().url));
+
+const bin = await findMongo();
+
+describe.skipIf(bin === null)('in a MongoDB collection,', () => {
+  let url: string;
+  beforeAll(async () => {
+    const [directory, remove] = await makeDirectory();
+    const server = await startMongod(bin!, directory);
+    url = `mongodb://${server.address}/test`;
+    return () => server.end().then(remove);
+  });
+  upgradeSuite(() => url);
+});
