@@ -49,7 +49,12 @@ export class WebSocketTransport extends BaseHttpTransport {
    * Accepts a WebSocket upgrade at `{path}/link`, and returns false for any other path. Use it when
    * you mount the transport yourself: `server.on('upgrade', transport.upgrade)`.
    */
-  readonly upgrade: UpgradeHandler = this.acceptLink;
+  readonly upgrade: UpgradeHandler = (req, socket, head) => {
+    // Node removes its own `error` listener before it emits `upgrade`. If no other handler takes the socket, a
+    // connection reset would crash the process.
+    socket.on('error', () => {});
+    return this.acceptLink(req, socket, head);
+  };
 
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor({ pingMs = 1_000, ...options }: WebSocketTransportOptions = {}) {

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import * as http from 'node:http';
-import { createServer as createTcpServer, type Socket } from 'node:net';
+import { connect, createServer as createTcpServer, type Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { describe, expect, test, vi } from 'vitest';
@@ -322,6 +322,17 @@ describe('A WebSocket connection is rejected', () => {
     const b = await peer();
     expect((await dialed(b.ip, introduction(b.ip), '/chat')).status).toBe(400);
     expect((await dialed(b.ip, introduction(b.ip), '/raft/peer')).status).toBe(400);
+  });
+
+  test('at a URL path that no listener serves, and a reset of that connection does not crash the process', async () => {
+    const server = http.createServer().on('upgrade', new WebSocketTransport({ listen: false }).upgrade);
+    const [host, port] = (await listening(server)).split(':');
+    const client = connect(Number(port), host);
+    client.write('GET /chat HTTP/1.1\r\nhost: a\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n');
+    const [, socket] = await once(server, 'upgrade');
+    client.resetAndDestroy();
+    // `once` would add an `error` listener.
+    expect(await new Promise((resolve) => socket.on('close', resolve))).toBe(true);
   });
 
   test('while the transport is not running', async () => {
