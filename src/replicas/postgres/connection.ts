@@ -1,8 +1,9 @@
 import { isBuiltIn } from '../../runtime/built-in.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
-import { type Client, type Pool, type Rows, rowsOf, untilIdle } from './driver.js';
+import { type Client, checkSupported, type Pool, type Rows, rowsOf, untilIdle } from './driver.js';
 import { isStatementError } from './errors.js';
+import { isInTransaction } from './transaction.js';
 
 const LOGIN_TIMEOUT_MS = 30_000;
 
@@ -44,6 +45,7 @@ export class Connection {
   private constructor(pool: Pool) {
     this.#pool = pool;
     this.#client = new pool.Client(settingsOf(pool));
+    checkSupported(this.#client);
     this.#client.on('error', (error) => this.destroy(error));
     this.#query = this.#client.query.bind(this.#client);
     this.#client.query = (...args) => this.#queryForHook(args);
@@ -63,6 +65,13 @@ export class Connection {
         Promise.resolve(result).catch(reject);
       });
       await untilIdle(this.#client);
+    });
+  }
+
+  /** Rolls back a transaction that one of the pool's hooks has left open, as test harnesses do. */
+  leaveTransaction(): Promise<void> {
+    return this.#setUp(async () => {
+      if (await isInTransaction(this.#client)) await this.#query('ROLLBACK');
     });
   }
 

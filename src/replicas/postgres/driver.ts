@@ -2,6 +2,7 @@
 // of `pg` needs a test run.
 import { type EventEmitter, once } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
+import { RaftError } from '../../core/errors.js';
 
 /**
  * A `Pool` from the `pg` package, version 8.0.3 or later. Only its shape is declared, so that raftbeat does
@@ -28,13 +29,21 @@ export interface Pool extends PostgresPool {
   readonly ending?: boolean;
   listenerCount(event: 'acquire' | 'error'): number;
   on(event: 'error', listener: () => void): unknown;
+  on(event: 'acquire', listener: (client: Client) => void): unknown;
   emit(event: 'connect' | 'remove', client: Client): unknown;
 }
 
 export interface Client extends EventEmitter {
   /** A `pg-native` client has neither this field nor `readyForQuery`. */
-  readonly connection?: { readonly stream: { destroy(): void; unref?(): void } };
+  readonly connection?: {
+    readonly stream: { destroy(): void; unref?(): void };
+    on?(event: 'readyForQuery', listener: (message: { readonly status: string }) => void): unknown;
+  };
   readonly readyForQuery?: boolean;
+  readonly pipeline?: boolean;
+  readonly native?: object;
+  /** Only recent versions of `pg` have this method. */
+  getTransactionStatus?(): string | null;
   connect(): Promise<unknown>;
   query(...args: unknown[]): unknown;
   end(): Promise<void>;
@@ -55,6 +64,16 @@ export type Query = (text: string, signal: AbortSignal) => Promise<Rows>;
 
 export function rowsOf(results: unknown): Rows {
   return ([results].flat().at(-1) as Result).rows as Rows;
+}
+
+/** Rejects a client that cannot send several statements in one message, as `bounded` requires. */
+export function checkSupported(client: Client): void {
+  if (client.native === undefined || client.pipeline !== true) return;
+  throw new RaftError(
+    'STORE_FAILED',
+    'pg-native in pipeline mode cannot send several statements in one query, which raftbeat requires. ' +
+      'Give inPostgres a pool without `pipeline: true`, or one that uses the JavaScript driver',
+  );
 }
 
 /**

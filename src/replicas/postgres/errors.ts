@@ -2,6 +2,7 @@ import { errorField } from '../../runtime/errors.js';
 
 export const UNDEFINED_TABLE: string = '42P01';
 export const SERIALIZATION_FAILURE: string = '40001';
+export const IN_FAILED_TRANSACTION: string = '25P02';
 const LOCK_TIMEOUT = '55P03';
 /** PgBouncer uses this SQLSTATE code for all of its own errors, both transient and permanent. */
 const PROTOCOL_VIOLATION = '08P01';
@@ -29,6 +30,14 @@ export function sqlState(error: unknown): string {
 /** Whether the role lacks a privilege, or has no schema that it may use. */
 export function isNotPermitted(error: unknown): boolean {
   return ['42501', '3F000'].includes(sqlState(error));
+}
+
+/**
+ * Whether row level security rejected a statement in a way that one more policy cannot fix. The server names
+ * a policy only if that policy is restrictive. The second message comes from `row_security = off`.
+ */
+export function isRestrictedByPolicy(error: unknown): boolean {
+  return /security policy "|affected by row-level security/.test(errorField(error, 'message') ?? '');
 }
 
 /** Whether retrying cannot help, because the settings or the table are wrong. */

@@ -1,8 +1,11 @@
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
+import { checkOut, giveBack } from './checkout.js';
 import { Connection } from './connection.js';
-import { type Pool, type PooledClient, type Rows, rowsOf, untilIdle } from './driver.js';
+import { type Client, checkSupported, type Pool, type PooledClient, type Rows, rowsOf } from './driver.js';
 import { isContention } from './errors.js';
+import { isInTransaction, isKnownIdle } from './transaction.js';
 
 /**
  * The maximum number of concurrent attempts to borrow a connection from the pool. The same limit applies
@@ -17,21 +20,40 @@ const MAX_AT_ONCE = 2;
  */
 const BYPASS_MS = 10_000;
 
+const LEAKED_TRANSACTION: RaftWarning = {
+  code: 'LEAKED_TRANSACTION',
+  message:
+    'the application returned a PostgreSQL connection to its pool inside a transaction. raftbeat leaves that transaction alone, ' +
+    'and uses its own connections until it ends. Make sure that every BEGIN is followed by COMMIT or ROLLBACK before release()',
+};
+
 /**
  * Runs queries on connections that it borrows from the application's pool. If the pool is full, stuck or
  * failing, this class opens its own connections instead. Retrying through the pool would be harmful: the pool
  * cannot cancel a request for a connection, and it leaks a socket whenever a password function throws.
+ *
+ * The pool is also bypassed while it holds a connection that is inside a transaction. A write on that
+ * connection would not be committed, and even borrowing it restarts the pool's idle timeout, which would keep
+ * the transaction's locks forever. Closing the connection would be harmful too: a test harness, or a program
+ * that sends BEGIN and COMMIT through `pool.query()`, would lose the first half of its transaction and commit
+ * the second.
  */
 export class PoolBorrower {
   readonly #pool: Pool;
+  readonly #warn: (warning: RaftWarning) => void;
   readonly #requests = new CallLimit(MAX_AT_ONCE);
   readonly #ownConnections = new CallLimit(MAX_AT_ONCE);
+  readonly #applicationQueries = new CallLimit(MAX_AT_ONCE);
   /** The number of pending requests to the pool whose callers have given up. */
   #abandoned = 0;
   #bypassUntil = 0;
+  /** The pooled client that was last found inside a transaction, until its connection ends. */
+  #leaked: Client | null = null;
+  #hasWarned = false;
 
-  constructor(pool: Pool) {
+  constructor(pool: Pool, warn: (warning: RaftWarning) => void) {
     this.#pool = pool;
+    this.#warn = warn;
   }
 
   readonly query = async (text: string, signal: AbortSignal): Promise<Rows> => {
@@ -42,11 +64,22 @@ export class PoolBorrower {
     if (pool.listenerCount('error') === 0) pool.on('error', () => {});
     return abortable(signal, async () => {
       const client = await this.#requests.run(() => this.#borrow(signal));
-      return client === null
-        ? this.#ownConnections.run(() => this.#queryOutside(text, signal))
-        : queryAndGiveBack(client, text, signal);
+      const rows = client === null ? null : await this.#queryAndGiveBack(client, text, signal);
+      return rows ?? this.#ownConnections.run(() => this.#queryOutside(text, signal));
     });
   };
+
+  /**
+   * Runs one statement through `pool.query()`, including whatever the application has added to that method.
+   * The statement must not write or take locks, because it cannot be canceled and may run in a transaction.
+   */
+  queryAsApplication(text: string, signal: AbortSignal): Promise<Rows> {
+    const run = async (): Promise<Rows> => {
+      signal.throwIfAborted();
+      return rowsOf(await this.#pool.query(text, []));
+    };
+    return abortable(signal, () => this.#applicationQueries.run(run));
+  }
 
   /** Borrows a client from the pool. Returns null if the pool is being bypassed or fails to connect. */
   async #borrow(signal: AbortSignal): Promise<PooledClient | null> {
@@ -54,13 +87,12 @@ export class PoolBorrower {
     const pool = this.#pool;
     if (pool.connect === undefined || this.#abandoned > 0 || performance.now() < this.#bypassUntil)
       return null;
-    const borrowed = pool
-      .connect()
-      .then(prepare)
-      .catch(() => {
-        this.#bypassUntil = Infinity;
-        return null;
-      });
+    if (this.#leaked !== null && !isKnownIdle(this.#leaked)) return null;
+    this.#forgetLeak();
+    const borrowed = checkOut(pool as Required<Pool>).catch(() => {
+      this.#bypassUntil = Infinity;
+      return null;
+    });
     try {
       return await abortable(signal, () => borrowed);
     } catch (error) {
@@ -73,10 +105,45 @@ export class PoolBorrower {
     }
   }
 
+  /** Returns null, without running the query, if the client is inside a transaction. */
+  async #queryAndGiveBack(client: PooledClient, text: string, signal: AbortSignal): Promise<Rows | null> {
+    let isBroken = false;
+    try {
+      checkSupported(client);
+      if (await abortable(signal, () => isInTransaction(client))) {
+        this.#onLeak(client);
+        return null;
+      }
+      this.#hasWarned = false;
+      return rowsOf(await abortable(signal, async () => client.query(text)));
+    } catch (error) {
+      // Discard the connection unless a concurrent transaction caused the error. After a timeout, the
+      // connection may never respond again. After an SQL error, the server may have become a read-only standby.
+      isBroken = !isContention(error);
+      throw error;
+    } finally {
+      giveBack(client, isBroken);
+    }
+  }
+
+  #onLeak(client: Client): void {
+    this.#forgetLeak();
+    this.#leaked = client;
+    client.on('end', this.#forgetLeak);
+    if (!this.#hasWarned) this.#warn(LEAKED_TRANSACTION);
+    this.#hasWarned = true;
+  }
+
+  readonly #forgetLeak = (): void => {
+    this.#leaked?.off('end', this.#forgetLeak);
+    this.#leaked = null;
+  };
+
   async #queryOutside(text: string, signal: AbortSignal): Promise<Rows> {
     const connection = await Connection.open(this.#pool, signal);
     try {
       await connection.verify();
+      await connection.leaveTransaction();
       this.#bypassUntil = Math.min(this.#bypassUntil, performance.now() + BYPASS_MS);
       return await connection.query(text, signal);
     } finally {
@@ -84,43 +151,3 @@ export class PoolBorrower {
     }
   }
 }
-
-async function queryAndGiveBack(client: PooledClient, text: string, signal: AbortSignal): Promise<Rows> {
-  let isBroken = false;
-  try {
-    return rowsOf(await abortable(signal, async () => client.query(text)));
-  } catch (error) {
-    // Discard the connection unless a concurrent transaction caused the error. After a timeout, the
-    // connection may never respond again. After an SQL error, the server may have become a read-only standby.
-    isBroken = !isContention(error);
-    throw error;
-  } finally {
-    giveBack(client, isBroken);
-  }
-}
-
-/**
- * Waits for any queries that the pool's `connect` listeners have started. Otherwise a timeout could destroy
- * the connection while those queries are pending. The queries would then fail, which can crash the process.
- */
-async function prepare(client: PooledClient): Promise<PooledClient> {
-  client.on('error', ignore);
-  try {
-    await untilIdle(client);
-    return client;
-  } catch (error) {
-    giveBack(client, true);
-    throw error;
-  }
-}
-
-function giveBack(client: PooledClient, isBroken: boolean): void {
-  client.release(isBroken);
-  client.off('error', ignore);
-}
-
-/**
- * The `error` listener for a borrowed client. The pool removes its own listener while a client is borrowed.
- * Ignoring the error is safe, because the query rejects with the same error.
- */
-function ignore(): void {}

@@ -1,7 +1,10 @@
-import type { SharedRecord } from '../record.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { DedicatedRecord, SharedRecord } from '../record.js';
+import { hasAcquireListener } from './checkout.js';
 import type { Pool } from './driver.js';
 import { LeaseRow } from './lease-row.js';
 import { PoolBorrower } from './pool-borrower.js';
+import { pooledRow } from './pooled-row.js';
 import { Table } from './table.js';
 
 /**
@@ -18,6 +21,8 @@ export class Scope {
   readonly #pooledTable: Table;
   readonly #borrower: PoolBorrower;
   readonly #leases = new Set<LeaseRow>();
+  /** The warning callbacks of the running replicas. */
+  readonly #warners = new Map<DedicatedRecord, (warning: RaftWarning) => void>();
   /**
    * Caches one `SharedRecord` per row, because schedules compare records by identity. Schedules use the
    * comparison to batch their writes, and to reject a record that stores a replica's lease.
@@ -27,10 +32,8 @@ export class Scope {
   constructor(pool: Pool, schema: string | undefined) {
     this.#pool = pool;
     this.#schema = schema;
-    this.#pooledTable = new Table(schema, () =>
-      pool.listenerCount('acquire') === 0 ? this.#leaseSchema : null,
-    );
-    this.#borrower = new PoolBorrower(pool);
+    this.#pooledTable = new Table(schema, () => (hasAcquireListener(pool) ? null : this.#leaseSchema));
+    this.#borrower = new PoolBorrower(pool, (warning) => this.#warn(warning));
   }
 
   record(name: string): SharedRecord {
@@ -45,13 +48,32 @@ export class Scope {
       pool.options.verify === undefined ? this.#leaseSchema : null,
     );
     const lease = new LeaseRow(pool, name, table);
+    const borrower = this.#borrower;
+    const isFixed = this.#schema !== undefined;
     return {
-      ...this.#pooledTable.row(name, this.#borrower.query),
+      ...(isFixed
+        ? this.#pooledTable.row(name, borrower.query)
+        : pooledRow(name, this.#pooledTable, borrower)),
       dedicated: (warn = () => {}) => {
         this.#leases.add(lease);
-        return lease.open(warn);
+        const record = lease.open(warn);
+        this.#warners.set(record, warn);
+        return {
+          ...record,
+          close: () => {
+            this.#warners.delete(record);
+            record.close();
+          },
+        };
       },
     };
+  }
+
+  /** Warns through the replicas that use the pool, or through the process if there are none. */
+  #warn(warning: RaftWarning): void {
+    for (const warn of this.#warners.values()) warn(warning);
+    if (this.#warners.size === 0)
+      process.emitWarning(warning.message, { type: 'RaftWarning', code: warning.code });
   }
 
   get #leaseSchema(): string | null {

@@ -4,6 +4,7 @@ import type { Query, Rows } from './driver.js';
 import {
   isMisconfigured,
   isNotPermitted,
+  isRestrictedByPolicy,
   SERIALIZATION_FAILURE,
   sqlState,
   UNDEFINED_TABLE,
@@ -28,6 +29,8 @@ const create = (table: string): string =>
 const locate = (preferred: string): string => `SELECT
   (SELECT nspname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE pg_class.oid = to_regclass('${NAME}')) AS found,
   coalesce((SELECT nspname FROM pg_namespace WHERE nspname = ${literal(preferred)}), current_schema())::text AS fallback`;
+
+export type Row = Pick<SharedRecord, 'read' | 'swap'>;
 
 type Run = (text: string) => Promise<Rows>;
 
@@ -61,13 +64,26 @@ export class Table {
     this.#schema = schema;
   }
 
+  /** Whether a schema other than this table's has a table of the same name. */
+  async hasOthers(run: Run): Promise<boolean> {
+    const others = `SELECT 1 FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+      WHERE relname = '${NAME}' AND nspname <> ${literal(this.#schema ?? '')} LIMIT 1`;
+    return (await run(others)).length > 0;
+  }
+
+  /** Returns the schema in which the connection's search path finds the table, or null. */
+  static async find(run: Run): Promise<string | null> {
+    const [{ found = null } = {}] = await run(locate(''));
+    return found;
+  }
+
   /**
    * Looks for the row whose key is `name`, using the connection's search path. Returns the schema of the
    * row's table, or null if the row is not found. This method neither creates the table nor pins the schema.
    */
   static async findRow(name: string, run: Run): Promise<string | null> {
     try {
-      const [{ found = null } = {}] = await run(locate(''));
+      const found = await Table.find(run);
       const isUsable = `has_column_privilege('${NAME}', 'value', 'UPDATE')`;
       const select = `SELECT 1 FROM ${NAME} WHERE name = ${literal(name)} AND ${isUsable}`;
       return found !== null && (await run(select)).length > 0 ? found : null;
@@ -78,7 +94,7 @@ export class Table {
   }
 
   /** The row `name` as a record. */
-  row(name: string, query: Query): Pick<SharedRecord, 'read' | 'swap'> {
+  row(name: string, query: Query): Row {
     const key = literal(name);
     const run = (
       statement: (table: string) => string,
@@ -141,7 +157,7 @@ export class Table {
   #explain(cause: unknown): never {
     if (!isNotPermitted(cause) && !isMisconfigured(cause)) throw cause;
     const table = qualified(this.#schema);
-    const advice = isNotPermitted(cause) ? `. Run this as an administrator: ${setUp(this.#schema)}` : '';
+    const advice = isNotPermitted(cause) ? `. ${adviceFor(cause, this.#schema)}` : '';
     const message = `cannot use the PostgreSQL table ${table}: ${(cause as Error).message}${advice}`;
     throw new RaftError('STORE_FAILED', message, { cause });
   }
@@ -151,9 +167,21 @@ function qualified(schema: string | null): string {
   return schema === null ? NAME : `${identifier(schema)}.${NAME}`;
 }
 
+function adviceFor(denial: unknown, schema: string | null): string {
+  return isRestrictedByPolicy(denial)
+    ? "Row level security must let the role read and write the table's rows: check the table's restrictive policies and the `row_security` setting"
+    : `Run this as an administrator: ${setUp(schema)}`;
+}
+
+/**
+ * Returns SQL that makes the table usable, and that is safe to run again. It always includes a policy, which
+ * has no effect without row level security, because a missing privilege hides a missing policy. Disabling row
+ * level security instead would expose the table to other roles, such as Supabase's `anon`.
+ */
 function setUp(schema: string | null): string {
   const table = qualified(schema);
-  const forTable = `${create(table)}; GRANT SELECT, INSERT, UPDATE ON ${table} TO <role>;`;
+  const policy = `DROP POLICY IF EXISTS <role> ON ${table}; CREATE POLICY <role> ON ${table} TO <role> USING (true);`;
+  const forTable = `${create(table)}; GRANT SELECT, INSERT, UPDATE ON ${table} TO <role>; ${policy}`;
   if (schema === null) return forTable;
   const quoted = identifier(schema);
   return `CREATE SCHEMA IF NOT EXISTS ${quoted}; GRANT USAGE ON SCHEMA ${quoted} TO <role>; ${forTable}`;

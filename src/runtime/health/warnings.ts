@@ -13,6 +13,8 @@ export interface RaftWarning {
    *   run.
    * - `LARGE_RECORD`: too many schedules share one record, and every run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
+   * - `LEAKED_TRANSACTION`: the application returned a PostgreSQL connection to its pool inside a
+   *   transaction, so schedules bypass the pool until that transaction ends.
    * - `LEARNING`: this node has an empty store but the cluster holds data, so the node cannot vote until it
    *   is readmitted.
    * - `MEMBERS_IGNORED`: the `members` option differs from the registry's stored member list, which takes
@@ -61,6 +63,7 @@ export interface RaftWarning {
     | 'JOB_NOT_RUNNING'
     | 'LARGE_RECORD'
     | 'LARGE_REGISTRY'
+    | 'LEAKED_TRANSACTION'
     | 'LEARNING'
     | 'MEMBERS_IGNORED'
     | 'NACOS_LACKS'

@@ -1,4 +1,5 @@
 import { ifError } from 'node:assert';
+import { execFileSync } from 'node:child_process';
 import { Socket } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
@@ -135,6 +136,22 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     const reads = Array.from({ length: 12 }, (_, at) => inPostgres(pool, `${at}`).read(call()));
     expect([await Promise.all(reads), most <= 2]).toEqual([Array(12).fill(null), true]);
     held.release();
+  });
+
+  test("the process survives if the server's shutdown message is read together with the previous user's result", async () => {
+    const pool = newPool({ max: 1 });
+    const record = inPostgres(pool, 'row');
+    await record.swap(null, 'a', call());
+    const client = await pool.connect();
+    const read = record.read(call());
+    await expect.poll(() => pool.waitingCount).toBe(1);
+    const { rows } = await client.query('SELECT pg_backend_pid() AS pid');
+    client.query('SELECT 1', () => client.release());
+    // Block the event loop until the server has sent both messages.
+    const terminate = `SELECT pg_sleep(0.2), pg_terminate_backend(${rows[0].pid}), pg_sleep(0.2)`;
+    execFileSync('psql', ['-h', '127.0.0.1', '-p', `${server.port}`, '-U', 'postgres', '-c', terminate]);
+    await expect(read).rejects.toThrow();
+    expect(await record.read(call())).toBe('a');
   });
 
   test('after pool.end(), a read through the pool fails', async () => {

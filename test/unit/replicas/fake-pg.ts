@@ -12,10 +12,13 @@ export const failing =
 export class FakeClient extends EventEmitter {
   readonly queries: string[] = [];
   readonly connection: { stream: { destroy(): void } } | undefined;
+  readonly native: object | undefined;
+  readonly pipeline: boolean;
   readonly settings: object;
   isEnded = false;
   isDestroyed = false;
   readyForQuery = true;
+  status: string | null = 'I';
   /** The schema in which this client's search path finds the table. */
   schema = 'public';
   readonly #pool: FakePool;
@@ -26,6 +29,8 @@ export class FakeClient extends EventEmitter {
     this.settings = settings;
     const destroy = (): void => void Object.assign(this, { isDestroyed: true });
     this.connection = pool.isNative ? undefined : { stream: { destroy } };
+    this.native = pool.isNative ? {} : undefined;
+    this.pipeline = 'pipeline' in settings;
     pool.clients.push(this);
   }
 
@@ -46,6 +51,10 @@ export class FakeClient extends EventEmitter {
     this.queries.push(text);
     await this.#pool.answer(this, text);
     return { rows: text.includes('to_regclass') ? [{ found: this.schema }] : [] };
+  }
+
+  getTransactionStatus(): string | null {
+    return this.status;
   }
 
   async end(): Promise<void> {
@@ -90,12 +99,15 @@ export class LendingPool extends FakePool {
   requests = 0;
   /** Runs before the pool hands out a client. It can delay or fail the request. */
   beforeLending: () => unknown = () => {};
+  /** Runs after the `acquire` event, before the caller receives the client. */
+  afterLending: (client: FakeClient) => unknown = () => {};
 
   async connect(): Promise<FakeClient> {
     this.requests++;
     await this.beforeLending();
     const client = this.idle.pop() ?? new FakeClient(this, this.options);
     this.emit('acquire', client);
+    this.afterLending(client);
     const release = (isBroken = false): void => void (isBroken ? client.end() : this.idle.push(client));
     return Object.assign(client, { release });
   }

@@ -1,6 +1,6 @@
 // Tests how the PostgreSQL adapter uses the application's pool and its hooks, with a fake `pg` driver.
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { type DedicatedRecord, inPostgres, type SharedRecord } from 'raftbeat/replicas';
+import { type DedicatedRecord, inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { type FakeClient, FakePool, failing, LendingPool, never } from './fake-pg.js';
@@ -86,6 +86,55 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     });
     expect(await pooled(pool).read(call)).toBeNull();
     expect([pool.idle, pool.open]).toEqual([[], []]);
+  });
+
+  test('survives an error that arrives before the promise of `connect` has resolved', async () => {
+    const pool = new LendingPool();
+    pool.afterLending = (client) => client.emit('error', new Error('unhandled'));
+    await pooled(pool).read(call);
+    expect(pool.idle.map((client) => client.listenerCount('error'))).toEqual([0]);
+  });
+
+  test('leaves no listener on a client that the application acquired during the wait', async () => {
+    const pool = new LendingPool();
+    const other = new pool.Client({});
+    pool.beforeLending = () => [1, 2].map(() => pool.emit('acquire', other));
+    await pooled(pool).read(call);
+    pool.emit('acquire', other);
+    expect([other.listenerCount('error'), pool.listenerCount('acquire')]).toEqual([0, 1]);
+  });
+
+  test.each<[string, (client: FakeClient, pool: LendingPool) => unknown]>([
+    ['is committed', (client) => Object.assign(client, { status: 'I' })],
+    ['ends with its connection', (_, pool) => pool.idle.pop()?.emit('end')],
+  ])('bypasses the pool and warns once, until a leaked transaction %s', async (_, end) => {
+    const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const pool = new LendingPool();
+    await pooled(pool).read(call);
+    for (const count of [1, 2]) {
+      const client = Object.assign(pool.idle[0] as FakeClient, { status: 'T' });
+      const [requests, queries] = [pool.requests, client.queries.length];
+      for (const _ of [1, 2, 3]) await pooled(pool).read(new AbortController());
+      expect([pool.requests, client.queries.length, pool.idle]).toEqual([requests + 1, queries, [client]]);
+      expect(emitWarning).toHaveBeenCalledTimes(count);
+      end(client, pool);
+      await pooled(pool).read(call);
+      expect([pool.requests, client.listenerCount('end')]).toEqual([requests + 2, 0]);
+    }
+  });
+
+  test('asks the server for the transaction status if pg-native is too old to report it', async () => {
+    const pool = Object.assign(new LendingPool(), { isNative: true });
+    pool.on('acquire', (client: FakeClient) => {
+      client.getTransactionStatus = () => {
+        throw new TypeError('this.native.getTransactionStatus is not a function');
+      };
+    });
+    await inPostgres(pool, 'schedules', { schema: 'public' }).read(call);
+    expect(pool.idle[0]?.queries).toEqual([
+      expect.stringContaining('transaction_timestamp'),
+      expect.stringContaining('SELECT value'),
+    ]);
   });
 
   test('adds one `error` listener if the pool has no such listener', async () => {
@@ -198,6 +247,31 @@ describe('a connection outside the pool', () => {
   });
 });
 
+describe('pipeline mode', () => {
+  function pipelining(isNative: boolean): LendingPool {
+    return Object.assign(new LendingPool({ pipeline: true }), { isNative });
+  }
+  const UNSUPPORTED = {
+    code: 'STORE_FAILED',
+    message: expect.stringContaining('pg-native in pipeline mode'),
+  };
+
+  test('with pg-native, start() rejects without logging in', async () => {
+    const pool = pipelining(true);
+    const replica = new Replica({ record: inPostgres(pool, 'lease') });
+    await expect(replica.start()).rejects.toMatchObject(UNSUPPORTED);
+    expect(pool.logins).toBe(0);
+  });
+
+  test('with pg-native, a call through the pool rejects', async () => {
+    await expect(pooled(pipelining(true)).read(call)).rejects.toMatchObject(UNSUPPORTED);
+  });
+
+  test('works with the JavaScript driver', async () => {
+    expect(await dedicated(pipelining(false)).read(call)).toBeNull();
+  });
+});
+
 describe('PostgreSQL errors', () => {
   const LIBPQ = 'connection to server at "db", port 5432 failed: FATAL:';
 
@@ -263,7 +337,7 @@ describe('once a lease has found the PostgreSQL schema,', () => {
     let schema: string | undefined;
     pool.answer = (client, text) => {
       client.schema = 'tenant';
-      schema = /FROM "(\w+)"/.exec(text)?.[1];
+      schema ??= /FROM "(\w+)"/.exec(text)?.[1];
     };
     await open().read(call);
     return schema;

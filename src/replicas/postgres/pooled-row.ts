@@ -1,0 +1,59 @@
+import { RaftError } from '../../core/errors.js';
+import { reasonOf } from '../../runtime/reason.js';
+import type { RecordCallOptions } from '../record.js';
+import { isNotPermitted } from './errors.js';
+import type { PoolBorrower } from './pool-borrower.js';
+import { bounded } from './sql.js';
+import { type Row, Table } from './table.js';
+
+/**
+ * Returns the row `name`, accessed through the application's pool. The row normally belongs in `table`.
+ *
+ * raftbeat 0.3.0 stored it wherever `pool.query()` found the table, which is another schema if the pool
+ * selects one in an overridden `connect()` or `query()`. If the row exists only there, it stays there.
+ * Starting a second row would repeat or lose scheduled runs.
+ */
+export function pooledRow(name: string, table: Table, borrower: PoolBorrower): Row {
+  const usual = table.row(name, borrower.query);
+  let chosen: Row | undefined;
+
+  const findElsewhere = async (options: RecordCallOptions): Promise<Row | null> => {
+    const { signal, timeoutMs } = options;
+    // `pool.query()` can wait for a long time, so it is used only if there is another table to find.
+    if (!(await table.hasOthers((text) => borrower.query(bounded(text, timeoutMs), signal)))) return null;
+    const schema = await Table.find((text) => borrower.queryAsApplication(text, signal)).catch(
+      (error: unknown) => {
+        throw new Error(
+          `several schemas have a raftbeat_records table, and pool.query() failed to show which one it uses: ${reasonOf(error)}. If this persists, pass the \`schema\` option to inPostgres`,
+        );
+      },
+    );
+    if (schema === null || schema === table.schema) return null;
+    const row = new Table(undefined, () => schema).row(name, borrower.query);
+    return (await row.read(options)) === null ? null : row;
+  };
+
+  const read: Row['read'] = async (options) => {
+    if (chosen !== undefined) return chosen.read(options);
+    let denial: RaftError | undefined;
+    const value = await usual.read(options).catch((error: unknown) => {
+      if (!(error instanceof RaftError && isNotPermitted(error.cause))) throw error;
+      // The role may have privileges only in the schema that the pool selects.
+      denial = error;
+      return null;
+    });
+    const other =
+      value === null ? await findElsewhere(options).catch((error) => Promise.reject(denial ?? error)) : null;
+    if (other === null && denial !== undefined) throw denial;
+    chosen ??= other ?? usual;
+    return chosen === usual ? value : chosen.read(options);
+  };
+
+  return {
+    read,
+    async swap(expected, next, options) {
+      if (chosen === undefined) await read(options);
+      return (chosen ?? usual).swap(expected, next, options);
+    },
+  };
+}

@@ -1,0 +1,114 @@
+import type pg from 'pg';
+import * as current from 'raftbeat/replicas';
+import { afterAll, beforeEach, describe, expect, test } from 'vitest';
+import { Previous } from '../../support/previous-release.js';
+import { hasPostgres } from '../../support/servers/postgres.js';
+import { call, poolOn, sharedServer } from './support.js';
+
+const releases = [new Previous('ae39967'), new Previous('19cd40e5')];
+afterAll(() => releases.map((release) => release[Symbol.dispose]()));
+const [older, newer] = (await Promise.all(
+  releases.map((release) => release.import<typeof current>('./replicas')),
+)) as [typeof current, typeof current];
+
+function selectInConnect(pool: pg.Pool): pg.Pool {
+  const connect = pool.connect.bind(pool);
+  return Object.assign(pool, {
+    connect(callback?: (error: unknown, client?: pg.PoolClient) => void) {
+      const ready = connect().then((client) => client.query('SET search_path = tenant').then(() => client));
+      return callback === undefined ? ready : void ready.then((client) => callback(null, client), callback);
+    },
+  });
+}
+
+function selectInQuery(pool: pg.Pool): pg.Pool {
+  return Object.assign(pool, {
+    async query(text: string, values: string[]) {
+      const client = await pool.connect();
+      try {
+        await client.query('BEGIN; SET LOCAL search_path = tenant');
+        return { rows: [...(await client.query(text, values)).rows] };
+      } finally {
+        await client.query('COMMIT');
+        client.release();
+      }
+    },
+  });
+}
+
+describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade', () => {
+  const server = sharedServer();
+  const newPool = () => poolOn(server.port, { user: 'app', password: 'right' });
+  beforeEach(() => poolOn(server.port).query('CREATE SCHEMA tenant AUTHORIZATION app'));
+
+  /** Appends `text` to the row as a new process would, and returns the row's previous value. */
+  async function append({ inPostgres }: typeof current, pool: pg.Pool, hasLease: boolean, text: string) {
+    const lease = hasLease ? inPostgres(pool, 'lease').dedicated?.() : undefined;
+    await lease?.read(call());
+    lease?.close();
+    const record = inPostgres(pool, 'schedules');
+    const value = await record.read(call());
+    expect(await record.swap(value, (value ?? '') + text, call())).toBe(true);
+    return value;
+  }
+
+  describe.each([
+    ['connect(), with a replica', selectInConnect, true],
+    ['connect(), without a replica', selectInConnect, false],
+    ['query(), with a replica', selectInQuery, true],
+    ['query(), without a replica', selectInQuery, false],
+  ])('if the pool selects its schema in %s', (_name, select, hasLease) => {
+    const run = (version: typeof current, text: string) => append(version, select(newPool()), hasLease, text);
+
+    test.each([
+      ['ae39967', older],
+      ['19cd40e5', newer],
+    ])('the state of %s is used, and a rollback finds it', async (_release, released) => {
+      await run(released, 'a');
+      expect([await run(current, 'b'), await run(current, 'c'), await run(released, 'd')]).toEqual([
+        'a',
+        'ab',
+        'abc',
+      ]);
+    });
+
+    test('if both releases have stored a state, the newer one is used', async () => {
+      await run(older, 'a');
+      const found = await run(newer, 'b');
+      expect(await run(current, 'c')).toBe(`${found ?? ''}b`);
+    });
+
+    test('a new state is stored where 19cd40e5 looks for it', async () => {
+      await older.inPostgres(select(newPool()), 'other').swap(null, 'x', call());
+      await run(current, 'a');
+      expect(await run(newer, 'b')).toBe('a');
+    });
+  });
+
+  test('a swap without an earlier read finds the state, even if the role cannot create a table elsewhere', async () => {
+    await poolOn(server.port).query('REVOKE CREATE ON SCHEMA public FROM PUBLIC');
+    await append(older, selectInQuery(newPool()), false, 'a');
+    const record = current.inPostgres(selectInQuery(newPool()), 'schedules');
+    expect([await record.swap(null, 'b', call()), await record.read(call())]).toEqual([false, 'a']);
+  });
+
+  test("the state in another environment's schema is not used", async () => {
+    await append(older, selectInQuery(newPool()), false, 'a');
+    expect(await append(current, newPool(), true, 'b')).toBeNull();
+  });
+
+  test('the `schema` option overrides the search', async () => {
+    await append(older, selectInQuery(newPool()), false, 'a');
+    const record = current.inPostgres(selectInQuery(newPool()), 'schedules', { schema: 'public' });
+    expect(await record.read(call())).toBeNull();
+  });
+
+  test('no second state starts while `pool.query()` fails', async () => {
+    await append(older, selectInQuery(newPool()), false, 'a');
+    const pool = Object.assign(newPool(), { query: () => Promise.reject(new Error('pool is full')) });
+    const record = current.inPostgres(pool, 'schedules');
+    await expect(record.swap(null, 'b', call())).rejects.toThrow(/pool is full.*`schema`/);
+    selectInQuery(pool);
+    expect(await record.read(call())).toBe('a');
+  });
+});
