@@ -2,6 +2,7 @@
 
 import { RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
+import type { Logger } from '../runtime/health/logger.js';
 import { EnvNode } from './env-node.js';
 import { checkEnvOptions, type EnvOptions } from './options.js';
 import { readSettings } from './settings.js';
@@ -35,6 +36,9 @@ const PM2_RELOAD_MS = 60_000;
  *   a `transport` instead, give it the secret yourself.
  * @throws RaftError `BAD_OPTION` naming the variable or option
  */
+export function fromEnv(options: Omit<EnvOptions, 'logger'> & { readonly logger: Logger }): RaftNode;
+/** Creates a node from environment variables, with any kind of logger or none. */
+export function fromEnv(options?: EnvOptions): RaftNode;
 export function fromEnv(options: EnvOptions = {}): RaftNode {
   checkEnvOptions(options);
   const { env } = process;

@@ -12,7 +12,7 @@ import {
 import { type GroupStore, MemoryGroupStore } from './group-store.js';
 
 /** Options of a `RaftHost`. `ip` and `members` identify the hosts and apply to every group. */
-export interface RaftHostOptions extends RuntimeOptions {
+export interface RaftHostOptions<LoggerKind extends 'fields' = 'fields'> extends RuntimeOptions<LoggerKind> {
   /**
    * Stores the terms and votes of all groups.
    * @default a new MemoryGroupStore, which is empty after each restart

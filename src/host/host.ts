@@ -9,7 +9,7 @@ import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counters } from '../runtime/health/counters.js';
-import type { WithAnyLogger } from '../runtime/health/logger.js';
+import type { AnyKind } from '../runtime/health/logger.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
@@ -84,7 +84,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #lifecycle: Lifecycle;
 
   /** @throws RaftError `BAD_OPTION` naming the invalid option */
-  constructor(options: WithAnyLogger<RaftHostOptions>) {
+  constructor(options: RaftHostOptions<AnyKind>) {
     super();
     this.#options = resolveHostOptions(options);
     this.#lifecycle = new Lifecycle(

@@ -13,7 +13,7 @@ import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { Counters } from '../runtime/health/counters.js';
-import type { WithAnyLogger } from '../runtime/health/logger.js';
+import type { AnyKind } from '../runtime/health/logger.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -84,7 +84,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   readonly #lifecycle: Lifecycle;
 
   /** @throws RaftError `BAD_OPTION` naming the invalid option */
-  constructor(options: WithAnyLogger<RaftNodeOptions>) {
+  constructor(options: RaftNodeOptions<AnyKind>) {
     super();
     this.#options = resolveOptions(options);
     this.#counters = new Counters(this.#options.ip, this.#options.clock);

@@ -19,7 +19,7 @@ import { MESSAGE_FRAME_BYTES } from '../wire/limits.js';
 import type { NacosDatumStore } from './nacos/store.js';
 
 /** Options of a `RaftNode`. Individual `Timing` options override the preset. */
-export interface RaftNodeOptions extends RuntimeOptions {
+export interface RaftNodeOptions<LoggerKind extends 'fields' = 'fields'> extends RuntimeOptions<LoggerKind> {
   /** Stores this node's term, vote and data. @default a new MemoryStore, which is empty after each restart */
   readonly store?: RaftStore;
   /**

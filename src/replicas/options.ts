@@ -5,9 +5,9 @@ import { hasMethods, type RuntimeOptions } from '../runtime/options.js';
 import type { SharedRecord } from './record.js';
 
 /** Options of a {@link Replica}. */
-export interface ReplicaOptions
+export interface ReplicaOptions<LoggerKind extends 'fields' = 'fields'>
   extends Pick<
-    RuntimeOptions,
+    RuntimeOptions<LoggerKind>,
     'heartbeatMs' | 'clockDrift' | 'handoverMs' | 'stopOnSignals' | 'logger' | 'clock' | 'random'
   > {
   /**

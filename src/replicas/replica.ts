@@ -15,7 +15,7 @@ import { detached } from '../runtime/async-context.js';
 import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { Counters } from '../runtime/health/counters.js';
-import type { WithAnyLogger } from '../runtime/health/logger.js';
+import type { AnyKind } from '../runtime/health/logger.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
 import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -73,7 +73,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   #announced: { readonly leader: PeerSnapshot; readonly isSelf: boolean } | null = null;
 
   /** @throws RaftError `BAD_OPTION` naming the option */
-  constructor(options: WithAnyLogger<ReplicaOptions>) {
+  constructor(options: ReplicaOptions<AnyKind>) {
     super();
     const { record, label, logger: givenLogger, ...shared } = resolveReplicaOptions(options);
     const nodeOptions = { ...shared, ip: NODE_ID, preset: 'service' } as const;

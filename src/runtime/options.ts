@@ -4,7 +4,13 @@ import { isSameNodeId } from '../core/node-id.js';
 import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
 import { type Clock, systemClock } from './clock.js';
 import { ownProcess } from './exit-signals.js';
-import { type Logger, type MessageLogger, type WithAnyLogger, withFields } from './health/logger.js';
+import {
+  type Logger,
+  type LoggerOption,
+  type MessageLogger,
+  type WithAnyLogger,
+  withFields,
+} from './health/logger.js';
 import type { RaftWarning } from './health/warnings.js';
 import type { Transport } from './transport.js';
 import { memberWarnings } from './unknown-options.js';
@@ -13,7 +19,7 @@ import { memberWarnings } from './unknown-options.js';
 export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
 
 /** The options that nodes and hosts share. Individual `Timing` options override the preset. */
-export interface RuntimeOptions extends Partial<Timing> {
+export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends Partial<Timing> {
   /**
    * The node id: `host:port`, or any other name that the transport can resolve. It must be unique and stable
    * across restarts.
@@ -59,7 +65,7 @@ export interface RuntimeOptions extends Partial<Timing> {
    * constructors also accept the `Logger` of NestJS, which receives only messages. Events are still emitted.
    * @default none; errors and important warnings go to stderr unless they have a listener
    */
-  readonly logger?: Logger | undefined;
+  readonly logger?: LoggerOption<LoggerKind> | undefined;
   /** The clock and timers, for tests on fake time. @default the system clock */
   readonly clock?: Clock;
   /** Returns a random number in [0, 1), for reproducible tests. @default Math.random */

@@ -36,9 +36,28 @@ export interface MessageLogger {
 }
 
 /**
- * The options type that the constructors accept. It equals `Options`, except that `logger` may also be a
- * `MessageLogger`.
+ * A `MessageLogger` as the constructors' parameter types declare it. In a union with `Logger`, a second set of
+ * signatures would stop TypeScript from inferring the parameters of an inline `Logger`, and from allowing
+ * calls such as `options.logger.info(fields, message)`.
  */
+// biome-ignore lint/suspicious/noExplicitAny: only `any` adds no signature to a union and is still callable
+export type LooseMessageLogger = Pick<MessageLogger, 'log'> & { warn: any; error: any; [name: string]: any };
+
+/**
+ * The type of the `logger` option: a `Logger`, or either kind if `Kind` is `AnyKind`. The options interfaces
+ * pass their type parameter here.
+ */
+export type LoggerOption<Kind> = Logger | (Kind extends 'fields' ? Logger : LooseMessageLogger);
+
+/**
+ * Selects both kinds of logger. TypeScript treats `Options<any>` as assignable to `Options`, so a program can
+ * use a constructor's parameter type in place of the options interface. Overloads would do the same, but a
+ * union of overloaded constructors cannot be called.
+ */
+// biome-ignore lint/suspicious/noExplicitAny: see above
+export type AnyKind = any;
+
+/** Equals `Options`, except that `logger` may also be a `MessageLogger`. The constructors accept this type. */
 export type WithAnyLogger<Options> = Omit<Options, 'logger'> & {
   /** pino, `console`, or the `Logger` of NestJS. */
   readonly logger?: Logger | MessageLogger | undefined;
