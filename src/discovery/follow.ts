@@ -5,7 +5,9 @@ import type { RaftNode } from '../node/node.js';
 import type { LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
 import { reasonOf } from '../runtime/reason.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { Waiters } from '../runtime/waiters.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';
+import { DeadVoterWatch } from './dead-voters.js';
 import { type Discovery, STALLED_AFTER_MS } from './discovery.js';
 
 const debug = createDebug('raftbeat:discovery');
@@ -27,7 +29,7 @@ export interface FollowOptions extends WaitOptions {
  * to `removeAfterMs`. It makes one change at a time. Start new nodes with `members: []`.
  *
  * A failed change is retried after each lookup. If it still fails after 30 s, the node emits a
- * `DISCOVERY_STALLED` warning.
+ * `DISCOVERY_STALLED` warning. It also does so if voters that seem to be gone for good are still members.
  *
  * @throws RaftError `BAD_OPTION`; `NOT_RUNNING` if the discovery is closed while this node is the leader
  */
@@ -42,9 +44,13 @@ export async function follow(
   const lead = async ({ signal: leadership }: LeaderContext): Promise<void> => {
     const lastFound = new Map<string, number>();
     const warnAt = new Map<string, number>();
+    const deadVoters = new DeadVoterWatch(raft, discovery);
     while (!leadership.aborted) {
       const changes = pendingChanges(raft, discovery, lastFound, removeAfterMs);
-      if (await applyFirst(raft, changes, warnAt)) continue;
+      const applied = await applyFirst(raft, changes, warnAt, leadership);
+      if (applied?.action === 'promote') deadVoters.onPromoted(applied.ip);
+      if (applied !== null) continue;
+      if (!leadership.aborted) deadVoters.check();
       await discovery.nextLook({ signal: leadership }).catch((error: unknown) => {
         if (!leadership.aborted) throw error;
       });
@@ -87,19 +93,21 @@ function pendingChanges(
  * Promotes an observer to a voter. If the observer has lost its store since it was added, this function
  * instead removes the observer and adds it again. A later call then promotes it.
  */
-async function promote(raft: RaftNode, ip: string): Promise<void> {
+async function promote(raft: RaftNode, ip: string, signal: AbortSignal): Promise<void> {
   try {
     await raft.promote(ip);
   } catch (error) {
     const member = findMember(raft.members, ip);
     if (!(error instanceof RaftError && error.code === 'BAD_TARGET') || !member?.observer) throw error;
+    signal.throwIfAborted();
     await raft.removePeer(ip);
     await raft.addPeer(ip, { priority: member.priority });
   }
 }
 
 /**
- * Tries the changes in order until one succeeds, and returns whether any succeeded.
+ * Tries the changes in order until one succeeds, and returns that change. Returns null if none succeeds, or as
+ * soon as `signal` is aborted.
  *
  * @param warnAt for each change that keeps failing, the time at which to emit a warning
  */
@@ -107,15 +115,17 @@ async function applyFirst(
   raft: RaftNode,
   changes: readonly Change[],
   warnAt: Map<string, number>,
-): Promise<boolean> {
+  signal: AbortSignal,
+): Promise<Change | null> {
   const calls = new Map(changes.map((change) => [`${change.action}("${change.ip}")`, change]));
   for (const call of warnAt.keys()) if (!calls.has(call)) warnAt.delete(call);
   for (const [call, { action, ip }] of calls) {
     try {
-      await (action === 'promote' ? promote(raft, ip) : raft[action](ip));
+      await untilAborted(action === 'promote' ? promote(raft, ip, signal) : raft[action](ip), signal);
       debug('%s', call);
-      return true;
+      return { action, ip };
     } catch (error) {
+      if (signal.aborted) return null;
       debug('%s: %s', call, reasonOf(error));
       const due = warnAt.get(call) ?? performance.now() + STALLED_AFTER_MS;
       const isDue = performance.now() >= due;
@@ -127,5 +137,18 @@ async function applyFirst(
         });
     }
   }
-  return false;
+  return null;
+}
+
+/**
+ * Waits for `change`, but rejects as soon as `signal` is aborted, so that a peer that does not respond cannot
+ * delay a handover. The change itself cannot be canceled, and may still take effect.
+ */
+async function untilAborted(change: Promise<void>, signal: AbortSignal): Promise<void> {
+  const abort = new Waiters<void>();
+  try {
+    await Promise.race([change, abort.next(signal)]);
+  } finally {
+    abort.resolveAll();
+  }
 }

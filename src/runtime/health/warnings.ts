@@ -1,8 +1,8 @@
 /** A condition that needs an operator's attention, although no call has failed. */
 export interface RaftWarning {
   /**
-   * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership
-   *   change.
+   * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
+   *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer
    *   election timeout.
