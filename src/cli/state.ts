@@ -1,3 +1,4 @@
+import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { RaftError, textOf } from '../core/errors.js';
 import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
@@ -7,9 +8,10 @@ import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../w
 import { type Address, readAddress } from './address.js';
 import { fetchState, readView, type View } from './client.js';
 import { type Command, sanitize, usageError } from './command.js';
+import { describeExcused, type ExcusedGroup } from './excused-groups.js';
 import { CLIENT_FLAGS, CLIENT_HELP, type ClientOptions, readClientOptions } from './options.js';
 import { tableOf } from './table.js';
-import { voterProblems, votersOf } from './voters.js';
+import { voterExcuses, voterProblems, votersOf } from './voters.js';
 
 const OPTIONS = {
   ...CLIENT_FLAGS,
@@ -24,7 +26,7 @@ export const state: Command = {
 and the transport's path if it is not /raft. The other members are queried too if their ids are addresses; otherwise pass every URL.
 
   --voters          the deploy gate: succeed only when there is a leader and every voter can vote and has finished its startup
-                    wait; also works for hosts of groups
+                    wait; on hosts of groups, ignores and prints the groups that a release adds or drops
   --local           query and judge only the given URLs: succeed if they respond and agree on a leader
 ${CLIENT_HELP}
 
@@ -35,11 +37,14 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
     const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? text).map(readAddress);
     if (addresses.length === 0) throw usageError('state: expected the URL of a member');
     if (values.voters && values.local) throw usageError('state: --voters and --local cannot be combined');
-    const given = await Promise.all(addresses.map((address) => query(address, clientOptions)));
-    const findings = values.local
-      ? given
-      : [...given, ...(await queryOthers(addresses, given, clientOptions))];
-    const agreement = values.voters ? agreementOfVoters(findings) : agreementOf(findings);
+    const queryAll = async (): Promise<readonly Finding[]> => {
+      const given = await Promise.all(addresses.map((address) => query(address, clientOptions)));
+      return values.local ? given : [...given, ...(await queryOthers(addresses, given, clientOptions))];
+    };
+    let findings = await queryAll();
+    const waitMs = values.voters ? waitForOlderHostsMs(findings) : 0;
+    if (waitMs > 0) findings = await delay(waitMs).then(queryAll);
+    const agreement = values.voters ? agreementOfVoters(findings, waitMs > 0) : agreementOf(findings);
     const ok =
       agreement.problems.length === 0 && (values.local || values.voters || allRespond(agreement.health));
     if (values.json) console.log(JSON.stringify({ ok, ...asJson(findings, agreement) }, null, 2));
@@ -65,6 +70,8 @@ export interface Agreement {
    * data supplies the report. The value is null if the chosen node does not report health.
    */
   readonly health: ReportedHealth | null;
+  /** The groups that `--voters` has ignored. */
+  readonly excused?: readonly ExcusedGroup[];
 }
 
 /** Checks that every node responded and reports the same leader and term. */
@@ -115,19 +122,32 @@ function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefi
   return isUnlisted && health ? `${ip}: ${health.text}` : `${ip} has no leader`;
 }
 
+/**
+ * Returns how long to wait before querying again, if the gate fails only because older hosts do not report
+ * their uptime. Such a host has finished its startup wait, so one election timeout later it has run for two.
+ */
+function waitForOlderHostsMs(findings: readonly Finding[]): number {
+  const passes = (areOlderHostsSettled: boolean): boolean =>
+    agreementOfVoters(findings, areOlderHostsSettled).problems.length === 0;
+  if (passes(false) || !passes(true)) return 0;
+  return Math.max(...findings.map(({ status }) => status?.groupReport?.leaderTimeoutMs ?? 0));
+}
+
 /** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
-function agreementOfVoters(findings: readonly Finding[]): Agreement {
+function agreementOfVoters(findings: readonly Finding[], areOlderHostsSettled: boolean): Agreement {
   const statuses = findings.flatMap(({ status }) => status ?? []);
   const voters = new Set(votersOf(statuses).map(nodeIdKey));
   const isRelevant = (view: View): boolean => voters.has(nodeIdKey(view.ip)) || isDepartingLeader(view);
   const nodes = agreementOf(findings.filter(({ view }) => view !== null && isRelevant(view)));
-  const problems = [...nodes.problems, ...voterProblems(statuses)];
+  const excuses = voterExcuses(statuses, areOlderHostsSettled);
+  const problems = [...nodes.problems, ...voterProblems(statuses, excuses)];
   const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;
   const informed = statuses.find(({ health }) => typeof health?.failuresTolerated === 'number');
   return {
     leader: nodes.leader,
     problems: problems.length === 0 ? [] : [...unreachable, ...problems],
     health: nodes.health ?? informed?.health ?? null,
+    excused: excuses.groups,
   };
 }
 
@@ -176,13 +196,14 @@ async function query(address: Address, clientOptions: ClientOptions): Promise<Fi
 }
 
 function asJson(findings: readonly Finding[], agreement: Agreement): object {
-  const { leader, problems, health } = agreement;
+  const { leader, problems, health, excused = [] } = agreement;
   return {
     health: health?.text ?? null,
     failuresTolerated: health?.failuresTolerated ?? null,
     leader: leader?.ip ?? null,
     term: leader?.term ?? null,
     problems,
+    ...(excused.length === 0 ? {} : { ignoredGroups: excused }),
     peers: findings.map((it) =>
       it.view === null
         ? { url: it.url, reachable: it.status?.isHost === true, problem: it.problem }
@@ -193,8 +214,9 @@ function asJson(findings: readonly Finding[], agreement: Agreement): object {
 
 const HEAD = ['peer', 'role', 'term', 'leader', 'lease left', 'revision', 'reachable'];
 
-function print(findings: readonly Finding[], { leader, problems, health }: Agreement): void {
+function print(findings: readonly Finding[], { leader, problems, health, excused = [] }: Agreement): void {
   process.stdout.write(tableOf([HEAD, ...findings.map(rowOf)]));
+  for (const group of excused) console.log(sanitize(describeExcused(group)));
   for (const problem of problems) console.error(sanitize(problem));
   // Also print the problems that observers report about themselves. The leader cannot tell when an observer
   // has stopped receiving updates.

@@ -1,5 +1,6 @@
 import { isSameNodeId } from '../core/node-id.js';
 import type { VotingStatus } from '../wire/voting-status.js';
+import { type Excuses, excusesOf } from './excused-groups.js';
 
 /**
  * Returns the ids of all voters. Older versions do not report roles. If every reply came from an older
@@ -14,6 +15,12 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
   return [...new Set(ids)].filter((id, at, all) => all.findIndex((other) => isSameNodeId(id, other)) === at);
 }
 
+/** Applies `excusesOf` to the voters. Nothing is excused unless every voter has responded. */
+export function voterExcuses(statuses: readonly VotingStatus[], areOlderHostsSettled = false): Excuses {
+  const voters = votersOf(statuses).map((id) => statuses.find(({ ip }) => isSameNodeId(ip, id)));
+  return excusesOf(voters.every((status) => status !== undefined) ? voters : [], areOlderHostsSettled);
+}
+
 /**
  * Returns a problem description for each voter that cannot vote yet. `raftbeat state --voters` succeeds only
  * if the result is empty.
@@ -22,7 +29,10 @@ export function votersOf(statuses: readonly VotingStatus[]): readonly string[] {
  * takes an election timeout to notice a stopped voter. The voter's report alone is not enough either, because
  * a voter cannot tell whether the leader counts its replies.
  */
-export function voterProblems(statuses: readonly VotingStatus[]): readonly string[] {
+export function voterProblems(
+  statuses: readonly VotingStatus[],
+  { waiting, nonVoting }: Excuses = voterExcuses(statuses),
+): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];
   if (statuses.every(({ memberIds }) => memberIds === null))
     return [
@@ -33,7 +43,9 @@ export function voterProblems(statuses: readonly VotingStatus[]): readonly strin
   return voters.flatMap((id) => {
     const status = statuses.find(({ ip }) => isSameNodeId(ip, id));
     if (status === undefined) return `${id} did not respond; if it is running, pass its URL`;
-    const problem = ownProblem(status) ?? reportedProblem(id, statuses);
+    const problem =
+      ownProblem(waiting.has(status) ? { ...status, rejoining: false, leaderless: 0 } : status) ??
+      reportedProblem(id, statuses, nonVoting.has(status));
     return problem === null ? [] : `${id} ${problem}`;
   });
 }
@@ -47,13 +59,19 @@ function ownProblem({ rejoining, votes, members, startupWaitMs, leaderless }: Vo
   return leaderless > 0 ? `has no leader in ${leaderless} of its groups` : null;
 }
 
-function reportedProblem(id: string, statuses: readonly VotingStatus[]): string | null {
+function reportedProblem(
+  id: string,
+  statuses: readonly VotingStatus[],
+  mayBeNonVoting: boolean,
+): string | null {
   const isLeading = ({ ip, isHost, leader }: VotingStatus): boolean =>
     isHost || isSameNodeId(ip, leader ?? '');
   const reporter = statuses
     .filter(isLeading)
     .find(({ health }) =>
-      [...(health?.missing ?? []), ...(health?.nonVoting ?? [])].some((ip) => isSameNodeId(ip, id)),
+      [...(health?.missing ?? []), ...(mayBeNonVoting ? [] : (health?.nonVoting ?? []))].some((ip) =>
+        isSameNodeId(ip, id),
+      ),
     );
   return reporter === undefined ? null : `does not count toward the quorum of ${reporter.ip}`;
 }

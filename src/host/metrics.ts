@@ -5,6 +5,7 @@ import type { Counters } from '../runtime/health/counters.js';
 import { stoppedHealth } from '../runtime/health/health.js';
 import type { NoVoteReason } from '../runtime/health/member-status.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
+import { type GroupReport, MAX_LEADERLESS, MAX_UNOPENED } from '../wire/group-report.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
 import type { HostStateReply } from '../wire/replies.js';
 import type { RunningHost } from './group-driver.js';
@@ -50,12 +51,8 @@ export function hostHealthOf(state: HostState): Health {
   return driver === null ? stoppedHealth(options.ip) : driver.monitor.assess(viewOf(driver, state));
 }
 
-export function hostStateReplyOf({
-  options,
-  groupDrivers,
-  heartbeats,
-  monitor,
-}: DriverState): Required<HostStateReply> {
+export function hostStateReplyOf(driver: DriverState): Required<HostStateReply> {
+  const { options, groupDrivers, heartbeats, monitor } = driver;
   const leaderless = monitor.leaderlessGroups;
   return {
     ip: options.ip,
@@ -66,6 +63,33 @@ export function hostStateReplyOf({
     startupWaitMs: monitor.startupWaitMs,
     members: options.members.members,
     health: monitor.health(),
+    groupReport: groupReportOf(driver),
+  };
+}
+
+function groupReportOf({ options, groupDrivers, heartbeats, monitor }: DriverState): GroupReport {
+  const unfollowed = new Set(heartbeats.unfollowed);
+  const leaderless = monitor.leaderlessGroups.map((name) => ({
+    name,
+    isNew: Boolean(groupDrivers.get(name)?.core.awaitedVoters.length),
+  }));
+  const notOpenHere = [...unfollowed].filter((name) => !groupDrivers.has(name));
+  // A host that leads no group sends no heartbeats, so its record of rejections is out of date.
+  const followers = heartbeats.led.size === 0 ? [] : heartbeats.followers;
+  return {
+    uptimeMs: monitor.uptimeMs,
+    leaderTimeoutMs: options.timing.leaderTimeoutMs,
+    leaderless: leaderless.slice(0, MAX_LEADERLESS),
+    isBehind: leaderless.some(
+      ({ name, isNew }) => unfollowed.has(name) || (!isNew && groupDrivers.get(name)?.core.rejoining),
+    ),
+    unopened: [
+      { ip: options.ip, names: notOpenHere },
+      ...followers.map(({ ip, rejections }) => ({
+        ip,
+        names: rejections.filter(({ code }) => code === 'UNKNOWN_GROUP').map(({ group }) => group),
+      })),
+    ].flatMap(({ ip, names }) => (names.length === 0 ? [] : { ip, names: names.slice(0, MAX_UNOPENED) })),
   };
 }
 

@@ -11,6 +11,7 @@ import type {
   WritesReply,
 } from '../core/registry/messages.js';
 import type { Revision } from '../core/revision.js';
+import type { GroupReport } from './group-report.js';
 import type { Health, HostMetrics, RaftMetrics } from './metrics-reply.js';
 
 /**
@@ -71,6 +72,7 @@ export interface HostStateReply {
   readonly startupWaitMs?: number;
   readonly members?: readonly Required<Member>[];
   readonly health?: Health;
+  readonly groupReport?: GroupReport;
 }
 
 /** The reply to a `leader` request, which names the leader that this node knows. */

@@ -3,6 +3,7 @@ import type { Revision } from '../core/revision.js';
 import { readRevision } from './data.js';
 import { replyFields } from './error-reply.js';
 import type { Fields } from './fields.js';
+import { type GroupReport, readGroupReport } from './group-report.js';
 import type { EventLoopDelay, Health } from './metrics-reply.js';
 
 const MAX_MEMBERS = 10_000;
@@ -18,8 +19,13 @@ export type ReportedHealth = Pick<Health, 'ok' | 'text'> & Partial<Health>;
 export interface VotingStatus {
   readonly ip: string;
   readonly isHost: boolean;
-  /** The number of groups without a leader. Only a host reports this number. */
+  /** The number of open groups. This count and the next two are 0 unless a host reports them. */
+  readonly groups: number;
+  /** The number of groups that the host leads. */
+  readonly leads: number;
+  /** The number of groups without a leader. */
   readonly leaderless: number;
+  readonly groupReport: GroupReport | null;
   readonly leader: string | null;
   readonly rejoining: boolean;
   readonly votes: boolean | null;
@@ -40,10 +46,14 @@ export function decodeVotingStatus(raw: unknown): VotingStatus {
   const fields = replyFields(raw);
   const members = fields.has('members') ? fields.list('members', MAX_MEMBERS, readMember) : null;
   const peerIds = fields.has('peers') ? fields.list('peers', MAX_MEMBERS, (peer) => peer.ip('ip')) : null;
+  const count = (name: string): number => (fields.has(name) ? fields.integer(name) : 0);
   return {
     ip: fields.ip('ip'),
     isHost: fields.has('groups'),
-    leaderless: fields.has('leaderless') ? fields.integer('leaderless') : 0,
+    groups: count('groups'),
+    leads: count('leads'),
+    leaderless: count('leaderless'),
+    groupReport: fields.has('groupReport') ? readGroupReport(fields.object('groupReport')) : null,
     leader: fields.has('leader') ? fields.ip('leader') : null,
     rejoining: fields.has('rejoining') && fields.boolean('rejoining'),
     votes: fields.has('votes') ? fields.boolean('votes') : null,

@@ -108,6 +108,14 @@ export class CoalescedHeartbeats {
     return this.followers.some(({ ip }) => this.isDown(ip));
   }
 
+  /** The groups that another host currently claims to lead, but in which this host does not follow it. */
+  get unfollowed(): readonly string[] {
+    const now = this.#host.now();
+    return [...this.#leaders.values()]
+      .filter(({ receivedAt, leaderTimeoutMs }) => now - receivedAt <= leaderTimeoutMs)
+      .flatMap(({ unconfirmed }) => [...unconfirmed]);
+  }
+
   /** Records which host now leads the group. It is called after each input to the group's core. */
   changed(groupDriver: GroupDriver): void {
     const { self } = groupDriver.core.peers;

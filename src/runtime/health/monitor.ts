@@ -44,6 +44,7 @@ export class HealthMonitor {
   readonly #unknownPeers: UnknownPeerDetector;
   #eventLoop: EventLoopMonitor | null = null;
   #isRunning = false;
+  #startedAt: number | null = null;
   #startupWaitEnd: number | null = null;
 
   constructor(options: MonitorOptions, owner: Monitored) {
@@ -75,6 +76,7 @@ export class HealthMonitor {
   start(promisedMs: number): void {
     const { clock, timing } = this.#options;
     this.#isRunning = true;
+    this.#startedAt = clock.now();
     this.#startupWaitEnd =
       clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
     // Monitor the event loop only on the real clock. With a fake clock, a test that skips ahead would look
@@ -103,6 +105,10 @@ export class HealthMonitor {
     const leftMs =
       this.#startupWaitEnd === null ? timing.leaderTimeoutMs : this.#startupWaitEnd - clock.now();
     return Math.max(0, Math.ceil(leftMs));
+  }
+
+  get uptimeMs(): number {
+    return this.#startedAt === null ? 0 : Math.floor(this.#options.clock.now() - this.#startedAt);
   }
 
   /** The groups without a leader, longest wait first. */
