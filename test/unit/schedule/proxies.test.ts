@@ -1,24 +1,30 @@
-import { controlSchedule, schedule } from 'raftbeat/schedule';
+import { controlSchedule, type ScheduleTarget, schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { elected, KINDS } from '../../support/schedules/service.js';
 
-const bound = (target, key) => (typeof target[key] === 'function' ? target[key].bind(target) : target[key]);
+function read(target: object, key: PropertyKey, wrap = (method: () => unknown) => method): unknown {
+  const value = Reflect.get(target, key);
+  return typeof value === 'function' ? wrap(value.bind(target)) : value;
+}
 
-const PROXIES = {
-  'forwards from an empty target': (raft) => new Proxy({}, { get: (_, key) => bound(raft, key) }),
-  'binds the methods of its target': (raft) => new Proxy(raft, { get: bound }),
+const asynchronous =
+  (method: (...args: unknown[]) => unknown) =>
+  async (...args: unknown[]) =>
+    method(...args);
+
+const PROXIES: Record<string, (raft: object) => object> = {
+  'forwards from an empty target': (raft) => new Proxy({}, { get: (_, key) => read(raft, key) }),
+  'binds the methods of its target': (raft) => new Proxy(raft, { get: (_, key) => read(raft, key) }),
   'ignores symbols': (raft) =>
-    new Proxy({}, { get: (_, key) => (typeof key === 'symbol' ? undefined : bound(raft, key)) }),
+    new Proxy({}, { get: (_, key) => (typeof key === 'symbol' ? undefined : read(raft, key)) }),
   'makes every method asynchronous': (raft) =>
-    new Proxy(raft, {
-      get: (_, key) => (typeof raft[key] === 'function' ? async (...args) => raft[key](...args) : raft[key]),
-    }),
+    new Proxy(raft, { get: (_, key) => read(raft, key, asynchronous) }),
 };
 
 describe.each(KINDS)('on %s,', (kind) => {
   test.each(Object.entries(PROXIES))('a schedule works through a proxy that %s', async (_, wrap) => {
     const service = await elected(kind);
-    const raft = wrap(service.leader.raft);
+    const raft = wrap(service.leader.raft) as ScheduleTarget;
     const job = vi.fn();
     const done = schedule(
       raft,
