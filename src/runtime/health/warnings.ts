@@ -2,8 +2,8 @@
 export interface RaftWarning {
   /**
    * - `AUTHORIZE_FAILED`: a dashboard's `authorize` function threw or timed out, so a request was denied.
-   * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, or `follow` cannot apply a membership
-   *   change.
+   * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
+   *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.
    * - `EVENT_LOOP_DELAY`: event loop delay threatens or has ended a lease. The message suggests a longer
    *   election timeout.
