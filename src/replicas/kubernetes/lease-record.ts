@@ -3,7 +3,7 @@ import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { DedicatedRecord, RecordCallOptions, SharedRecord } from '../record.js';
 import { type ApiReply, type LeaseAddress, LeaseApi } from './api.js';
 import { errorOf, foreignHolderWarning, isDenied } from './errors.js';
-import { foreignEntry, type Lease, newLease, readValue, withValue } from './lease.js';
+import { foreignEntry, type Lease, MAX_VALUE_BYTES, newLease, readValue, withValue } from './lease.js';
 
 /**
  * The maximum number of attempts per swap. A swap is retried if it conflicts with a change to another field
@@ -23,6 +23,7 @@ const DENIAL_RETRY_MS = 200;
  * swap atomic.
  */
 export class LeaseRecord implements SharedRecord {
+  readonly maxBytes: number = MAX_VALUE_BYTES;
   readonly #address: LeaseAddress;
   readonly #api: LeaseApi;
   /** The most recently seen version of the Lease. It is cached so that a renewal takes only one request. */

@@ -6,6 +6,8 @@ import { decodeEntry, encodeEntry, type LeaseEntry } from '../lease-entry.js';
 const ANNOTATION = 'raftbeat/record';
 /** The API server's limit for all annotations of an object. */
 const MAX_ANNOTATION_BYTES = 256 * 1_024;
+/** The size that a value should stay within. It leaves room for the annotations of other tools. */
+export const MAX_VALUE_BYTES: number = 250 * 1_024;
 /**
  * The lease duration to assume if the holder did not set `leaseDurationSeconds`. Programs that use client-go
  * usually default to this value.

@@ -9,9 +9,9 @@ async function run(count: number, nameLength: number, history: 'full' | 'none') 
   const cluster = new ScheduleCluster([A], { registry: false });
   const record = Object.assign(new MemoryRecord(), { maxBytes: MAX_VALUE_BYTES });
   const realSwap = record.swap.bind(record);
-  const swap = vi.spyOn(record, 'swap').mockImplementation(async (expected, next) => {
+  const swap = vi.spyOn(record, 'swap').mockImplementation(async (expected, next, options) => {
     withValue(newLease('schedules'), next);
-    return realSwap(expected, next);
+    return realSwap(expected, next, options);
   });
   for (let at = 0; at < count; at++) {
     const options = {

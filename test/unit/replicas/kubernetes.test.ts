@@ -151,6 +151,10 @@ describe('the Kubernetes Lease', () => {
 });
 
 describe('inKubernetes', () => {
+  test('tells schedules to leave room for the annotations of other tools', () => {
+    expect(inKubernetes('billing', { directory }).maxBytes).toBe(250 * 1_024);
+  });
+
   test.each([false, true])(
     'the deletion contract test detects a server that recreates a deleted Lease on update (faulty server: %s)',
     async (ignoresUid) => {

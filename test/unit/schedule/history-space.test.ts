@@ -13,9 +13,9 @@ import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state
 
 forbidUnhandledRejections();
 
-const RESULTS = { s: 'succeeded', f: 'failed', r: 'running' };
+const RESULTS: Record<string, string> = { s: 'succeeded', f: 'failed', r: 'running' };
 
-/** Builds states from strings such as `fsr`, with one letter per attempt. All entries have the same size. */
+/** Builds states from strings such as `fsr`, with one letter per attempt. Each entry takes over 1 kB. */
 const statesOf = (lists: readonly string[], padding = '') =>
   new Map(
     lists.map((letters, name) => {
@@ -25,7 +25,7 @@ const statesOf = (lists: readonly string[], padding = '') =>
         result: RESULTS[letter],
         startedAtMs: 100 + 10 * at + name,
         finishedAtMs: 0,
-        instance: 'x'.repeat(1_000 - RESULTS[letter].length) + padding,
+        instance: 'x'.repeat(1_000) + padding,
       }));
       return [`${name}`, { ...INITIAL, ...(recent.length > 0 && { recent }) }];
     }),
@@ -72,7 +72,7 @@ test('a document fills its limit in bytes as far as it can, and has at most 32 K
 });
 
 test('evictions cause no conflicts, and 60 failing schedules each keep their last error', async () => {
-  const run = async (history) => {
+  const run = async (history: 'full' | 'none') => {
     const cluster = new ScheduleCluster([A], { registry: false });
     const record = new MemoryRecord();
     const swap = vi.spyOn(record, 'swap');
@@ -95,8 +95,8 @@ describe('with a record that holds only 1,000 bytes,', () => {
     const realSwap = record.swap.bind(record);
     const swap = vi
       .spyOn(record, 'swap')
-      .mockImplementation((expected, next) =>
-        next.length > 1_000 ? Promise.reject(error) : realSwap(expected, next),
+      .mockImplementation((expected, next, options) =>
+        next.length > 1_000 ? Promise.reject(error) : realSwap(expected, next, options),
       );
     return { ...singleNode({ maxAttempts: 1 }, fail, record), swap };
   }
@@ -151,7 +151,8 @@ test('a rejected write that took effect does not run the job twice or not at all
 });
 
 describe('in the registry, no history is stored', () => {
-  const stored = (cluster) => recentOf(cluster.node(A).getDatum('raftbeat/schedules/report').value);
+  const stored = (cluster: ScheduleCluster) =>
+    recentOf(cluster.node(A).getDatum('raftbeat/schedules/report')?.value);
 
   test('above half of maxDataSize', async () => {
     const cluster = new ScheduleCluster([A], { registry: { maxDataSize: 10_000 } });

@@ -1,4 +1,4 @@
-import { RaftNode } from 'raftbeat';
+import { RaftNode, type ScheduleAttempt } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
@@ -15,18 +15,18 @@ import {
   ScheduleCluster,
   wallMs,
 } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, fault, type Job, KINDS } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-const results = (attempts) => attempts.map(({ result }) => result);
+const results = (attempts: readonly ScheduleAttempt[]) => attempts.map(({ result }) => result);
 
 describe.each(KINDS)('for schedules on %s,', (kind) => {
   test('a new instance shows where, when and why a run failed, until it is run again', async () => {
     const service = await elected(kind);
     const { leader: first } = service;
-    const job = (_, instance) => instance.work(200).then(() => instance === first && fail());
+    const job: Job = (_, instance) => instance.work(200).then(() => instance === first && fail());
     await service.add(EVERY_MINUTE, job).runTo(50);
     await service.stop(first);
     const replacement = service.launch(first.ip);
@@ -101,7 +101,7 @@ describe('the history', () => {
   });
 
   test('costs no extra write', async () => {
-    const swaps = async (history) => {
+    const swaps = async (history: 'full' | 'none') => {
       const { cluster, record } = singleNode({ history }, ({ attempt }) => attempt === 1 && fail());
       const swap = vi.spyOn(record, 'swap');
       await cluster.runTo(35);

@@ -11,7 +11,8 @@ forbidUnhandledRejections();
 
 function recordingLogger() {
   const entries: (LogFields & { level: string; message: string })[] = [];
-  const write = (level: string) => (fields, message) => entries.push({ level, ...fields, message });
+  const write = (level: string) => (fields: LogFields, message: string) =>
+    entries.push({ level, ...fields, message });
   return { entries, logger: { info: write('info'), warn: write('warn'), error: write('error') } };
 }
 
@@ -65,7 +66,7 @@ test('a busy schedule does not hide the log entries of another one', async () =>
   void cluster.add({ name: 'busy', cron: EVERY_SECOND, retryDelaysMs: [0, 0] }, fail);
   void cluster.add({ maxAttempts: 1 }, (_, peer) => delay(peer, 100).then(fail));
   await cluster.runTo(10.5);
-  const levels = (name) =>
+  const levels = (name: string) =>
     entries.filter((it) => it.schedule === name && it.attempt).map(({ level }) => level);
   expect(levels('busy')).toHaveLength(20);
   expect(levels('report')).toEqual(['info', 'error']);

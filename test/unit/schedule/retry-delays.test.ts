@@ -14,7 +14,7 @@ forbidUnhandledRejections();
 
 /** Due once a day, at 10 seconds of virtual time. */
 const DAILY = { cron: '30 13 22 * * *' };
-const seconds = (starts) => starts.map(({ at }) => Math.round(at / 1_000));
+const seconds = (starts: readonly { at: number }[]) => starts.map(({ at }) => Math.round(at / 1_000));
 
 test.each(KINDS)('on %s, the delays hold across a deploy', async (kind) => {
   const service = await elected(kind);

@@ -211,7 +211,7 @@ describe('the leader of a single-node cluster', () => {
 });
 
 describe('when a backup from the middle of a run is restored after the run has succeeded,', () => {
-  const slow = ({ attempt }, instance) => instance.work(2_000).then(() => attempt === 1 && fail());
+  const slow: Job = ({ attempt }, instance) => instance.work(2_000).then(() => attempt === 1 && fail());
 
   test.each([
     ['the first attempt', 41, false],
