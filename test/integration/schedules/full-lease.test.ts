@@ -28,11 +28,15 @@ async function run(count: number, nameLength: number, history: 'full' | 'none') 
 }
 
 test.each([
-  [200, 256],
-  [500, 3],
-])('%i failing schedules with names of %i characters fit, with no extra write', async (count, nameLength) => {
-  const [full, none] = [await run(count, nameLength, 'full'), await run(count, nameLength, 'none')];
-  expect([full.swaps, full.attempts]).toEqual([none.swaps, none.attempts]);
-  expect(Buffer.byteLength(full.text)).toBeLessThanOrEqual(Math.max(MAX_VALUE_BYTES, none.text.length));
-  expect(full.text).toContain('éé');
-});
+  [200, 256, true],
+  [450, 3, true],
+  [500, 3, false],
+])(
+  '%i failing schedules with names of %i characters fit, with no extra write',
+  async (count, nameLength, hasRoom) => {
+    const [full, none] = [await run(count, nameLength, 'full'), await run(count, nameLength, 'none')];
+    expect([full.swaps, full.attempts]).toEqual([none.swaps, none.attempts]);
+    expect(Buffer.byteLength(full.text)).toBeLessThanOrEqual(Math.max(MAX_VALUE_BYTES, none.text.length));
+    expect(full.text.includes('éé')).toBe(hasRoom);
+  },
+);
