@@ -9,6 +9,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { build } from 'rolldown';
+import { tsImport } from 'tsx/esm/api';
 
 const { exports, bin, dependencies, peerDependencies } = JSON.parse(readFileSync('package.json', 'utf8'));
 const packages = Object.keys({ ...dependencies, ...peerDependencies });
@@ -75,8 +76,8 @@ function bundle(names, format, dir, suffix) {
 }
 
 /** Inlines the status page, so that it is not read from disk at run time. */
-function load(file) {
+async function load(file) {
   if (!file.endsWith('status-page.ts')) return null;
-  const page = readFileSync(file.replace(/\.ts$/, '.html'), 'utf8');
-  return `export const statusPage = () => ${JSON.stringify(page)};`;
+  const { statusPage } = await tsImport('./observe/status-page.ts', import.meta.url);
+  return `export const statusPage = () => ${JSON.stringify(statusPage())};`;
 }

@@ -64,9 +64,14 @@ export default defineConfig({
     coverage: {
       provider: 'v8',
       include: ['src/**/*.ts'],
-      // Coverage misses child processes. The simulator and the broker transports are tested by
-      // `npm run verify`.
-      exclude: ['src/cli/**', 'src/testing/sim/**', 'src/transports/{shared/broker,nats,redis}.ts'],
+      // Coverage misses child processes. The simulator, the status page's script and the broker transports
+      // are tested by `npm run verify`.
+      exclude: [
+        'src/cli/**',
+        'src/observe/page/**',
+        'src/testing/sim/**',
+        'src/transports/{shared/broker,nats,redis}.ts',
+      ],
       reporter: ['text'],
       thresholds: { statements: 95, branches: 90, functions: 95, lines: 95 },
     },

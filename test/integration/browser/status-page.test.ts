@@ -67,8 +67,8 @@ async function openStatusPage(
 }
 
 /** Waits until the text of `selector` matches. */
-async function until(page: Page, selector: string, hasText: RegExp, hasNotText: string = '-'): Promise<void> {
-  await page.locator(selector, { hasText, hasNotText }).waitFor();
+async function until(page: Page, selector: string, hasText: RegExp, hasNotText?: string): Promise<void> {
+  await page.locator(selector, { hasText, ...(hasNotText && { hasNotText }) }).waitFor();
 }
 
 const texts = (page: Page, selector: string): Promise<string[]> => page.locator(selector).allInnerTexts();
@@ -80,7 +80,9 @@ describe('The status page', () => {
     const { page, faults } = await openStatusPage(leader.ip);
     await until(page, '#peers', /\d ms/);
     expect(await texts(page, '#leader')).toEqual([leader.ip]);
-    expect((await texts(page, '#since'))[0]).toMatch(/^Term \d+ since \d\d:\d\d:\d\d, for \d+ (s|min)/);
+    expect((await texts(page, '#since'))[0]).toMatch(
+      /^Term \d+ since [\d-]+ \d\d:\d\d:\d\d \S+, for \d+ (s|min)/,
+    );
     expect((await texts(page, '#lease-left'))[0]).toMatch(/^(\d{1,3}|\d,\d{3}) of 3,000 ms$/);
     expect(await texts(page, '#health')).toEqual([expect.stringContaining('3 of 3 voters')]);
     expect(await texts(page, '#tiles .card:has-text("Failures tolerated") b')).toEqual(['1']);
@@ -129,7 +131,7 @@ describe('The status page', () => {
     const { page } = await openStatusPage(ip);
     await until(page, '#link-text', /^live$/);
     await node.stop();
-    await until(page, '#banner', /^Connection lost; reconnecting\. The page shows the state at /);
+    await until(page, '#banner', /^Cannot update: the server is unreachable\. The page shows the state at /);
     expect(await page.locator('#banner').isVisible()).toBe(true);
     await node.start();
     await until(page, '#link-text', /^live$/);
@@ -187,7 +189,7 @@ describe('The status page', () => {
     expect(faults).toEqual([]);
   });
 
-  test('passes the access token in the page URL on to the event stream', async () => {
+  test('passes the access token in the page URL on to its requests', async () => {
     const ip = await serve(LEADER, { ui: { token: 'a token of + length' } });
     const { page, faults } = await openStatusPage(ip, `?token=${encodeURIComponent('a token of + length')}`);
     await until(page, '#leader', /^a:1$/);
@@ -207,7 +209,7 @@ describe('The status page', () => {
     await until(page, '#peers', /b:1/);
     await page.evaluate(`{
       getSelection().selectAllChildren([...document.querySelectorAll('.ip')].find((cell) => cell.textContent === 'b:1'));
-      document.querySelector('#link-text').textContent = 'until the next event';
+      document.querySelector('#link-text').textContent = 'until the next update';
     }`);
     await until(page, '#link-text', /^live$/);
     expect(await page.evaluate('String(getSelection())')).toBe('b:1');
@@ -217,11 +219,12 @@ describe('The status page', () => {
 test('the status page lists schedules with their names HTML-escaped, and hides the list if there are none', async () => {
   const { page, faults } = await openStatusPage(await serve(HOST));
   await page.locator('#scheduling').waitFor();
-  const time = expect.stringMatching(/^2023-11-1\d \d\d:\d\d:\d\d$/);
-  expect(await texts(page, '#schedules td')).toEqual([
-    ...['eu/<b>report</b> 0 3 * * * (UTC)', 'succeeded, attempt 2', time, time, time],
-    ...['eu/new @daily (UTC)', 'no runs yet', '–', '–', time],
-  ]);
+  expect(await texts(page, '.toggle')).toEqual(['eu/<b>report</b>\n0 3 * * * (UTC)', 'eu/new\n@daily (UTC)']);
+  expect(await texts(page, '.status')).toEqual(['succeeded', 'not run yet']);
+  expect(await texts(page, '#schedules time')).toEqual(
+    Array(3).fill(expect.stringMatching(/^2023-11-1\d [\d:]{8} UTC$/)),
+  );
+  expect((await texts(page, '#limits'))[0]).toMatch(/^Errors are hidden.* read-only/);
   expect(faults).toEqual([]);
   const without = await openStatusPage(await serve(LEADER));
   await until(without.page, '#leader', /a:1/);

@@ -1,0 +1,98 @@
+import type { ScheduleReport } from '../../wire/schedules.js';
+import { find, show } from './dom.js';
+import { moment } from './format.js';
+import { post } from './server.js';
+
+export type Action = 'runNow' | 'runAgain' | 'pause' | 'resume';
+
+interface Wording {
+  readonly verb: string;
+  readonly question: string;
+  readonly effect: string;
+  readonly done: string;
+}
+
+const dialog = find<HTMLDialogElement>('confirm');
+
+/**
+ * Asks for confirmation, sends the action once, and shows the result. Resolves with whether it was accepted.
+ *
+ * @param atMs the `scheduledAt` of the run, for `runAgain`
+ */
+export async function perform(action: Action, schedule: ScheduleReport, atMs: number): Promise<boolean> {
+  const { verb, question, effect, done } = wordingOf(action, schedule, atMs);
+  if (!(await confirm(question, effect, verb))) return false;
+  showResult('Sending the request…');
+  const query =
+    action === 'runAgain' ? { action: 'runNow', scheduledAt: new Date(atMs).toISOString() } : { action };
+  const reply = await post({ ...query, schedule: schedule.name });
+  if (reply.ok) showResult(done);
+  // raftbeat's own errors say whether the action may still take effect.
+  else if (reply.code !== undefined || (reply.status >= 400 && reply.status < 500))
+    showResult(`“${verb}” failed: ${reply.message}.`, 'bad');
+  else
+    showResult(
+      `The outcome is unknown: ${reply.message}. Check “${schedule.name}” before you try again.`,
+      'bad',
+    );
+  return reply.ok;
+}
+
+function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Wording {
+  const name = `“${schedule.name}”`;
+  switch (action) {
+    case 'runNow':
+      return {
+        verb: 'Run now',
+        question: `Run ${name} now?`,
+        effect:
+          'The leader starts an extra run for the current time, after any run in progress. Regular runs are not affected.',
+        done: `Requested a run of ${name}.`,
+      };
+    case 'runAgain': {
+      const time = moment(atMs, schedule.timeZone);
+      return {
+        verb: 'Run again',
+        question: `Run ${name} again?`,
+        effect: `The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.`,
+        done: `Requested the run of ${name} for ${time}.`,
+      };
+    }
+    case 'pause':
+      return {
+        verb: 'Pause',
+        question: `Pause ${name}?`,
+        effect:
+          'No regular run starts on any instance until you resume it. A run that has begun finishes, with its retries.',
+        done: `Paused ${name}.`,
+      };
+    case 'resume':
+      return {
+        verb: 'Resume',
+        question: `Resume ${name}?`,
+        effect: 'Runs that were missed during the pause may start at once, as the catchUp option allows.',
+        done: `Resumed ${name}.`,
+      };
+  }
+}
+
+function confirm(question: string, effect: string, verb: string): Promise<boolean> {
+  show('question', question);
+  show('effect', effect);
+  show('proceed', verb);
+  dialog.returnValue = '';
+  dialog.showModal();
+  // Assigning the handler drops that of an earlier question, so one answer never confirms two actions.
+  return new Promise((resolve) => {
+    dialog.onclose = () => dialog.open || resolve(dialog.returnValue === 'confirmed');
+  });
+}
+
+function showResult(text: string, tone = ''): void {
+  find('toast').className = `toast ${tone}`;
+  show('result', text);
+}
+
+find('proceed').addEventListener('click', () => dialog.close('confirmed'));
+find('cancel').addEventListener('click', () => dialog.close());
+find('dismiss').addEventListener('click', () => showResult(''));

@@ -1,0 +1,86 @@
+import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
+import type { View } from './answers.js';
+import { type Child, find, html, show } from './dom.js';
+import { type Label, moment, number, rough } from './format.js';
+import type { Report } from './report.js';
+
+/** Shows which instance the page describes, who leads, and the health of the cluster. */
+export function showLeader({ report, nowMs }: View): void {
+  const { instance, leader, metrics } = report;
+  const [role, tone] = roleOf(report);
+  show('ip', instance);
+  show('state', role);
+  find('state').className = `badge ${tone}`;
+  document.title = `${instance} · ${role} · raftbeat`;
+  // A healthy follower's summary would only repeat the heading.
+  show(
+    'health',
+    metrics !== undefined && metrics.health.text !== `${leader} is the leader` && metrics.health.text,
+  );
+  find('health').className = metrics?.health.ok ? 'small quiet' : 'small alarm';
+  if (metrics !== undefined && 'groups' in metrics) showGroups(metrics);
+  else showSingleLeader(report, metrics, nowMs);
+}
+
+/**
+ * Whether a transport serves this page. Only then do the peers serve it too, at their ids and under the same
+ * path.
+ */
+export function isServedByTransport({ instance, kind }: Report): boolean {
+  const port = location.port || (location.protocol === 'https:' ? '443' : '80');
+  return kind === 'node' && location.pathname.endsWith('/ui') && instance.endsWith(`:${port}`);
+}
+
+function roleOf({ instance, leader, isRunning, metrics }: Report): Label {
+  if (!isRunning) return ['stopped', 'bad'];
+  if (metrics !== undefined) {
+    if ('groups' in metrics) return ['group host', 'neutral'];
+    if (metrics.rejoining) return ['rejoining with an empty store', 'bad'];
+    if (metrics.learning) return ['data lost, cannot vote', 'bad'];
+    if (metrics.state === 'CANDIDATE') return ['candidate', 'fair'];
+    if (metrics.state === 'LEADER')
+      return metrics.isLeader ? ['leader', 'good'] : ['elected, no lease yet', 'fair'];
+  }
+  if (leader === null) return ['waiting for a leader', 'fair'];
+  return metrics === undefined && leader === instance ? ['leader', 'good'] : ['follower', 'neutral'];
+}
+
+function showSingleLeader(report: Report, metrics: RaftMetrics | undefined, nowMs: number): void {
+  const { leader } = report;
+  show('leader', leader === null ? 'No leader' : linkTo(leader, report));
+  find('leader').classList.toggle('alarm', leader === null);
+  find('lease').hidden = metrics === undefined || !(metrics.isLeader || isServedByTransport(report));
+  if (metrics === undefined) return;
+  const { term, leaderSinceMs: sinceMs } = metrics;
+  const since =
+    leader === null || sinceMs === null ? '' : ` since ${moment(sinceMs)}, for ${rough(nowMs - sinceMs)}`;
+  // A replica's term starts at the Unix time, so it tells an operator nothing.
+  show('since', report.kind === 'replica' ? since && `Leading${since}` : `Term ${term}${since}`);
+  showLease(metrics, metrics.isLeader, leader === null ? 'none' : 'see the leader’s page');
+}
+
+function showGroups(metrics: HostMetrics): void {
+  const { groups, leads, leaderless } = metrics;
+  show('leads', 'Groups');
+  show('leader', `${number(groups - leaderless)} of ${number(groups)} have a leader`);
+  find('leader').classList.toggle('alarm', leaderless > 0);
+  show('lease-name', 'Shortest lease left');
+  showLease(metrics, leads > 0, 'none');
+}
+
+function linkTo(id: string, report: Report): Child {
+  const href = `${location.protocol}//${id}${location.pathname}${location.search}`;
+  const isAddress = /^[^\s/?#@\\]+:\d+$/.test(id) && URL.canParse(href);
+  return isAddress && id !== report.instance && isServedByTransport(report) ? html('a', { href }, id) : id;
+}
+
+function showLease(metrics: RaftMetrics | HostMetrics, isHeld: boolean, otherwise: string): void {
+  const { leaseLeftMs: leftMs, leaderTimeoutMs: timeoutMs } = metrics;
+  const { style } = find('lease-bar');
+  const share = leftMs === null ? 1 : Math.min(1, leftMs / timeoutMs);
+  style.width = `${isHeld ? share * 100 : 0}%`;
+  style.background = share < 0.25 ? 'var(--bad)' : share < 0.5 ? 'var(--fair)' : 'var(--good)';
+  const left =
+    leftMs === null ? 'does not expire' : `${number(Math.round(leftMs))} of ${number(timeoutMs)} ms`;
+  show('lease-left', isHeld ? left : otherwise);
+}
