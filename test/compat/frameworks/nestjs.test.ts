@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
 import { Project, splitBy } from './project.js';
 
 const project = new Project();
@@ -20,6 +21,9 @@ export class Jobs {
   }
 }`;
 
+const DASHBOARD_IMPORTS =
+  "import { RaftNode } from 'raftbeat';\nimport { dashboard } from 'raftbeat/dashboard';";
+
 function edit(path: string, from: string, to: string): void {
   expect(project.read(path)).toContain(from);
   project.write(path, project.read(path).replace(from, to));
@@ -37,6 +41,9 @@ beforeAll(async () => {
   edit('src/app.module.ts', '[AppService]', '[AppService, Jobs]');
   edit('src/main.ts', '?? 3000)', "?? 3000, '127.0.0.1')");
   edit('src/main.ts', 'await app.listen', 'app.enableShutdownHooks();\nawait app.listen');
+  const mount = `app.use('/jobs', dashboard(app.get(RaftNode), { token: '${TOKEN}', controls: true }));`;
+  edit('src/main.ts', 'await app.listen', `app.enableCors();\n${mount}\nawait app.listen`);
+  edit('src/main.ts', 'async function', `${DASHBOARD_IMPORTS}\nasync function`);
 });
 
 test("the Nest CLI's default unit tests still pass after RaftModule is added", async () => {
@@ -56,7 +63,7 @@ test('Jest finds no open handles after the e2e test of a NestJS application', as
   expect(output).not.toContain('open handle');
 });
 
-test('on SIGTERM, a built NestJS service hands its scheduled job over to another instance', async () => {
+test('a built NestJS service serves the dashboard, and hands its scheduled job over on SIGTERM', async () => {
   await project.exec('npm', 'run', 'build');
   const instances = await project.startCluster([process.execPath, 'dist/main.js'], {
     JEST_WORKER_ID: '1',
@@ -64,6 +71,7 @@ test('on SIGTERM, a built NestJS service hands its scheduled job over to another
   });
   const [leader, others] = await splitBy(instances, /report sent/);
   expect(leader.run.output).toContain(`LOG [Raft] raftbeat: ${leader.ip} is now the leader`);
+  await expectWorkingDashboard(instances.map(({ url }) => url));
   leader.run.signal('SIGTERM');
   await leader.run.ends();
   expect(leader.run.output).toContain(`${leader.ip} is no longer the leader`);

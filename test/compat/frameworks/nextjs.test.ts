@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
 import { Project, splitBy } from './project.js';
 
 const project = new Project();
@@ -18,9 +19,17 @@ const STANDALONE = [process.execPath, '.next/standalone/server.js'];
 beforeAll(async () => {
   project.write('package.json', '{ "private": true }');
   const typescript = ['typescript@5', '@types/node@20', '@types/react@19'];
-  await project.install('next@16.5.3', 'react@19', 'react-dom@19', ...typescript);
-  for (const file of ['instrumentation.ts', 'raft.ts', 'app/api/leader/route.ts'])
+  await project.install('next@16.5.3', 'react@19', 'react-dom@19', 'croner', ...typescript);
+  for (const file of ['instrumentation.ts', 'raft.ts', 'app/api/leader/route.ts', 'app/jobs/route.ts'])
     project.copyExample(`nextjs/${file}`, file);
+  const withSchedule = project
+    .read('raft.ts')
+    .replace('fromEnv({', 'fromEnv({ registry: true,')
+    .replace(
+      'raft.whileLeader(',
+      "schedule(raft, { name: 'report', cron: '@yearly' }, () => {}).catch(exit);\n$&",
+    );
+  project.write('raft.ts', `import { schedule } from 'raftbeat/schedule';\n${withSchedule}`);
   project.write('app/api/slow/route.ts', SLOW_ROUTE);
   // Turn on cacheComponents, as create-next-app does.
   project.write('next.config.mjs', "export default { output: 'standalone', cacheComponents: true };");
@@ -42,6 +51,14 @@ test.each([
   await leader.run.ends();
   expect(leader.run.output).toMatch(/job finished.*is no longer the leader/s);
   await splitBy(others, /job step/);
+});
+
+test('a route serves the dashboard, although it has its own copy of raftbeat', async () => {
+  const instances = await project.startCluster(STANDALONE, {
+    HOSTNAME: '127.0.0.1',
+    RAFTBEAT_UI_TOKEN: TOKEN,
+  });
+  await expectWorkingDashboard(instances.map(({ url }) => url));
 });
 
 test('if the node cannot start, the Next.js server prints the reason and exits', async () => {

@@ -19,3 +19,20 @@ test('the custom transport example elects a leader and fails over', async () => 
   expect(run.output).toMatch(new RegExp(`^${first}: elected in term \\d+$`, 'm'));
   expect(run.output).toMatch(new RegExp(`^${second}: elected in term \\d+$`, 'm'));
 });
+
+test('in the dashboard example, every replica shows the failed run, which succeeds when it is run again', async () => {
+  await using run = runExample('dashboard.ts');
+  const [, token] = await run.says(/^token: (\w+)$/m);
+  const [, time] = await run.says(/gave up on the run for (\S+Z)/);
+  const urls = run.output.match(/http:\S+/g) ?? [];
+  expect(urls).toHaveLength(3);
+  const headers = { authorization: `Bearer ${token}`, 'x-raftbeat': '1' };
+  for (const url of urls)
+    await expect
+      .poll(async () => (await fetch(`${url}?json&schedule=invoices`, { headers })).text())
+      .toMatch(/"state":"failed".*421 Service not available/);
+  await fetch(`${urls[0]}?action=runNow&schedule=invoices&scheduledAt=${time}`, { method: 'POST', headers });
+  await run.says(new RegExp(`sent the invoices for ${time}`));
+  run.signal('SIGINT');
+  await run.ends();
+});

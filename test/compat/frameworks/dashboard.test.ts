@@ -1,0 +1,39 @@
+// The tests of NestJS and Next.js make the same checks in their own projects.
+import express from 'express';
+import fastify from 'fastify';
+import { type Dashboard, dashboard } from 'raftbeat/dashboard';
+import { Replica } from 'raftbeat/replicas';
+import { schedule } from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { onTestFinished, test } from 'vitest';
+import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
+import { listen } from '../../support/dashboard/proxy.js';
+
+function inExpress(jobs: Dashboard): Promise<string> {
+  const app = express();
+  app.use(express.json(), express.urlencoded());
+  app.use('/jobs', jobs);
+  return listen(app);
+}
+
+function inFastify(jobs: Dashboard): Promise<string> {
+  const app = fastify({ forceCloseConnections: true });
+  onTestFinished(() => app.close());
+  app.all('/jobs', (request, reply) => jobs(request.raw, reply.hijack().raw));
+  return app.listen({ host: '127.0.0.1', port: 0 });
+}
+
+test.each([
+  ['Express', inExpress],
+  ['Fastify', inFastify],
+])('%s serves the dashboard behind a proxy', async (_, mount) => {
+  const [lease, record] = [new MemoryRecord(), new MemoryRecord()];
+  const origins = ['a', 'b', 'c'].map(async (label) => {
+    const raft = new Replica({ record: lease, label, leaderTimeoutMs: 1_000 });
+    onTestFinished(() => raft.stop());
+    await raft.start();
+    void schedule(raft, { name: 'report', cron: '@yearly', record }, () => {});
+    return mount(dashboard(raft, { token: TOKEN, controls: true }));
+  });
+  await expectWorkingDashboard(await Promise.all(origins));
+});
