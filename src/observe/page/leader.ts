@@ -27,8 +27,9 @@ export function showLeader({ report, nowMs }: View): void {
  * path.
  */
 export function isServedByTransport({ instance, kind }: Report): boolean {
-  const port = location.port || (location.protocol === 'https:' ? '443' : '80');
-  return kind === 'node' && location.pathname.endsWith('/ui') && instance.endsWith(`:${port}`);
+  const url = `${location.protocol}//${instance}`;
+  const isSamePort = URL.canParse(url) && new URL(url).port === location.port;
+  return kind === 'node' && location.pathname.endsWith('/ui') && isSamePort;
 }
 
 function roleOf({ instance, leader, isRunning, metrics }: Report): Label {

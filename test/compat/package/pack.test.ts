@@ -19,7 +19,7 @@ const ALLOWED = [
   /^README\.md$/,
   /^LICENSE$/,
   /^CHANGELOG\.md$/,
-  /^src\/docs\/[\w-]+\.(?:md|svg)$/,
+  /^src\/docs\/[\w-]+\.(?:md|png|svg)$/,
   /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|cjs|json|yaml|service)$/,
   /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.js|\.d\.ts)$/,
   /^dist\/cjs\/(?:[\w-]+\/)*[\w-]+(?:\.cjs|\.d\.cts)$/,
