@@ -15,6 +15,8 @@ const NAMES = [
   'TIMEOUT_MS',
 ] as const;
 const VARIABLES: readonly string[] = NAMES.map((name) => PREFIX + name);
+/** `fromEnv` does not read this variable, but `raftbeat schedules` and the application's dashboard do. */
+const TOKEN_VARIABLE = 'RAFTBEAT_UI_TOKEN';
 
 /**
  * Returns a variable's value after stripping surrounding whitespace, quotes and a trailing comma. An empty
@@ -36,9 +38,9 @@ export function readVariable(
  * name starts with a byte order mark.
  */
 export function ignoredVariables(env: Environment): readonly RaftWarning[] {
-  const unknown = Object.keys(env).filter(
-    (name) => name.toUpperCase().startsWith(PREFIX) && !VARIABLES.includes(name) && !isServiceLink(name, env),
-  );
+  const isKnown = (name: string): boolean =>
+    VARIABLES.includes(name) || name === TOKEN_VARIABLE || isServiceLink(name, env);
+  const unknown = Object.keys(env).filter((name) => name.toUpperCase().startsWith(PREFIX) && !isKnown(name));
   const marked = [...markedVariables(env).keys()].filter((name) => name !== 'RAFTBEAT_MEMBERS');
   return [
     ...unknown.map(

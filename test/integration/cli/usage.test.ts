@@ -9,6 +9,7 @@ test.each(['--help', '-h'])('`raftbeat %s` lists all commands', async (flag) => 
   for (const command of [
     'demo',
     'state URL...',
+    'schedules URL [NAME]',
     'resign URL',
     'members URL',
     'recover ID PATH',
@@ -17,7 +18,7 @@ test.each(['--help', '-h'])('`raftbeat %s` lists all commands', async (flag) => 
     expect(stdout).toContain(`raftbeat ${command}\n`);
 });
 
-test.each(['demo', 'state', 'resign', 'members', 'recover', 'witness'])(
+test.each(['demo', 'state', 'schedules', 'resign', 'members', 'recover', 'witness'])(
   '`raftbeat %s --help` describes the command and its exit codes',
   async (name) => {
     const { code, stdout, stderr } = await raftbeat([name, '--help']);

@@ -188,6 +188,10 @@ test.each([
   expect(ignoredVariables({ ...CLUSTER, [name]: 'x' })).toEqual([{ code: 'UNKNOWN_OPTION', message }]);
 });
 
+test("fromEnv does not warn about the dashboard's token", () => {
+  expect(ignoredVariables({ RAFTBEAT_UI_TOKEN: 'x' })).toEqual([]);
+});
+
 test('fromEnv does not warn about variables that Kubernetes sets for a Service', () => {
   expect(
     ignoredVariables({ RAFTBEAT_SERVICE_HOST: 'x', RAFTBEAT_PORT: 'x', RAFTBEAT_PORT_7001_TCP: 'x' }),
