@@ -9,6 +9,7 @@ import { type Address, readAddress } from './address.js';
 import { fetchState, readView, type View } from './client.js';
 import { type Command, sanitize, usageError } from './command.js';
 import { describeExcused, type ExcusedGroup } from './excused-groups.js';
+import { describeTroubledJobs, troubledJobsOf } from './job-faults.js';
 import { CLIENT_FLAGS, CLIENT_HELP, type ClientOptions, readClientOptions } from './options.js';
 import { tableOf } from './table.js';
 import { voterExcuses, voterProblems, votersOf } from './voters.js';
@@ -197,9 +198,11 @@ async function query(address: Address, clientOptions: ClientOptions): Promise<Fi
 
 function asJson(findings: readonly Finding[], agreement: Agreement): object {
   const { leader, problems, health, excused = [] } = agreement;
+  const jobFaults = troubledJobsOf(findings);
   return {
     health: health?.text ?? null,
     failuresTolerated: health?.failuresTolerated ?? null,
+    ...(jobFaults.length > 0 && { jobFaults }),
     leader: leader?.ip ?? null,
     term: leader?.term ?? null,
     problems,
@@ -225,6 +228,7 @@ function print(findings: readonly Finding[], { leader, problems, health, excused
       console.error(sanitize(`${view.ip}: ${view.health.text}`));
   if (health !== null) console.log(sanitize(health.text));
   else if (leader !== null) console.log(`${leader.ip} is the leader in term ${leader.term}`);
+  for (const line of describeTroubledJobs(troubledJobsOf(findings))) console.log(sanitize(line));
 }
 
 function roleOf({ state, rejoining, votes }: View): string {

@@ -36,6 +36,15 @@ export interface VotingStatus {
   /** The members with their roles, which older versions do not send. */
   readonly members: readonly Required<Member>[] | null;
   readonly health: ReportedHealth | null;
+  /** Empty for a version that does not report them. */
+  readonly jobFaults: readonly ReportedFault[];
+}
+
+/** An entry of `health.jobFaults`, without its redacted message. */
+export interface ReportedFault {
+  readonly state: string;
+  readonly schedule?: string;
+  readonly group?: string;
 }
 
 /**
@@ -63,7 +72,17 @@ export function decodeVotingStatus(raw: unknown): VotingStatus {
     memberIds: members?.map(({ ip }) => ip) ?? peerIds,
     members,
     health: fields.has('health') ? readHealth(fields.object('health')) : null,
+    jobFaults: fields.has('health') ? readFaults(fields.object('health')) : [],
   };
+}
+
+function readFaults(health: Fields): readonly ReportedFault[] {
+  if (!health.has('jobFaults')) return [];
+  return health.list('jobFaults', Number.MAX_SAFE_INTEGER, (fault) => ({
+    state: fault.text('state', MAX_TEXT),
+    ...(fault.has('schedule') && { schedule: fault.text('schedule', MAX_TEXT) }),
+    ...(fault.has('group') && { group: fault.text('group', MAX_TEXT) }),
+  }));
 }
 
 export function readHealth(fields: Fields): ReportedHealth {

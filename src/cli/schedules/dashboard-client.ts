@@ -50,7 +50,10 @@ export async function askDashboard(
     const { path, answer } = await find(address, send, request, token);
     const report = replyOf(address, answer, token);
     if (request.action !== undefined && Object(report).controls === false)
-      throw new RaftError('UNAUTHORIZED', `${address.url} is read-only; set controls: true in the options of dashboard(), or in the transport's ui option`);
+      throw new RaftError(
+        'UNAUTHORIZED',
+        `${address.url} is read-only; set controls: true in the options of dashboard(), or in the transport's ui option`,
+      );
     return request.action === undefined
       ? report
       : replyOf(address, await act(address, send, path, request), token);

@@ -29,10 +29,18 @@ const logger = { info() {}, warn() {}, error() {} };
 const schedules = (args: readonly string[], env: NodeJS.ProcessEnv = {}) =>
   raftbeat(['schedules', ...args], { RAFTBEAT_UI_TOKEN: '', ...env });
 
-const failure = (code: number, text: string | RegExp) => ({ code, stdout: '', stderr: expect.stringMatching(text) });
+const failure = (code: number, text: string | RegExp) => ({
+  code,
+  stdout: '',
+  stderr: expect.stringMatching(text),
+});
 
 /** Starts a replica whose run has failed once, and mounts its dashboard at `/jobs`. */
-async function mounted({ name = 'report', error = 'mail server is down', ...options }: DashboardOptions & { name?: string; error?: string } = {}) {
+async function mounted({
+  name = 'report',
+  error = 'mail server is down',
+  ...options
+}: DashboardOptions & { name?: string; error?: string } = {}) {
   const replica = new Replica({ label: 'web-1', record: new MemoryRecord(), leaderTimeoutMs: 1_000, logger });
   cleanups.push(() => replica.stop());
   const job = vi.fn<(context: ScheduleContext) => unknown>().mockRejectedValueOnce(new Error(error));
@@ -63,10 +71,17 @@ async function loneNode(options: HttpTransportOptions, Node = RaftNode, Transpor
 describe('raftbeat schedules with the secret', () => {
   test('inspects, pauses and reruns a fromEnv() cluster through a follower', async () => {
     const members = await freeAddresses(3);
-    const job = vi.fn<(context: ScheduleContext) => unknown>().mockRejectedValueOnce(new Error('mail server is down'));
+    const job = vi
+      .fn<(context: ScheduleContext) => unknown>()
+      .mockRejectedValueOnce(new Error('mail server is down'));
     const directory = await tempDirectory();
     const nodes = members.map((ip, at) => {
-      const env = { RAFTBEAT_ADDRESS: ip, RAFTBEAT_MEMBERS: members.join(), RAFTBEAT_DATA_DIR: join(directory, `${at}`), ...WITH_SECRET };
+      const env = {
+        RAFTBEAT_ADDRESS: ip,
+        RAFTBEAT_MEMBERS: members.join(),
+        RAFTBEAT_DATA_DIR: join(directory, `${at}`),
+        ...WITH_SECRET,
+      };
       for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
       const node = fromEnv({ registry: true, leaderTimeoutMs: 2_000, logger });
       void schedule(node, RARELY, job);
@@ -90,17 +105,24 @@ describe('raftbeat schedules with the secret', () => {
     await until('failed');
     const list = await run();
     expect(list).toContain(`Answered by ${follower.ip}. ${leader.ip} is the leader.`);
-    expect(list).toMatch(new RegExp(`^report +failed +\\S+Z +failed on ${leader.ip} +\\d{4}-02-29T03:00:00Z$`, 'm'));
+    expect(list).toMatch(
+      new RegExp(`^report +failed +\\S+Z +failed on ${leader.ip} +\\d{4}-02-29T03:00:00Z$`, 'm'),
+    );
     expect(list).toContain('mail server is down');
     const details = await run('report');
-    expect(details).toMatch(new RegExp(`Z +1 \\(manual\\) +${leader.ip} +\\S+Z +\\d+ ms +failed +mail server is down$`, 'm'));
+    expect(details).toMatch(
+      new RegExp(`Z +1 \\(manual\\) +${leader.ip} +\\S+Z +\\d+ ms +failed +mail server is down$`, 'm'),
+    );
 
     expect(await run('report', '--pause')).toMatch(/^Paused "report"/);
     expect(await run()).toMatch(/^report +failed, paused .* -$/m);
     const time = /--run-again (\S+)/.exec(details)?.[1] as string;
     expect(await run('report', '--run-again', time)).toContain(`Requested a run of "report" for ${time}`);
     await until('succeeded');
-    expect(job.mock.calls.map(([{ scheduledAt }]) => scheduledAt.getTime())).toEqual([scheduledAtMs, scheduledAtMs]);
+    expect(job.mock.calls.map(([{ scheduledAt }]) => scheduledAt.getTime())).toEqual([
+      scheduledAtMs,
+      scheduledAtMs,
+    ]);
     expect(await run('report', '--resume')).toBe('Resumed "report".\n');
     const after = await run('report');
     expect(after).toContain('report ("0 3 29 2 *" in UTC): ok\n');
@@ -109,11 +131,20 @@ describe('raftbeat schedules with the secret', () => {
 
   test('lists the 5,000 schedules of a host over the WebSocket transport', async () => {
     const ip = await freeAddress();
-    const host = new RaftHost({ ip, members: [ip], transport: new WebSocketTransport({ secret: SECRET }), logger });
+    const host = new RaftHost({
+      ip,
+      members: [ip],
+      transport: new WebSocketTransport({ secret: SECRET }),
+      logger,
+    });
     cleanups.push(() => host.stop());
     const record = new MemoryRecord();
     for (let at = 0; at < 5_000; at++)
-      void schedule(host.group('tenant'), { name: `${at}`.padEnd(200, '.'), cron: '0 3 1 * *', record }, () => {});
+      void schedule(
+        host.group('tenant'),
+        { name: `${at}`.padEnd(200, '.'), cron: '0 3 1 * *', record },
+        () => {},
+      );
     await host.start();
     const { stdout } = await schedules([`http://${ip}/raft/ui`, '--json', '--timeout', '60000'], WITH_SECRET);
     expect(JSON.parse(stdout).schedules).toHaveLength(5_000);
@@ -125,7 +156,9 @@ describe('raftbeat schedules with the secret', () => {
     ['refuses admin commands', { secret: SECRET, remoteOrders: false }, /remoteOrders must not be false/],
     ['lacks the schedule', { secret: SECRET }, /has no schedule named "report"; it has none/],
   ])('explains that the node %s', async (_, options, message) => {
-    expect(await schedules([await loneNode(options), 'report', '--pause'], WITH_SECRET)).toEqual(failure(1, message));
+    expect(await schedules([await loneNode(options), 'report', '--pause'], WITH_SECRET)).toEqual(
+      failure(1, message),
+    );
   });
 
   test('explains that a node runs an older release', async () => {
@@ -138,7 +171,9 @@ describe('raftbeat schedules with the secret', () => {
   });
 
   test('asks for the token if the URL is that of a dashboard', async () => {
-    expect(await schedules([(await mounted()).url], WITH_SECRET)).toEqual(failure(1, 'set RAFTBEAT_UI_TOKEN'));
+    expect(await schedules([(await mounted()).url], WITH_SECRET)).toEqual(
+      failure(1, 'set RAFTBEAT_UI_TOKEN'),
+    );
   });
 });
 
@@ -148,8 +183,15 @@ describe('raftbeat schedules with a token', () => {
     const { stdout } = await schedules([url, 'report'], { ...WITH_TOKEN, ...WITH_SECRET });
     expect(stdout).toMatch(new RegExp(`^${DUE} .* web-1 .* failed +mail server is down$`, 'm'));
     expect(stdout).toContain(`--run-again ${DUE}`);
-    const again = await schedules([url, 'report', '--run-again', '2024-02-29T08:30:00+05:30', '--json'], WITH_TOKEN);
-    expect(JSON.parse(again.stdout)).toEqual({ action: 'runNow', schedule: 'report', scheduledAtMs: Date.parse(DUE) });
+    const again = await schedules(
+      [url, 'report', '--run-again', '2024-02-29T08:30:00+05:30', '--json'],
+      WITH_TOKEN,
+    );
+    expect(JSON.parse(again.stdout)).toEqual({
+      action: 'runNow',
+      schedule: 'report',
+      scheduledAtMs: Date.parse(DUE),
+    });
     await vi.waitUntil(() => job.mock.calls.length === 2, PATIENCE_MS);
     expect(job.mock.lastCall?.[0].scheduledAt).toEqual(new Date(DUE));
   });
@@ -159,7 +201,9 @@ describe('raftbeat schedules with a token', () => {
     const file = join(await tempDirectory(), 'token');
     writeFileSync(file, `\uFEFF${TOKEN}\r\n`);
     const needsSlash = await listening(
-      createServer((req, res) => (req.url?.startsWith('/jobs/') ? jobs(req, res) : res.writeHead(301, { location: '/jobs/' }).end())),
+      createServer((req, res) =>
+        req.url?.startsWith('/jobs/') ? jobs(req, res) : res.writeHead(301, { location: '/jobs/' }).end(),
+      ),
     );
     const runs = await Promise.all([
       schedules([`http://${url}/`], { RAFTBEAT_UI_TOKEN: `${TOKEN}\n` }),
@@ -167,7 +211,8 @@ describe('raftbeat schedules with a token', () => {
       schedules([await listening(createServer(jobs))], WITH_TOKEN),
       schedules([`${needsSlash}/jobs`], WITH_TOKEN),
     ]);
-    for (const run of runs) expect(run).toEqual({ code: 0, stdout: expect.stringMatching(/^report +failed/m), stderr: '' });
+    for (const run of runs)
+      expect(run).toEqual({ code: 0, stdout: expect.stringMatching(/^report +failed/m), stderr: '' });
   });
 
   test("finds a node's status page from its address, or says that it needs the secret", async () => {
@@ -209,23 +254,35 @@ describe('raftbeat schedules with a token', () => {
       [[url, 'report', 'pause'], WITH_TOKEN, 2, 'at most one name'],
       [[url, 'report', '--run-again', '2024-02-29 03:00'], WITH_TOKEN, 2, 'has no time zone'],
       [[url, 'report', '--run-again', '2999-01-01T00:00Z'], WITH_TOKEN, 1, 'is in the future'],
-      [[`${ip}/other`, 'report', '--pause'], WITH_TOKEN, 1, 'did not answer as a raftbeat dashboard: status 404'],
+      [
+        [`${ip}/other`, 'report', '--pause'],
+        WITH_TOKEN,
+        1,
+        'did not answer as a raftbeat dashboard: status 404',
+      ],
       [[], WITH_TOKEN, 2, 'expected a URL'],
     ];
-    for (const [args, env, code, message] of cases) expect(await schedules(args, env)).toEqual(failure(code, message));
+    for (const [args, env, code, message] of cases)
+      expect(await schedules(args, env)).toEqual(failure(code, message));
     expect([status(), job.mock.calls.length]).toEqual([before, 1]);
   });
 
   test('explains that the dashboard is read-only', async () => {
     const { url } = await mounted({ controls: false });
-    expect(await schedules([url, 'report', '--pause'], WITH_TOKEN)).toEqual(failure(1, 'read-only; set controls: true'));
+    expect(await schedules([url, 'report', '--pause'], WITH_TOKEN)).toEqual(
+      failure(1, 'read-only; set controls: true'),
+    );
   });
 
   test('does not follow a redirect, and sends no action to another application', async () => {
     const app = vi.fn<RequestListener>((_, res) => res.writeHead(302, { location: '/login' }).end());
     const url = `${await listening(createServer(app))}/jobs`;
-    expect(await schedules([url, 'report', '--pause'], WITH_TOKEN)).toEqual(failure(1, 'redirects to /login'));
-    expect(app.mock.calls.filter(([req]) => req.method !== 'GET' || !req.url?.startsWith('/jobs'))).toEqual([]);
+    expect(await schedules([url, 'report', '--pause'], WITH_TOKEN)).toEqual(
+      failure(1, 'redirects to /login'),
+    );
+    expect(app.mock.calls.filter(([req]) => req.method !== 'GET' || !req.url?.startsWith('/jobs'))).toEqual(
+      [],
+    );
   });
 
   test.each<[string, RequestListener]>([
@@ -235,7 +292,9 @@ describe('raftbeat schedules with a token', () => {
     const { jobs } = await mounted();
     const onPost = vi.fn(lose);
     const ip = await listening(createServer((req, res) => (req.method === 'POST' ? onPost : jobs)(req, res)));
-    expect(await schedules([ip, 'report', '--run-now'], WITH_TOKEN)).toEqual(failure(1, 'may still take effect'));
+    expect(await schedules([ip, 'report', '--run-now'], WITH_TOKEN)).toEqual(
+      failure(1, 'may still take effect'),
+    );
     expect(onPost).toHaveBeenCalledOnce();
   });
 });
