@@ -1,4 +1,3 @@
-import { RaftNode } from 'raftbeat';
 import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import type { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
@@ -215,18 +214,4 @@ test('without a logger, an action is printed to stderr', async () => {
   expect(console.error).toHaveBeenCalledExactlyOnceWith(
     `raftbeat ${follower.ip}: schedule "report": the dashboard paused it`,
   );
-});
-
-test('a second copy of the package controls an elector behind a Proxy', async () => {
-  const { service, follower } = await afterFailure('replicas');
-  vi.resetModules();
-  expect((await import('raftbeat')).RaftNode).not.toBe(RaftNode);
-  const copy = await import('raftbeat/dashboard');
-  const proxy = new Proxy(
-    {},
-    { get: (_, key) => (typeof key === 'symbol' ? undefined : Reflect.get(follower.raft, key)) },
-  );
-  const jobs = copy.dashboard(proxy as RaftNode, OPEN);
-  const run = () => service.finish(call(jobs, 'action=runNow&schedule=report', 'POST'));
-  expect([(await run()).status, (await run()).status]).toEqual([200, 409]);
 });

@@ -228,6 +228,19 @@ describe('Access to the status page', () => {
     else expect((await send(ip, '/raft/events')).status).toBe(status);
   });
 
+  test('is denied to a browser without the token, which still gets the page that asks for it', async () => {
+    const { ip } = await serve({ ui: { token: TOKEN } }, answerMetrics);
+    const browser = { headers: { accept: 'text/html,*/*' } };
+    expect(await send(ip, '/raft/ui', browser)).toMatchObject({
+      status: 401,
+      text: expect.stringMatching(/^<!doctype/),
+    });
+    expect(await send(ip, '/raft/ui?json', browser)).toMatchObject({
+      status: 401,
+      body: { code: 'UNAUTHORIZED' },
+    });
+  });
+
   const query = (token: string): string => `?token=${encodeURIComponent(token)}`;
   const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
   const plain = 'a-token-without-blanks';

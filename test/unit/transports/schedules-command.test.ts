@@ -160,19 +160,6 @@ describe('/raft/ui', () => {
       expect((await send(ip, `/raft/${path}token=${encodeURIComponent(TOKEN)}`)).status).toBe(401);
   });
 
-  test('gives a browser without the token the page, which asks for it', async () => {
-    const { ip } = await failing(new HttpTransport({ ui: { token: TOKEN } }));
-    const browser = { headers: { accept: 'text/html,*/*' } };
-    expect(await send(ip, '/raft/ui', browser)).toMatchObject({
-      status: 401,
-      text: expect.stringMatching(/^<!doctype/),
-    });
-    expect(await send(ip, '/raft/ui?json', browser)).toMatchObject({
-      status: 401,
-      body: { code: 'UNAUTHORIZED' },
-    });
-  });
-
   test.each([
     ['node', 'report'],
     ['host', 'jobs/report'],

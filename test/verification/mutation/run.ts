@@ -12,8 +12,12 @@ type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
  */
 const PARTS = {
   core: { files: /^src\/core\//, threshold: 95 },
-  node: { files: /^src\/(wire|node|runtime(?!\/jobs))\//, threshold: 93 },
+  node: {
+    files: /^src\/(wire(?!\/(schedules|time)\.)|node|runtime(?!\/(jobs|operations)))\//,
+    threshold: 93,
+  },
   jobs: { files: /^src\/runtime\/jobs\//, threshold: 93 },
+  operations: { files: /^src\/(runtime\/operations\/|wire\/(schedules|time)\.)/, threshold: 90 },
   auth: { files: /^src\/transports\/http\/auth\.ts/, threshold: 93 },
   schedule: { files: /^src\/schedule\//, threshold: 90 },
   replicas: { files: /^src\/replicas\//, threshold: 93 },

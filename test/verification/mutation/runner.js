@@ -19,6 +19,7 @@ const TESTS = {
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
   node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|schedule\/(attempts|stop-in-run))\.test\.ts$/,
+  operations: /^unit\/(observe\/dashboard-actions|transports\/schedules-command|wire\/time)\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
   replicas: /^unit\/(replicas\/.*|jobs\/every-elector)\.test\.ts$/,
