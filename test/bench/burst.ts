@@ -53,8 +53,10 @@ async function run(startsAt: string) {
   await Promise.all(cluster.map((child) => child.kill('SIGKILL') && once(child, 'exit')));
   const highest = (pick: (result: Result) => number): number =>
     Number(Math.max(...results.map(pick)).toFixed(2));
+  const total = (field: 'runs' | 'cpuMs'): number => results.reduce((sum, result) => sum + result[field], 0);
   return {
-    runs: results.reduce((sum, { runs }) => sum + runs, 0),
+    runs: total('runs'),
+    'CPU per run on all nodes, ms': Number((total('cpuMs') / total('runs')).toFixed(3)),
     'longest turn, ms (target 50)': highest(({ longestTurnMs }) => longestTurnMs),
     'last start, s late (target 5)': highest(({ lastStartMs }) => lastStartMs / 1_000),
     'schedule(), ms (target 0.5)': highest(({ registrationMs }) => registrationMs),

@@ -60,6 +60,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     short: ['--warm-up', '5', '--seconds', '5', '--ticks', '3'],
   },
   burst: { programs: ['burst', 'burst/member'], needs: [], short: ['--schedules', '1000'] },
+  history: { programs: ['history'], needs: [], short: ['--schedules', '1000'] },
   overhead: { programs: ['overhead', 'overhead/service'], needs: [], short: ['--rounds', '3'] },
   replicas: {
     programs: ['replicas'],

@@ -14,6 +14,8 @@ export interface Setup {
 
 export interface Result {
   readonly runs: number;
+  /** The CPU time of this process between the election and the moment when every run has been recorded. */
+  readonly cpuMs: number;
   /**
    * The longest event loop delay between the election and the moment when every scheduled run has been
    * recorded.
@@ -53,6 +55,7 @@ const startedAtMs = Date.now();
 await raft.start();
 await raft.waitForLeader();
 electedAtMs = Date.now();
+const cpuBefore = process.cpuUsage();
 const delay = monitorEventLoopDelay({ resolution: 1 });
 delay.enable();
 const last = `raftbeat/schedules/tenant ${schedules - 1}`;
@@ -60,6 +63,7 @@ while (((raft.getDatum(last)?.value as { lastSuccessAtMs?: number })?.lastSucces
   await sleep(200);
 await sleep(2_000);
 delay.disable();
+const { user, system } = process.cpuUsage(cpuBefore);
 
 const idle = new RaftNode({ ip: 'idle', registry: true });
 const validationMs = await timeCalls(1_000, (at) =>
@@ -71,6 +75,7 @@ const validationMs = await timeCalls(1_000, (at) =>
 );
 process.send?.({
   runs,
+  cpuMs: (user + system) / 1_000,
   longestTurnMs: delay.max / 1e6,
   lastStartMs,
   registrationMs,
