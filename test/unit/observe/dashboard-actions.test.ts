@@ -2,6 +2,7 @@ import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import type { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { A } from '../../support/constants.js';
 import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, KINDS, type Kind } from '../../support/schedules/service.js';
 
@@ -214,4 +215,20 @@ test('without a logger, an action is printed to stderr', async () => {
   expect(console.error).toHaveBeenCalledExactlyOnceWith(
     `raftbeat ${follower.ip}: schedule "report": the dashboard paused it`,
   );
+});
+
+test('an error message shortens a long name or cause', async () => {
+  const { service, post } = await afterFailure('replicas');
+  const long = 'x'.repeat(1_000);
+  expect((await post(`action=pause&schedule=${long}`)).body.message).toMatch(/named "x{100}";/);
+  vi.spyOn(service.record, 'read').mockRejectedValue(new Error(long));
+  expect((await post('action=pause&schedule=NAME')).body.message).toMatch(/\(x{300}\)/);
+});
+
+test('a node that has not started shows its schedule, but refuses actions', async () => {
+  const cluster = new ScheduleCluster();
+  void cluster.add(EVERY_MINUTE);
+  const jobs = dashboard(cluster.node(A), OPEN);
+  expect((await call(jobs, 'json&schedule=report')).status).toBe(200);
+  expect((await call(jobs, 'action=pause&schedule=report', 'POST')).body.code).toBe('NOT_RUNNING');
 });
