@@ -68,6 +68,11 @@ export class CommitChecker {
     return this.#data.members?.all ?? null;
   }
 
+  /** The store ids in the latest committed member list. */
+  get stores(): readonly number[] {
+    return this.#data.members?.stores ?? [];
+  }
+
   /** Whether `ip` is a voter in every member list that has been appended so far. */
   hasAlwaysVoted(ip: string): boolean {
     return this.#memberLists.every(({ voters }) => voters.has(ip));

@@ -1,4 +1,5 @@
 import type { CommitChecker } from './commit-checker.js';
+import type { HeldData } from './held-data.js';
 import type { Machine, SimState } from './state.js';
 
 /**
@@ -17,6 +18,8 @@ export class FaultGuard {
    * are unknown.
    */
   #changingUntil = -Infinity;
+  /** The node id of each clone that became a learner, by store id. */
+  readonly #cloneStores = new Map<number, string>();
   readonly #state: SimState;
   readonly #commits: CommitChecker | null;
 
@@ -35,6 +38,35 @@ export class FaultGuard {
     });
   }
 
+  /** Called when a save to the machine's own disk becomes durable. */
+  onSaved(machine: Machine): void {
+    if (this.hasVotingHistory(machine)) machine.isWiped = false;
+    // A store that has learned of its replacement stays a learner, even if that member list is truncated.
+    else if (this.#isReplaced(machine)) machine.isWiped = true;
+  }
+
+  onCloneStore(ip: string, store: number): void {
+    this.#cloneStores.set(store, ip);
+  }
+
+  /**
+   * Whether a committed or pending member list gives the node's vote to the store of a clone. The node's own
+   * store then no longer counts, although it may look intact and the clone may have exited.
+   */
+  #isReplaced({ ip }: Machine): boolean {
+    const commits = this.#commits;
+    if (commits === null || this.#cloneStores.size === 0) return false;
+    const pending = this.#logs()
+      .filter(({ last }) => last.seq > commits.end.seq)
+      .flatMap(({ members }) => members?.stores ?? []);
+    return [...commits.stores, ...pending].some((store) => this.#cloneStores.get(store) === ip);
+  }
+
+  /** Whether the node has lost its vote to a clone, or still may. */
+  #isShadowed(machine: Machine): boolean {
+    return this.hasClone(machine) || this.#isReplaced(machine);
+  }
+
   onChangeRequested(): void {
     const longestMs = Math.max(...this.#state.machines.map(({ leaderTimeoutMs }) => leaderTimeoutMs));
     this.#changingUntil = this.#state.scheduler.now + MAX_CHANGE_TIMEOUTS * longestMs;
@@ -50,7 +82,7 @@ export class FaultGuard {
 
   /**
    * Whether this node may stay down permanently. That is allowed only if a quorum of intact voters remains. A
-   * voter is intact if it was never wiped, or if it has recovered from its wipe.
+   * voter is intact if it was never wiped, or if it has recovered from its wipe. A clone counts as a wipe.
    *
    * An intact voter may still consider itself empty or a learner. Such a voter normally counts toward the
    * quorum. With `bootstrap` it does not count, because the cluster may have formed without that voter.
@@ -58,7 +90,11 @@ export class FaultGuard {
   mayAbandon(machine: Machine): boolean {
     const { options, machines } = this.#state;
     const stays = (one: Machine): boolean =>
-      one !== machine && !isGone(one) && !one.isWiped && (!options.bootstrap || this.hasVotingHistory(one));
+      one !== machine &&
+      !isGone(one) &&
+      !one.isWiped &&
+      !this.#isShadowed(one) &&
+      (!options.bootstrap || this.hasVotingHistory(one));
     const canElect = (voters: ReadonlySet<string>): boolean =>
       this.#isMajority(voters, stays) &&
       machines.some((one) => voters.has(one.ip) && stays(one) && one.member.priority > 0);
@@ -74,7 +110,7 @@ export class FaultGuard {
     const isKept = (one: Machine): boolean =>
       one !== machine &&
       !isGone(one) &&
-      !this.hasClone(one) &&
+      !this.#isShadowed(one) &&
       this.hasVotingHistory(one) &&
       !this.#wouldBootstrap(one);
     return this.#voterLists().every((voters) => this.#isMajority(voters, isKept));
@@ -109,11 +145,15 @@ export class FaultGuard {
 
   /** Returns the voters of the committed member list and of each uncommitted list. */
   #voterLists(): readonly ReadonlySet<string>[] {
-    const pending = this.#state.machines.flatMap(({ disk, process }) => [
-      disk.data?.members?.voters ?? null,
-      process?.dataChecker?.held.members?.voters ?? null,
-    ]);
-    return [this.#commits?.voters ?? this.#state.firstVoters, ...pending.filter((voters) => voters !== null)];
+    const pending = this.#logs().flatMap(({ members }) => (members === null ? [] : [members.voters]));
+    return [this.#commits?.voters ?? this.#state.firstVoters, ...pending];
+  }
+
+  /** Returns the registry data of every machine, both on its disk and in its process. */
+  #logs(): readonly HeldData[] {
+    return this.#state.machines.flatMap(({ disk, process }) =>
+      [disk.data, process?.dataChecker?.held ?? null].filter((data) => data !== null),
+    );
   }
 }
 

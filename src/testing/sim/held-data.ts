@@ -12,6 +12,8 @@ import type { Revision } from '../../core/revision.js';
 interface MemberList {
   readonly all: ReadonlySet<string>;
   readonly voters: ReadonlySet<string>;
+  /** The ids of the stores that have been readmitted, or whose readmission has begun. */
+  readonly stores: readonly number[];
 }
 
 /** The new value of each changed key, or null if it was removed. */
@@ -96,5 +98,6 @@ export function listOf(value: string): MemberList {
   return {
     all: new Set(members.map(({ ip }) => ip)),
     voters: new Set(members.flatMap(({ ip, observer }) => (observer ? [] : [ip]))),
+    stores: members.flatMap(({ learner, readmit }) => [learner, readmit].filter((id) => id !== undefined)),
   };
 }

@@ -1,7 +1,10 @@
 import type { Beats, RaftRequest, VoteReply } from '../../core/messages.js';
+import type { StoredState } from '../../core/outputs.js';
 import type { PeerSnapshot } from '../../core/peer.js';
+import type { DataChanges } from '../../core/registry/datum.js';
 import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.js';
 import { CommitChecker } from './commit-checker.js';
+import type { SimDisk } from './disk.js';
 import { FaultGuard } from './fault-guard.js';
 import { rounded } from './faults.js';
 import { GroupChecker } from './group-checker.js';
@@ -40,15 +43,26 @@ export class InvariantChecker implements NetworkListener {
       const { ip, disk } = machine;
       disk.onDurable = (group, former, saved, changes = {}) => {
         this.forGroup(group).onSaved(ip, former, saved);
-        if (this.faultGuard.hasVotingHistory(machine)) machine.isWiped = false;
-        const { data } = disk;
-        if (saved.learner !== undefined || data === null) return;
-        // When a learner is promoted, all the data already on its disk counts toward the commit quorum.
-        const isPromoted = former?.learner !== undefined;
-        this.commits?.onDurable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
+        this.faultGuard.onSaved(machine);
+        if (saved.learner === undefined) this.#countTowardCommits(ip, disk, former, changes);
       };
       disk.onWrite = () => state.onTrigger(machine, 'saves', state.groups[0] ?? '');
     }
+  }
+
+  /** Watches the disk of a second process with the id `ip`, because the leader may readmit that store. */
+  watchClone(ip: string, disk: SimDisk): void {
+    disk.onDurable = (_group, former, { learner }, changes = {}) => {
+      if (learner === undefined) this.#countTowardCommits(ip, disk, former, changes);
+      else this.faultGuard.onCloneStore(ip, learner);
+    };
+  }
+
+  #countTowardCommits(ip: string, { data }: SimDisk, former: StoredState | null, changes: DataChanges): void {
+    if (data === null) return;
+    // When a learner is promoted, all the data already on its disk counts toward the commit quorum.
+    const isPromoted = former?.learner !== undefined;
+    this.commits?.onDurable(ip, isPromoted ? { base: data.copyBase(), append: data.tail } : changes);
   }
 
   // ---- NetworkListener

@@ -121,6 +121,7 @@ export class Simulation {
    */
   async startClone(machine: Machine): Promise<() => void> {
     const disk = new SimDisk(this.state.scheduler, machine.random, null);
+    this.checker.watchClone(machine.ip, disk);
     const process = this.#processFactory.create(machine, `${machine.ip}'`, disk);
     for (const groupChecker of this.checker.groupCheckers) groupChecker.terms.forget(process.name);
     this.state.timeline.add(process.name, 'starts with a duplicate node id');
