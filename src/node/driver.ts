@@ -101,12 +101,11 @@ export class NodeDriver extends Mailbox {
         this.deliver((core, now) => core.disconnected(ip, now));
       },
     });
-    // While a save is in progress, skip the core's deadline check (`tick`) instead of queuing it. After a
-    // process pause, a queued check would run before the node has read the heartbeats that arrived during the
-    // pause. The timer is re-armed when the save completes.
-    this.#timer = new DeadlineTimer(clock, this.now, () => {
-      if (!this.isSaving) this.deliver(tick);
-    });
+    // While a save is in progress, a follower skips the core's deadline check (`tick`). After a process pause,
+    // a queued check would run before the node has read the heartbeats that arrived during the pause. The
+    // timer is re-armed when the save completes. A leader must queue the check: under continuous writes it
+    // is always saving, and a follower that needs a snapshot is sent nothing but scheduled heartbeats.
+    this.#timer = new DeadlineTimer(clock, this.now, () => this.deliver(this.isSaving ? tickIfLeader : tick));
     this.#listen();
   }
 
@@ -339,3 +338,7 @@ export class NodeDriver extends Mailbox {
 }
 
 const tick = (core: RaftCore, now: number): void => core.tick(now);
+
+function tickIfLeader(core: RaftCore, now: number): void {
+  if (core.peers.self.state === 'LEADER') core.tick(now);
+}
