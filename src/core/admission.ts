@@ -5,7 +5,7 @@ import { stepDown } from './leader.js';
 import type { Beat, Vote } from './messages.js';
 import { refusal, reportedRefusal } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
-import { promisedForMs } from './promise.js';
+import { isBoundToAnother } from './promise.js';
 import type { Revision } from './revision.js';
 import type { Core } from './state.js';
 import { isNewerMemberList, mayLead, pendingMemberEntries } from './voting-rights.js';
@@ -71,7 +71,7 @@ export function checkBeatSender(core: Core, ip: string, membersRevision?: Revisi
   if (isOwnObserver(core, ip)) throw unknownPeer(core, ip);
   const mayBeForeign =
     isAdmitted && core.peers.leader !== null && pendingMemberEntries(core, ip).length === 0;
-  if (mayBeForeign && promisedForMs(core, ip, false) > 0) throw unknownPeer(core, ip);
+  if (mayBeForeign && isBoundToAnother(core, ip)) throw unknownPeer(core, ip);
 }
 
 /**
@@ -80,7 +80,7 @@ export function checkBeatSender(core: Core, ip: string, membersRevision?: Revisi
  */
 export function checkCluster(core: Core, beat: Beat): void {
   const isLearner = core.state.learner !== undefined;
-  const isPromised = promisedForMs(core, beat.peer.ip, false) > 0;
+  const isPromised = isBoundToAnother(core, beat.peer.ip);
   if (core.registry?.checkCluster(beat, { isLearner, isPromised })) stepDown(core);
 }
 

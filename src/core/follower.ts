@@ -16,7 +16,7 @@ import { applyMembers, mayLead, mayLeadInterim, storeIdentity } from './voting-r
 export function tickFollower(core: Core): void {
   if (core.state.now >= core.state.promise.until) core.peers.loseLeader();
   if (core.state.now < core.state.electionDue || !mayEverCampaign(core)) return;
-  const freeAt = core.state.now + promisedForMs(core, core.self.ip, false);
+  const freeAt = core.state.now + promisedForMs(core);
   const mayAt = Math.max(freeAt, core.state.campaignBackoffUntil, core.state.ineligibleUntil);
   if (mayAt > core.state.now) campaignAfter(core, mayAt);
   else openRound(core);

@@ -1,7 +1,7 @@
 import { leaseMs, type Timing } from './timing.js';
 
 /**
- * A follower's promise not to vote for any node except `holder` before the time `until` (section 3, promise).
+ * A follower's promise to the leader `holder` not to vote before the time `until` (section 3, promise).
  * At startup, `holder` is null, and the node waits until any promise from before the restart has expired. A
  * promise stays in force even if the node enters a new term, loses its leader or steps down.
  */

@@ -45,19 +45,26 @@ export function promiseMs(timing: Timing, { leaderTimeoutMs = 0 }: Pick<Beat, 'l
 }
 
 /**
- * Returns how many more milliseconds this node must deny a vote or pre-vote to `ip`, or 0 if it need not
- * wait. This node must wait while it is bound by its promise to a leader not to elect another node, while it
- * holds a lease itself, and during its startup wait. `ip` may be this node's own id.
+ * Returns how many more milliseconds this node must neither campaign nor grant a vote or pre-vote, or 0 if it
+ * need not wait. This node must wait during its promise to a leader, while it holds a lease itself, and during
+ * its startup wait.
+ *
+ * The leader's own id gets no exception. A replacement process can take over the store of a live leader, and
+ * would otherwise be elected under that id while the old process still holds its lease.
  *
  * A leader with a valid lease grants no vote, even for a transfer. Otherwise it could form a quorum with a
  * flapping node and depose itself.
  *
- * @param transfer whether the leader requested the election. That leader gave up its lease first, so
- *   followers are free to elect another node
+ * @param ignoresPromise whether only this node's own lease counts, as in an election that the leader requested
+ *   after giving up its lease
  */
-export function promisedForMs(core: Core, ip: string, transfer: boolean): number {
-  const { holder, until } = core.state.promise;
+export function promisedForMs(core: Core, ignoresPromise: boolean = false): number {
   const leaseMs = leaseLeftMs(core, core.state.now);
-  if (leaseMs <= 0 && (transfer || ip === holder)) return 0;
-  return Math.max(0, leaseMs, until - core.state.now);
+  if (leaseMs <= 0 && ignoresPromise) return 0;
+  return Math.max(0, leaseMs, core.state.promise.until - core.state.now);
+}
+
+/** Whether this node holds a lease, is in its startup wait, or has a promise to a leader other than `ip`. */
+export function isBoundToAnother(core: Core, ip: string): boolean {
+  return promisedForMs(core, isPromisedTo(core, ip)) > 0;
 }

@@ -22,7 +22,7 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
   // Before comparing terms, check whether this node has promised its leader not to elect another node. A
   // follower of a healthy leader must not even move to a candidate's higher term. Otherwise one node with a
   // flaky connection could depose the leader repeatedly.
-  const promisedMs = promisedForMs(core, peer.ip, transfer);
+  const promisedMs = promisedForMs(core, transfer);
   if (promisedMs > 0) return voteReply(core, false, promisedMs);
   if (peer.term < core.self.term) return voteReply(core, false);
   if (peer.term > core.self.term) adoptTerm(core, peer.term);
@@ -38,7 +38,7 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
  */
 export function answerPreVote(core: Core, vote: Vote): VoteReply {
   const { peer, round = 0, revision = NO_REVISION } = vote;
-  const waitMs = Math.max(promisedForMs(core, peer.ip, false), foundingDelayMs(core, peer.term));
+  const waitMs = Math.max(promisedForMs(core), foundingDelayMs(core, peer.term));
   const order = compareRevisions(revision, lastRevision(core));
   // A node that can lead needs an interim leader only if it has missed some data.
   const isFresh = vote.interim === true && mayLead(core) ? order > 0 : order >= 0;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { Lease } from '../../../src/core/lease.js';
-import { promisedForMs } from '../../../src/core/promise.js';
+import { isBoundToAnother, promisedForMs } from '../../../src/core/promise.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import {
   A,
@@ -264,37 +264,41 @@ describe('leases', () => {
   });
 });
 
-describe('promisedForMs()', () => {
-  /**
-   * Returns how much longer, at time `now`, a node must withhold its vote from `ip`. The node follows leader
-   * B, and withholds votes from other candidates until time 10.
-   */
-  function refusedFor(ip: string, now: number, transfer = false): number {
+describe('a promise', () => {
+  /** Returns a core at time `now`, with a promise to leader B until time 10. */
+  function promised(now: number) {
     const { core } = startNode();
     Object.assign(core.state.promise, { holder: B, until: 10 });
     core.state.now = now;
-    return promisedForMs(core, ip, transfer);
+    return core;
   }
 
-  test('returns 0 as soon as a follower is free to vote again', () => {
-    expect(refusedFor(C, 9)).toBe(1);
-    expect(refusedFor(C, 10)).toBe(0);
-    expect(refusedFor(C, 11)).toBe(0);
+  test('withholds the vote until it expires', () => {
+    expect([9, 10, 11].map((now) => promisedForMs(promised(now)))).toEqual([1, 0, 0]);
   });
 
-  test('returns 0 if the candidate is the current leader or the election is a leadership transfer', () => {
-    expect(refusedFor(B, 9)).toBe(0);
-    expect(refusedFor(C, 9, true)).toBe(0);
+  test('does not apply to a leadership transfer', () => {
+    expect(promisedForMs(promised(9), true)).toBe(0);
   });
 
-  test('makes a leader withhold its vote from every candidate until the lease ends', () => {
+  test.each([true, false])("denies a vote to the leader's own id (preVote: %s)", (preVote) => {
+    const core = promised(9);
+    const { term } = core.self;
+    const peer = { ...core.self.snapshot(), ip: B, voteFor: B, term: term + 1 };
+    expect(core.receivedVote({ peer, preVote }, 9)).toMatchObject({ granted: false, promiseMs: 1, term });
+    expect(core.receivedVote({ peer, preVote }, 10)).toMatchObject({ granted: true });
+  });
+
+  test('binds the node against every leader except its holder', () => {
+    expect([B, C].map((ip) => isBoundToAnother(promised(9), ip))).toEqual([false, true]);
+    expect(isBoundToAnother(promised(10), C)).toBe(false);
+  });
+
+  test('is implied by a lease, even for a leadership transfer', () => {
     const { core } = winner(2 * L);
-    core.state.promise.holder = B;
-    expect(promisedForMs(core, B, false)).toBe(0);
+    expect(promisedForMs(core)).toBe(0);
     core.receivedBeatReply(B, ack(2 * L), 2 * L + 1);
-    for (const ip of [B, C])
-      for (const transfer of [false, true])
-        expect(promisedForMs(core, ip, transfer)).toBeCloseTo(LEASE - 1, 6);
+    for (const transfer of [false, true]) expect(promisedForMs(core, transfer)).toBeCloseTo(LEASE - 1, 6);
   });
 });
 

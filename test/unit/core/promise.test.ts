@@ -35,10 +35,8 @@ describe('the period in which a node withholds votes', () => {
       granted: false,
       promiseMs: 1,
     });
-    expect(core.receivedVote({ peer: candidate(B, 9), preVote: true, round: 1 }, 3 * L - 1).granted).toBe(
-      true,
-    );
-    expect(core.receivedVote({ peer: candidate(B, 9) }, 3 * L - 1).granted).toBe(true);
+    expect(core.receivedVote({ peer: candidate(C, 9), preVote: true, round: 1 }, 3 * L).granted).toBe(true);
+    expect(core.receivedVote({ peer: candidate(C, 9) }, 3 * L).granted).toBe(true);
   });
 
   test("lasts for the leader's or the follower's election timeout, whichever is longer", () => {
@@ -65,12 +63,12 @@ describe('the period in which a node withholds votes', () => {
     expect(core.receivedVote({ peer: candidate(C, 6) }, L).granted).toBe(true);
   });
 
-  test('still allows a vote for the current leader, but not for the previous leader', () => {
+  test('applies to both the current leader and the previous leader', () => {
     const { core } = startNode();
     core.receivedBeat(beat(B, 5), 2 * L);
     core.receivedBeat(beat(C, 6), 2 * L + 1);
     expect(core.receivedVote({ peer: candidate(B, 9) }, 2 * L + 2).granted).toBe(false);
-    expect(core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 2).granted).toBe(true);
+    expect(core.receivedVote({ peer: candidate(C, 9) }, 2 * L + 2).granted).toBe(false);
   });
 
   test('also prevents the node itself from campaigning', () => {

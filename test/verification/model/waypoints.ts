@@ -18,9 +18,8 @@ function led(term: number, byLease: boolean, rest: Rest): Waypoint {
 
 /**
  * Directs the search through four terms within one time unit, with two transfers. Node X is the leader of
- * term 1. Node Y misses X's heartbeats and wins term 2. Node X then wins term 3. Node Y can now win term 4,
- * because node Z last acknowledged a heartbeat from Y. Meanwhile, X still relies on Z's acknowledgement from
- * term 1.
+ * term 1. Node Y misses X's heartbeats and wins term 2. Node X then wins term 3. Node Y must not win term 4
+ * while X has a lease, although node Z last acknowledged a heartbeat from Y, and one from X only in term 1.
  */
 export const FOUR_TERMS: Partial<Bounds> = {
   timeout: 1,
