@@ -25,7 +25,8 @@
  *   and no write appears in two batches.
  * - `LISTEN`: listeners receive the current data, then each committed change once, in order.
  * - `LINEAR`: the history of each key is linearizable.
- * - `L3`: after the faults end, writes succeed, the data converges, and wiped voters are readmitted.
+ * - `L3`: after the faults end, writes succeed, the data converges, and wiped voters are readmitted. Some
+ *   seeds check `L1` and `L3` while writes continue on slow disks.
  */
 export type CheckName =
   | 'S1'

@@ -18,6 +18,8 @@ export interface DataPlan {
    * through each fault phase, so that the run includes such heartbeats.
    */
   readonly sendBeatOnly: boolean;
+  /** Whether the cluster must recover from its last faults under continuous writes; see `Load`. */
+  readonly hasLoad: boolean;
 }
 
 export function drawData(seed: number, voters: number, isNew: boolean): DataPlan {
@@ -47,6 +49,7 @@ export function drawData(seed: number, voters: number, isNew: boolean): DataPlan
     lagging: random.below(Math.ceil(voters / 2)),
     joiners: random.chance(voters < 3 ? 0.9 : 0.5) ? Math.max(1, 4 - voters) : 0,
     sendBeatOnly: random.chance(0.15),
+    hasLoad: random.chance(0.35),
   };
 }
 

@@ -25,6 +25,8 @@ export class SimDisk {
    * If set, the next write fails. The value says whether the disk then holds the former state or the new one.
    */
   nextWriteFailure: 'keepsFormer' | 'keepsNew' | null = null;
+  /** Added to the duration of every write, in ms. */
+  delayMs = 0;
   /** Called when a state becomes durable. `group` is empty for a `RaftNode`. */
   onDurable: (group: string, former: StoredState | null, state: StoredState, changes?: DataChanges) => void =
     () => {};
@@ -175,7 +177,8 @@ export class SimDisk {
 
   #scheduleCompletion(write: Write): void {
     const slow = this.#random.chance(0.05);
-    this.#scheduler.after(slow ? this.#random.skewed(1, 30) : this.#random.between(0.05, 1), () =>
+    const ms = slow ? this.#random.skewed(1, 30) : this.#random.between(0.05, 1);
+    this.#scheduler.after(this.delayMs + ms, () =>
       this.#write === write && this.#stalls === 0 ? this.#finish(write) : undefined,
     );
   }

@@ -1,5 +1,7 @@
 import type { Beats, RaftRequest, Vote, VoteReply } from '../../core/messages.js';
 import type { StoredState } from '../../core/outputs.js';
+import { RaftHost } from '../../host/host.js';
+import { RaftNode } from '../../node/node.js';
 import type { RaftReply } from '../../wire/replies.js';
 import type { Report } from './checks.js';
 import { ElectionChecker } from './election-checker.js';
@@ -23,7 +25,9 @@ export class GroupChecker {
     this.#state = state;
     this.elections = new ElectionChecker(this.report, ({ process }) => state.votersOf(process));
     this.terms = new TermChecker(this.report);
-    this.promises = new PromiseChecker(this.report, state.options.clockDrift);
+    const { clockDrift, nodes, groups } = state.options;
+    const mayBeOlderBuild = groups === null ? nodes !== RaftNode : groups.hosts !== RaftHost;
+    this.promises = new PromiseChecker(this.report, clockDrift, mayBeOlderBuild);
   }
 
   readonly report: Report = (check, ip, what) =>

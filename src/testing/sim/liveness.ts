@@ -2,6 +2,7 @@ import { RaftNode } from '../../node/node.js';
 import type { Clients } from './clients.js';
 import type { GroupChecker } from './group-checker.js';
 import { checkHealth } from './health.js';
+import type { Load } from './load.js';
 import { type Cluster, HEAL_PHASE_TIMEOUTS } from './plan.js';
 import type { Simulation } from './simulation.js';
 
@@ -24,6 +25,7 @@ export async function heal(
   clients: Clients | null,
   from: number,
   cluster: Cluster,
+  load: Load | null,
 ): Promise<number> {
   const { leaderTimeoutMs, longestMs, groups } = cluster;
   const bound = from + HEAL_DEADLINE_TIMEOUTS * longestMs;
@@ -35,8 +37,11 @@ export async function heal(
   await sim.runUntil(bound, update);
   if (!sim.state.isOver) for (const view of views) view.check();
   if (!sim.state.isOver) checkSecondClusters(sim);
+  await load?.finish(longestMs, update);
   const check = clients?.startProbes();
-  const nextFaultsAt = from + HEAL_PHASE_TIMEOUTS * leaderTimeoutMs;
+  // The wait under load must not shorten the time for the probes.
+  const loadedMs = load === null ? 0 : sim.state.scheduler.now - bound;
+  const nextFaultsAt = from + HEAL_PHASE_TIMEOUTS * leaderTimeoutMs + loadedMs;
   await sim.runUntil(Math.max(nextFaultsAt, settled), update);
   if (!sim.state.isOver) check?.();
   // Skip the health check if the next faults begin before the deadline for rebalancing, because leadership

@@ -12,7 +12,7 @@ export interface SimOptions {
   readonly observers?: number;
   /**
    * Virtual hours to simulate, rounded to whole cycles. A cycle lasts 60 election timeouts with faults,
-   * followed by 12 without faults.
+   * followed by 12 without faults. With a registry, the last cycle may be longer.
    * @default 0.01
    */
   readonly hours?: number;

@@ -4,7 +4,7 @@ import type { Arrival } from './network.js';
 /** Tolerance for floating-point error. */
 const ROUNDING_MS = 0.001;
 
-/** A voter's promise not to elect any node other than `holder` before `until`. */
+/** A voter's promise to the leader `holder` not to vote before `until`. */
 interface VotePromise {
   readonly holder: string;
   readonly until: number;
@@ -24,21 +24,21 @@ interface VotePromise {
 export class PromiseChecker {
   readonly #report: Report;
   readonly #clockDrift: number;
+  readonly #exemptsHolder: boolean;
   readonly #promises = new Map<string, VotePromise>();
   /** Heartbeats that were received but not yet answered. */
   readonly #waiting = new Map<Arrival, { readonly voter: string; readonly holder: string }>();
   /** For each pair of a voter and a leader, the arrival number (`Arrival.order`) of their last disconnect. */
   readonly #released = new Map<string, number>();
 
-  constructor(report: Report, clockDrift: number) {
+  /** @param exemptsHolder Whether a voter may vote for the holder's id, as older builds do. */
+  constructor(report: Report, clockDrift: number, exemptsHolder: boolean = false) {
+    this.#exemptsHolder = exemptsHolder;
     this.#report = report;
     this.#clockDrift = clockDrift;
   }
 
-  /**
-   * Records the voter's promise not to elect any node other than `holder`. `promisedMs` is measured on the
-   * voter's clock.
-   */
+  /** Records the voter's promise to `holder`. `promisedMs` is measured on the voter's clock. */
   onAcknowledged(voter: string, holder: string, { at, order }: Arrival, promisedMs: number): void {
     if (order < (this.#released.get(`${voter} ${holder}`) ?? 0)) {
       this.#promises.delete(voter);
@@ -78,7 +78,8 @@ export class PromiseChecker {
    */
   checkVote(voter: string, candidate: string, what: string, now: number, order: number = Infinity): void {
     const promise = this.#promises.get(voter);
-    if (promise === undefined || promise.holder === candidate || promise.until <= now + ROUNDING_MS) return;
+    if (promise === undefined || promise.until <= now + ROUNDING_MS) return;
+    if (this.#exemptsHolder && promise.holder === candidate) return;
     if (promise.since > order || this.#mayFollowAnother(voter, promise)) return;
     const leftMs = (promise.until - now).toFixed(1);
     this.#report('S2', voter, `${what} ${candidate} while bound to ${promise.holder} for ${leftMs} ms`);

@@ -6,6 +6,7 @@ import { Clients, type DataReport } from './clients.js';
 import type { Fault } from './faults.js';
 import { inject } from './inject.js';
 import { heal } from './liveness.js';
+import { Load } from './load.js';
 import { Operator } from './operator.js';
 import type { SimOptions } from './options.js';
 import {
@@ -49,6 +50,8 @@ export interface SimReport {
 /** The library's default `clockDrift`. */
 const CLOCK_DRIFT = 0.05;
 const TIMELINE_LIMIT = 2_000;
+/** How many election timeouts before the end of the faults the load begins. */
+const LOAD_LEAD_TIMEOUTS = 3;
 
 /**
  * Runs real nodes on virtual time, injects faults, and checks the invariants in {@link CheckName}. The same
@@ -135,15 +138,29 @@ async function runPhases(
       sim.state.scheduler.at(end - (FAULT_PHASE_TIMEOUTS / 2) * cluster.leaderTimeoutMs, () =>
         clients?.stop(),
       );
+    // Recovery under load can outlast the fault-free phase, so no faults may follow it.
+    const load = phase === phases - 1 ? scheduleLoad(sim, cluster, end) : null;
     await sim.runUntil(end);
     if (sim.state.isOver) break;
     sim.state.timeline.add('', 'all faults end');
     operator?.stop();
     for (const machine of sim.state.machines) await sim.start(machine);
-    const healed = await heal(sim, clients, end, cluster);
+    const healed = await heal(sim, clients, end, cluster, load);
     if (!Number.isNaN(healed)) healedAfterMs.push(healed);
   }
   return healedAfterMs;
+}
+
+/**
+ * Starts the load shortly before the faults `end`, so that a node that is down falls far behind. Custom node
+ * classes get no load, because they may be older builds that do not recover under it.
+ */
+function scheduleLoad(sim: Simulation, { data, leaderTimeoutMs }: Cluster, end: number): Load | null {
+  const { commits } = sim.checker;
+  if (!data?.hasLoad || commits === null || sim.state.options.nodes !== RaftNode) return null;
+  const load = new Load(sim, commits);
+  sim.state.scheduler.at(end - LOAD_LEAD_TIMEOUTS * leaderTimeoutMs, () => load.start());
+  return load;
 }
 
 interface ProcessLike {

@@ -47,7 +47,7 @@ test.each([
   ],
 ])("the simulator's invariant checker %s", (_name, type, reply, stored, expected) => {
   const violations: string[] = [];
-  const state = { options: {}, report: (check: string) => violations.push(check) };
+  const state = { options: { groups: null }, report: (check: string) => violations.push(check) };
   const groupChecker = new GroupChecker('', state as unknown as SimState);
   groupChecker.elections.recordTerm(5);
   const node = { ip: 'a', name: 'a', stored } as GroupMember;

@@ -19,6 +19,7 @@ import { Writes } from '../../../src/core/registry/writes.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
+import { Mailbox } from '../../../src/runtime/mailbox.js';
 import { type Finder, model, scenario, simulator } from './find.js';
 import { type Plant, wrong } from './wrong.js';
 
@@ -46,6 +47,20 @@ export const DEFECTS: readonly Defect[] = [
       const reply = right(beat, now);
       this.state.promise.until = now;
       return reply;
+    }),
+  ),
+  defect(
+    "a promise also denies votes to the leader's own id",
+    simulator(1),
+    wrong(RaftCore, 'receivedVote', function (right, vote, now) {
+      const { promise } = this.state;
+      const { holder, until } = promise;
+      if (holder === vote.peer.ip) promise.until = NEVER;
+      try {
+        return right(vote, now);
+      } finally {
+        promise.until = until;
+      }
     }),
   ),
   defect(
@@ -491,6 +506,13 @@ export const DEFECTS: readonly Defect[] = [
     wrong(RaftPeerSet, 'campaign', function (right) {
       this.state.isInterim = false;
       right();
+    }),
+  ),
+  defect(
+    'a leader that is always saving still sends its scheduled heartbeats',
+    simulator(50, { registry: true, peers: 3 }),
+    wrong(Mailbox, 'deliver', (right, input, ...callbacks) => {
+      if (input.name !== 'tickIfLeader') right(input, ...callbacks);
     }),
   ),
   // ---- Hosts of many groups
