@@ -109,7 +109,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about:
       'replicas on a Kubernetes API server, a MongoDB replica set, MariaDB and MySQL, and the Kubernetes manifests',
     needs: 'Linux, micromamba, mariadb-server-core, mariadb-client-core',
-    minutes: 6,
+    minutes: 8,
     commands: [tests('integration/records')],
   },
   browser: {

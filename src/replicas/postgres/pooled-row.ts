@@ -19,18 +19,27 @@ export function pooledRow(name: string, table: Table, borrower: PoolBorrower): R
 
   const findElsewhere = async (options: RecordCallOptions): Promise<Row | null> => {
     const { signal, timeoutMs } = options;
-    // `pool.query()` can wait for a long time, so it is used only if there is another table to find.
-    if (!(await table.hasOthers((text) => borrower.query(bounded(text, timeoutMs), signal)))) return null;
+    const candidates = new Map<string | null, Row>();
+    for (const schema of await table.otherSchemas((text) =>
+      borrower.query(bounded(text, timeoutMs), signal),
+    )) {
+      const row = new Table(undefined, () => schema).row(name, borrower.query);
+      // A `RaftError` is permanent, such as a missing privilege, so that table cannot have been in use.
+      const value = await row
+        .read(options)
+        .catch((error) => (error instanceof RaftError ? null : Promise.reject(error)));
+      if (value !== null) candidates.set(schema, row);
+    }
+    // `pool.query()` can wait for a long time or refuse to run outside a request, so it is the last resort.
+    if (candidates.size === 0) return null;
     const schema = await Table.find((text) => borrower.queryAsApplication(text, signal)).catch(
       (error: unknown) => {
         throw new Error(
-          `several schemas have a raftbeat_records table, and pool.query() failed to show which one it uses: ${reasonOf(error)}. If this persists, pass the \`schema\` option to inPostgres`,
+          `another schema has a row named ${JSON.stringify(name)}, and pool.query() failed to show whether it uses that schema: ${reasonOf(error)}. If this persists, pass the \`schema\` option to inPostgres`,
         );
       },
     );
-    if (schema === null || schema === table.schema) return null;
-    const row = new Table(undefined, () => schema).row(name, borrower.query);
-    return (await row.read(options)) === null ? null : row;
+    return candidates.get(schema) ?? null;
   };
 
   const read: Row['read'] = async (options) => {

@@ -64,11 +64,11 @@ export class Table {
     this.#schema = schema;
   }
 
-  /** Whether a schema other than this table's has a table of the same name. */
-  async hasOthers(run: Run): Promise<boolean> {
-    const others = `SELECT 1 FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
-      WHERE relname = '${NAME}' AND nspname <> ${literal(this.#schema ?? '')} LIMIT 1`;
-    return (await run(others)).length > 0;
+  /** Returns the other schemas that the role may use, and that have a table of the same name. */
+  async otherSchemas(run: Run): Promise<readonly string[]> {
+    const others = `SELECT nspname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+      WHERE relname = '${NAME}' AND nspname <> ${literal(this.#schema ?? '')} AND has_schema_privilege(n.oid, 'USAGE')`;
+    return (await run(others)).flatMap((row) => row['nspname'] ?? []);
   }
 
   /** Returns the schema in which the connection's search path finds the table, or null. */

@@ -103,6 +103,12 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
     expect(await record.read(call())).toBeNull();
   });
 
+  test('a pool that refuses `query()` can start a new state beside the table of another schema', async () => {
+    await older.inPostgres(selectInQuery(newPool()), 'other').swap(null, 'x', call());
+    const pool = Object.assign(newPool(), { query: () => Promise.reject(new Error('no tenant')) });
+    expect(await append(current, pool, true, 'a')).toBeNull();
+  });
+
   test('no second state starts while `pool.query()` fails', async () => {
     await append(older, selectInQuery(newPool()), false, 'a');
     const pool = Object.assign(newPool(), { query: () => Promise.reject(new Error('pool is full')) });

@@ -123,6 +123,17 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     }
   });
 
+  test('warns only once if the pool wraps every checkout in a transaction', async () => {
+    const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const pool = new LendingPool();
+    pool.afterLending = (client) => Object.assign(client, { status: 'T' });
+    for (const _ of [1, 2, 3]) {
+      await pooled(pool).read(new AbortController());
+      Object.assign(pool.idle[0] as FakeClient, { status: 'I' });
+    }
+    expect([pool.requests, emitWarning.mock.calls.length]).toEqual([3, 1]);
+  });
+
   test('asks the server for the transaction status if pg-native is too old to report it', async () => {
     const pool = Object.assign(new LendingPool(), { isNative: true });
     pool.on('acquire', (client: FakeClient) => {

@@ -22,7 +22,8 @@ const PARTS = {
 type Part = keyof typeof PARTS;
 
 /** These files are left out, because only tests against a real server can detect their mutants. */
-const NEEDS_SERVER = '!src/replicas/{postgres/@(driver|lease-row|sql|table),kubernetes/api}.ts';
+const NEEDS_SERVER =
+  '!src/replicas/{postgres/@(driver|lease-row|pooled-row|sql|table|transaction),kubernetes/api}.ts';
 
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
 const wanted = values.mutate?.split(',') ?? sourceFiles();
