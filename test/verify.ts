@@ -164,7 +164,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   mutation: {
     about:
-      'mutation testing of the core, the node, jobs, HTTP authentication, schedules, replicas and fromEnv',
+      'mutation testing of the core, the node, jobs, HTTP authentication, schedules, operator actions, replicas and fromEnv',
     minutes: 70,
     commands: ['node --import tsx test/verification/mutation/run.ts'],
   },

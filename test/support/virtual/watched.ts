@@ -97,6 +97,8 @@ export const HOST: HostMetrics = {
       name: 'eu/<b>report</b>',
       cron: '0 3 * * *',
       timeZone: 'UTC',
+      lastDurationMs: 1_000,
+      attemptCounts: { succeeded: 1, failed: 1, interrupted: 0 },
       lastRun: {
         scheduledAtMs: 1_700_017_200_000,
         attempt: 2,
