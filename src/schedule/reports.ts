@@ -61,7 +61,7 @@ export class Reports {
     if (this.#localLoss !== null)
       return this.#fault('failed', this.#localLoss.text + this.#why(state, this.#localLoss.scheduledAtMs));
     if (loss !== undefined) {
-      const runs = `the ${runsOf(loss)}; use runNow(), the dashboard or `raftbeat schedules` to make up for a run`;
+      const runs = `the ${runsOf(loss)}; use runNow(), the dashboard or the CLI to make up for a run`;
       const text =
         loss.cause === 'failed' ? `gave up on ${runs}${this.#why(state, loss.lastMs)}` : `skipped ${runs}`;
       return this.#fault('failed', text);
