@@ -161,11 +161,15 @@ test('when a node is elected, the Prometheus metric `raftbeat_leader` changes fr
   expect(lines(await registry.metrics())).toContain('raftbeat_leader{ip="a:1"} 1');
 });
 
-test('the Prometheus exporter reports when each schedule last succeeded and when it runs next', async () => {
+test('the Prometheus exporter reports the last success, next run and attempts of each schedule', async () => {
   expect((await scraped(HOST)).filter((line) => line.startsWith('raftbeat_schedule'))).toEqual([
     'raftbeat_schedule_last_success_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700017202',
     'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700103600',
     'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/new"} 1700092800',
+    'raftbeat_schedule_last_duration_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1',
+    'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="succeeded"} 1',
+    'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="failed"} 1',
+    'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="interrupted"} 0',
   ]);
 });
 
