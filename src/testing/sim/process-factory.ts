@@ -81,6 +81,7 @@ export class ProcessFactory {
       ...{ ip, name, runtime, disk, runner, node, groupHost, dataChecker, isSecondCluster },
       groupMembers: new Map(),
       isStopping: false,
+      hasStoreFailed: false,
     };
     runner.on('error', (error: Error & { code?: string }) => this.#onError(machine, process, error));
     runner.on('warning', ({ message }: Error) => this.#state.timeline.add(name, `warning: ${message}`));

@@ -190,8 +190,9 @@ export class Simulation {
 
   /** Checks that a graceful shutdown waited for the leader's current job step. */
   #checkStepsFinished(groupMembers: readonly GroupMember[]): void {
-    for (const { ip, isInJobStep } of groupMembers)
-      if (isInJobStep) this.state.report('JOB', ip, 'stopped before its job step finished');
+    for (const { ip, isInJobStep, process } of groupMembers)
+      if (isInJobStep && !process.hasStoreFailed)
+        this.state.report('JOB', ip, 'stopped before its job step finished');
   }
 
   async #launch(process: Process): Promise<void> {
@@ -217,6 +218,7 @@ export class Simulation {
       this.state.report('ERROR', process.ip, error.message);
       return;
     }
+    process.hasStoreFailed = true;
     this.state.scheduler.after(1, () => {
       if (machine.process !== process) return;
       this.crash(machine, true);

@@ -35,6 +35,8 @@ export interface Process {
   readonly isSecondCluster: boolean;
   /** Whether the process is stopping or has failed, which exempts it from the data checks. */
   isStopping: boolean;
+  /** Whether a failed save has stopped the process, which then does not wait for its jobs. */
+  hasStoreFailed: boolean;
 }
 
 /** A round of pre-votes. */

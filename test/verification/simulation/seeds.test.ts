@@ -56,6 +56,10 @@ describe('RaftHost groups violate no invariant under random faults', () => {
   });
 });
 
+test('a store failure may end a host that is waiting for a job step in order to leave a group', async () => {
+  await expectNoViolations({ seed: 91_004_124, peers: 5, groups: 2 });
+});
+
 describe('when clock drift exceeds the `clockDrift` option', () => {
   test('split brain is the only violation', async () => {
     const seen = new Set<CheckName>();
