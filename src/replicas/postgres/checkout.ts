@@ -1,12 +1,7 @@
+import { setImmediate } from 'node:timers/promises';
+import { watchingAcquires } from './acquire-watch.js';
 import { type Client, type Pool, type PooledClient, untilIdle } from './driver.js';
-
-/** For each pool that has our `acquire` listener, the clients that each pending checkout is guarding. */
-const pendingByPool = new WeakMap<Pool, Set<Set<Client>>>();
-
-/** Whether the application listens for the pool's `acquire` event. */
-export function hasAcquireListener(pool: Pool): boolean {
-  return pool.listenerCount('acquire') > (pendingByPool.has(pool) ? 1 : 0);
-}
+import { isKnownIdle } from './transaction.js';
 
 /**
  * Takes a client from the pool, and keeps the client's `error` events from crashing the process until
@@ -33,6 +28,24 @@ export function giveBack(client: PooledClient, isBroken: boolean): void {
 }
 
 /**
+ * Gives back a client that is inside a transaction, and returns whether `release()` ended that transaction.
+ * Some pools wrap each checkout in one, in order to use `SET LOCAL`.
+ */
+export function endsOnRelease(pool: Pool, client: PooledClient): Promise<boolean> {
+  // Once the client has been lent again, its state says nothing about `release()`.
+  let wasIdleWhenLent: boolean | undefined;
+  const onAcquire = ({ connection }: Client): void => {
+    if (connection === client.connection) wasIdleWhenLent ??= isKnownIdle(client);
+  };
+  return watchingAcquires(pool, onAcquire, async () => {
+    giveBack(client, false);
+    await setImmediate();
+    if (wasIdleWhenLent === undefined) await untilIdle(client).catch(ignore);
+    return wasIdleWhenLent ?? isKnownIdle(client);
+  });
+}
+
+/**
  * The pool removes its `error` listener before the promise of `connect()` resolves, and a busy process can
  * read the server's shutdown message in between. Only the `acquire` event comes early enough. It does not say
  * who gets the client, so every client that is acquired during the wait is guarded until the wait ends.
@@ -41,27 +54,19 @@ export function giveBack(client: PooledClient, isBroken: boolean): void {
  * queries before they call back.
  */
 async function connectGuarded(pool: Required<Pool>): Promise<PooledClient> {
-  const pending = pendingByPool.get(pool) ?? listen(pool);
   const guarded = new Set<Client>();
-  pending.add(guarded);
+  const guard = (client: Client): void => {
+    if (!guarded.has(client)) guarded.add(client.on('error', ignore));
+  };
   try {
-    const client = await pool.connect();
-    client.on('error', ignore);
-    return client;
+    return await watchingAcquires(pool, guard, async () => {
+      const client = await pool.connect();
+      client.on('error', ignore);
+      return client;
+    });
   } finally {
-    pending.delete(guarded);
     for (const client of guarded) client.off('error', ignore);
   }
-}
-
-/** Adds the `acquire` listener. It is never removed, because a wrapper of a pool may have no `off` method. */
-function listen(pool: Pool): Set<Set<Client>> {
-  const pending = new Set<Set<Client>>();
-  pendingByPool.set(pool, pending);
-  pool.on('acquire', (client) => {
-    for (const guarded of pending) if (!guarded.has(client)) guarded.add(client.on('error', ignore));
-  });
-  return pending;
 }
 
 /** Ignoring a client's error is safe, because its current or next query fails too. */

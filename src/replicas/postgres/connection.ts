@@ -29,6 +29,7 @@ export class Connection {
   readonly #closed = new AbortController();
   #login: Promise<unknown> = Promise.resolve();
   #isAnnounced = false;
+  #isAcquired = false;
 
   /**
    * Logs in, and runs the pool's `onConnect` hook and `connect` listeners. The pool's `verify` hook is not
@@ -64,6 +65,15 @@ export class Connection {
         const result = options.verify?.(this.#client, (error) => (error ? reject(error) : resolve()));
         Promise.resolve(result).catch(reject);
       });
+      await untilIdle(this.#client);
+    });
+  }
+
+  /** Runs the pool's `acquire` listeners, which may select the schema. Closing then emits `release`. */
+  acquire(): Promise<void> {
+    return this.#setUp(async () => {
+      this.#isAcquired = true;
+      this.#pool.emit('acquire', this.#client);
       await untilIdle(this.#client);
     });
   }
@@ -105,7 +115,11 @@ export class Connection {
     const ended = client.connection === undefined ? this.#login.then(end, end) : end();
     // Emit `remove` as the pool would, so that an application that tracks clients in a `connect` listener can
     // forget this client.
-    ended.then(() => this.#isAnnounced && this.#pool.emit('remove', client)).catch(() => {});
+    const announce = (): void => {
+      if (this.#isAcquired) this.#pool.emit('release', undefined, client);
+      if (this.#isAnnounced) this.#pool.emit('remove', client);
+    };
+    ended.then(announce).catch(() => {});
     return true;
   }
 

@@ -28,9 +28,11 @@ export interface Pool extends PostgresPool {
   connect?(): Promise<PooledClient>;
   readonly ending?: boolean;
   listenerCount(event: 'acquire' | 'error'): number;
+  listeners?(event: 'acquire'): readonly object[];
   on(event: 'error', listener: () => void): unknown;
   on(event: 'acquire', listener: (client: Client) => void): unknown;
-  emit(event: 'connect' | 'remove', client: Client): unknown;
+  emit(event: 'acquire' | 'connect' | 'remove', client: Client): unknown;
+  emit(event: 'release', error: undefined, client: Client): unknown;
 }
 
 export interface Client extends EventEmitter {

@@ -1,7 +1,8 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
-import { checkOut, giveBack } from './checkout.js';
+import { hasAcquireListener } from './acquire-watch.js';
+import { checkOut, endsOnRelease, giveBack } from './checkout.js';
 import { Connection } from './connection.js';
 import { type Client, checkSupported, type Pool, type PooledClient, type Rows, rowsOf } from './driver.js';
 import { isContention } from './errors.js';
@@ -50,6 +51,8 @@ export class PoolBorrower {
   /** The pooled client that was last found inside a transaction, until its connection ends. */
   #leaked: Client | null = null;
   #hasWarned = false;
+  /** Whether `connect()` opens a transaction that `release()` ends, so that none can leak. */
+  #wrapsCheckouts = false;
 
   constructor(pool: Pool, warn: (warning: RaftWarning) => void) {
     this.#pool = pool;
@@ -63,8 +66,7 @@ export class PoolBorrower {
     // `error`, which would crash the process without a listener.
     if (pool.listenerCount('error') === 0) pool.on('error', () => {});
     return abortable(signal, async () => {
-      const client = await this.#requests.run(() => this.#borrow(signal));
-      const rows = client === null ? null : await this.#queryAndGiveBack(client, text, signal);
+      const rows = await this.#queryInside(text, signal);
       return rows ?? this.#ownConnections.run(() => this.#queryOutside(text, signal));
     });
   };
@@ -105,25 +107,37 @@ export class PoolBorrower {
     }
   }
 
-  /** Returns null, without running the query, if the client is inside a transaction. */
+  /** Returns null, without running the query, if the pool is bypassed or has a leaked transaction. */
+  async #queryInside(text: string, signal: AbortSignal): Promise<Rows | null> {
+    const client = await this.#requests.run(() => this.#borrow(signal));
+    if (client === null) return null;
+    const rows = await this.#queryAndGiveBack(client, text, signal);
+    if (rows !== null) return rows;
+    if (await endsOnRelease(this.#pool, client)) {
+      this.#wrapsCheckouts = true;
+      return this.#queryInside(text, signal);
+    }
+    this.#onLeak(client);
+    return null;
+  }
+
+  /** Returns null if the client's transaction may have leaked. The caller must then give the client back. */
   async #queryAndGiveBack(client: PooledClient, text: string, signal: AbortSignal): Promise<Rows | null> {
-    let isBroken = false;
+    let rows: Rows;
     try {
       checkSupported(client);
-      if (await abortable(signal, () => isInTransaction(client))) {
-        this.#onLeak(client);
-        return null;
-      }
+      if (!(await abortable(signal, () => isInTransaction(client)))) this.#wrapsCheckouts = false;
+      else if (!this.#wrapsCheckouts) return null;
       this.#hasWarned = false;
-      return rowsOf(await abortable(signal, async () => client.query(text)));
+      rows = rowsOf(await abortable(signal, async () => client.query(text)));
     } catch (error) {
       // Discard the connection unless a concurrent transaction caused the error. After a timeout, the
       // connection may never respond again. After an SQL error, the server may have become a read-only standby.
-      isBroken = !isContention(error);
+      giveBack(client, !isContention(error));
       throw error;
-    } finally {
-      giveBack(client, isBroken);
     }
+    giveBack(client, false);
+    return rows;
   }
 
   #onLeak(client: Client): void {
@@ -142,6 +156,7 @@ export class PoolBorrower {
   async #queryOutside(text: string, signal: AbortSignal): Promise<Rows> {
     const connection = await Connection.open(this.#pool, signal);
     try {
+      if (hasAcquireListener(this.#pool)) await connection.acquire();
       await connection.verify();
       await connection.leaveTransaction();
       this.#bypassUntil = Math.min(this.#bypassUntil, performance.now() + BYPASS_MS);

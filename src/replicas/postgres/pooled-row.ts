@@ -24,22 +24,25 @@ export function pooledRow(name: string, table: Table, borrower: PoolBorrower): R
       borrower.query(bounded(text, timeoutMs), signal),
     )) {
       const row = new Table(undefined, () => schema).row(name, borrower.query);
-      // A `RaftError` is permanent, such as a missing privilege, so that table cannot have been in use.
-      const value = await row
-        .read(options)
-        .catch((error) => (error instanceof RaftError ? null : Promise.reject(error)));
-      if (value !== null) candidates.set(schema, row);
+      // A `RaftError` is permanent, such as a missing privilege, so that table cannot have been in use. After
+      // any other error, such as a lock timeout, it may have the row.
+      const mayHaveRow = await row.read(options).then(
+        (value) => value !== null,
+        (error) => !(error instanceof RaftError),
+      );
+      if (mayHaveRow) candidates.set(schema, row);
     }
     // `pool.query()` can wait for a long time or refuse to run outside a request, so it is the last resort.
     if (candidates.size === 0) return null;
     const schema = await Table.find((text) => borrower.queryAsApplication(text, signal)).catch(
       (error: unknown) => {
         throw new Error(
-          `another schema has a row named ${JSON.stringify(name)}, and pool.query() failed to show whether it uses that schema: ${reasonOf(error)}. If this persists, pass the \`schema\` option to inPostgres`,
+          `another schema may have a row named ${JSON.stringify(name)}, and pool.query() failed to show whether it uses that schema: ${reasonOf(error)}. If this persists, pass the \`schema\` option to inPostgres`,
         );
       },
     );
-    return candidates.get(schema) ?? null;
+    const row = candidates.get(schema);
+    return row === undefined || (await row.read(options)) === null ? null : row;
   };
 
   const read: Row['read'] = async (options) => {

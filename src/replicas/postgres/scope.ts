@@ -1,6 +1,6 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { DedicatedRecord, SharedRecord } from '../record.js';
-import { hasAcquireListener } from './checkout.js';
+import { hasAcquireListener } from './acquire-watch.js';
 import type { Pool } from './driver.js';
 import { LeaseRow } from './lease-row.js';
 import { PoolBorrower } from './pool-borrower.js';

@@ -85,6 +85,16 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL schema selection', () => {
     expect(await schemas(pool)).toEqual(['public']);
   });
 
+  test("two wrappers of a pool share one listener, and do not take it for the application's", async () => {
+    const pool = newPool({ max: 1 });
+    const [first, second] = [new Proxy(pool, {}), new Proxy(pool, {})];
+    await inPostgres(first, 'other').read(call());
+    await dedicated(second, 'lease').read(call());
+    await pool.query('CREATE SCHEMA tenant; SET search_path = tenant');
+    await inPostgres(second, 'schedules').read(call());
+    expect([await schemas(pool), pool.listenerCount('acquire')]).toEqual([['public'], 1]);
+  });
+
   test.each(['an acquire listener', 'a verify hook'])(
     'when %s switches schemas, an existing lease stays in the original schema',
     async (hook) => {

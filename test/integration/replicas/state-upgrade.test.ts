@@ -109,6 +109,14 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
     expect(await append(current, pool, true, 'a')).toBeNull();
   });
 
+  test("a lock on another schema's table does not stop a new state", async () => {
+    await append(older, selectInQuery(newPool()), false, 'a');
+    const locker = await newPool().connect();
+    await locker.query('BEGIN; LOCK tenant.raftbeat_records');
+    const read = current.inPostgres(newPool(), 'schedules').read({ ...call(), timeoutMs: 2_000 });
+    await expect(read.finally(() => locker.release(true))).resolves.toBeNull();
+  });
+
   test('no second state starts while `pool.query()` fails', async () => {
     await append(older, selectInQuery(newPool()), false, 'a');
     const pool = Object.assign(newPool(), { query: () => Promise.reject(new Error('pool is full')) });

@@ -3,7 +3,7 @@ import { inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
-import { backends, call, messages, newReplica, poolOn, sharedServer } from './support.js';
+import { backends, call, messages, newReplica, poolOn, schemas, sharedServer } from './support.js';
 
 const hasPooler = await hasPgBouncer();
 
@@ -20,6 +20,32 @@ function withOpaqueClients(pool: pg.Pool): pg.Pool {
   };
   return Object.assign(Object.create(pool), { connect, query: pool.query.bind(pool) });
 }
+
+describe.skipIf(!(await hasPostgres()))('a pool that wraps each checkout in a transaction', () => {
+  const server = sharedServer();
+
+  test.each([
+    ['the current pg', pg.Client],
+    ['an old version of pg', OldClient],
+  ])('is used without a warning, and selects the schema (%s)', async (_name, Client) => {
+    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const [admin, inner] = [poolOn(server.port), poolOn(server.port, { Client })];
+    await admin.query('CREATE SCHEMA tenant');
+    const connect = async () => {
+      const client = await inner.connect();
+      const { release } = client;
+      await client.query('BEGIN; SET LOCAL search_path = tenant');
+      return Object.assign(client, { release: () => void client.query('COMMIT').then(() => release()) });
+    };
+    const pool = Object.assign(Object.create(inner), { connect });
+    const records = ['a', 'b', 'c'].map((name) => inPostgres(pool, name));
+    await records[0]?.read(call());
+    await expect.poll(() => schemas(admin)).toEqual(['tenant']);
+    await Promise.all(records.map((record) => record.swap(null, 'x', call())));
+    await expect.poll(async () => (await admin.query('TABLE tenant.raftbeat_records')).rowCount).toBe(3);
+    expect(warn).not.toHaveBeenCalled();
+  });
+});
 
 describe.skipIf(!(await hasPostgres()))('a transaction that the application leaves in its pool', () => {
   const server = sharedServer();
@@ -38,6 +64,21 @@ describe.skipIf(!(await hasPostgres()))('a transaction that the application leav
     await client.query(sql).catch(() => {});
     client.release();
   }
+
+  test("a new record follows the pool's `acquire` listener, although the pool is bypassed", async () => {
+    await newPool().query('CREATE SCHEMA tenant');
+    let lent = 0;
+    const pool = newPool().on('release', () => lent--);
+    pool.on('acquire', (client) => {
+      lent++;
+      void client.query('SET search_path = tenant');
+    });
+    await leak(pool, 'SELECT 1');
+    await inPostgres(pool, 'row').swap(null, 'a', call());
+    expect(await schemas(newPool())).toEqual(['tenant']);
+    await expect.poll(() => lent).toBe(0);
+    await pool.query('ROLLBACK');
+  });
 
   describe.each<[string, (config?: pg.PoolConfig) => Promise<pg.Pool>]>([
     ['a plain pool', async (config) => newPool(config)],

@@ -80,7 +80,7 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
 
   test("bypasses the pool if a connection breaks during an `acquire` listener's query", async () => {
     const pool = new LendingPool();
-    pool.on('acquire', (client: FakeClient) => {
+    pool.once('acquire', (client: FakeClient) => {
       client.readyForQuery = false;
       setImmediate(() => client.emit('error', new Error('ECONNRESET')));
     });
