@@ -41,7 +41,15 @@ export type { Timing } from './core/timing.js';
 export { MemoryGroupStore } from './host/group-store.js';
 export type { RaftNodeOptions } from './node/options.js';
 export type { Elector, ListenerMethod } from './runtime/elector.js';
-export type { LogFields, Logger, MessageLogger, WithAnyLogger } from './runtime/health/logger.js';
+export type {
+  AnyKind,
+  LogFields,
+  Logger,
+  LoggerOption,
+  LooseMessageLogger,
+  MessageLogger,
+  WithAnyLogger,
+} from './runtime/health/logger.js';
 export type { RaftWarning } from './runtime/health/warnings.js';
 export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
 export { outsideJob } from './runtime/jobs/running-jobs.js';

@@ -1,6 +1,16 @@
 import { Logger as NestLogger } from '@nestjs/common';
 import { pino } from 'pino';
-import type { LogFields, Logger, MessageLogger, RaftNodeOptions, Transport, WithAnyLogger } from 'raftbeat';
+import type {
+  AnyKind,
+  LogFields,
+  Logger,
+  LoggerOption,
+  LooseMessageLogger,
+  MessageLogger,
+  RaftNodeOptions,
+  Transport,
+  WithAnyLogger,
+} from 'raftbeat';
 import { RaftNode } from 'raftbeat';
 import { fromEnv } from 'raftbeat/env';
 import { RaftHost, type RaftHostOptions } from 'raftbeat/host';
@@ -78,6 +88,11 @@ describe("a constructor's parameter type", () => {
     expectTypeOf<WithAnyLogger<RaftNodeOptions>>().toExtend<NodeParameter>();
     expectTypeOf<NodeParameter>().toExtend<WithAnyLogger<RaftNodeOptions>>();
   });
+});
+
+test('every type that an inferred options type mentions can be named in a declaration file', () => {
+  expectTypeOf<NodeParameter['logger']>().toEqualTypeOf<LoggerOption<AnyKind> | undefined>();
+  expectTypeOf<LoggerOption<AnyKind>>().toEqualTypeOf<Logger | LooseMessageLogger>();
 });
 
 describe('the logger option', () => {
