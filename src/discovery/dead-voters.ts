@@ -50,7 +50,12 @@ export class DeadVoterWatch {
   #isDown({ ip, problem }: PeerMetrics, { health }: RaftMetrics): boolean {
     if (problem === null) return health.missing.includes(ip);
     const isSilent = problem.code === 'UNREACHABLE' || problem.code === 'TIMEOUT';
-    return isSilent && (health.missing.includes(ip) || this.#discovery.address(ip) === '');
+    return isSilent && (health.missing.includes(ip) || this.#addressOf(ip) === '');
+  }
+
+  /** A stand-in for `Discovery`, as in a test, may have only `peers` and `nextLook`. */
+  #addressOf(ip: string): string {
+    return this.#discovery.address?.(ip) ?? ip;
   }
 
   #describe(dead: readonly string[]): string {
@@ -58,12 +63,12 @@ export class DeadVoterWatch {
     // Prefer the newest voter as the command's URL, because this node may be the next to be replaced.
     const newest = this.#promoted?.ip ?? self;
     const contact = dead.includes(newest) ? self : newest;
-    const url = quote(this.#discovery.address(contact) || contact);
+    const url = quote(this.#addressOf(contact) || contact);
     const commands = dead.map((ip) => `\`npx raftbeat members ${url} --remove ${quote(ip)}\``);
     return (
       `voters that do not respond still count toward the quorum: ${dead.join(', ')}. If they are gone for good, ` +
       `remove them before you stop another node, or the cluster may lose its quorum permanently. Run ${commands.join(' and ')} ` +
-      "with the cluster's secret and any TLS settings, or call removePeer(). To automate this, set removeAfterMs"
+      "with the cluster's secret and any TLS settings, or call removePeer(). The removeAfterMs option automates this"
     );
   }
 }

@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 
 /** Starts nodes that all call `follow`. Lookups find the running nodes and those in `alsoFound`. */
-async function cluster(seeds = ['a', 'b', 'c']) {
+async function cluster(seeds = ['a', 'b', 'c'], wrap = (discovery: Discovery) => discovery) {
   const world = new World();
   const network = new Network(world);
   // `follow` and `Discovery` run on the faked global timers, and the nodes on the world's.
@@ -41,7 +41,7 @@ async function cluster(seeds = ['a', 'b', 'c']) {
     await node.start();
     const discovery = new Discovery({ find, refreshMs: 200 });
     cleanups.push(() => discovery.close());
-    void follow(node, discovery);
+    void follow(node, wrap(discovery));
   };
   const stop = async (ip: string) => {
     const node = running.get(ip) as RaftNode;
@@ -73,6 +73,16 @@ describe('a handover does not wait for follow()', () => {
 });
 
 describe('follow() warns about dead voters', () => {
+  test('with a stand-in for Discovery that has no address() method', async () => {
+    const wrap = (discovery: Discovery) => Object.assign(discovery, { address: undefined });
+    const { advance, start, stop, followers, warnings } = await cluster(['a', 'b', 'c'], wrap as never);
+    const [dead = ''] = followers();
+    await stop(dead);
+    await start('x');
+    await advance(20 * L);
+    expect(warnings).toEqual([expect.stringContaining(`--remove ${dead}`)]);
+  });
+
   test.each([
     ['before', ['+x', '-a', '+y']],
     ['after', ['-a', '+x']],

@@ -79,6 +79,7 @@ test('a host reports how many groups it has open and how many it leads', async (
     leaderless: 0,
     rejoining: false,
     startupWaitMs: 0,
+    groupReport: expect.objectContaining({ leaderless: [], unopened: [] }),
     members: [A, B, C].map((ip) => ({ ip, priority: 1, observer: false })),
     health: hosts.site(A).raft.metrics().health,
   });
