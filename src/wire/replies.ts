@@ -72,6 +72,7 @@ export interface HostStateReply {
   readonly startupWaitMs?: number;
   readonly members?: readonly Required<Member>[];
   readonly health?: Health;
+  /** @internal */
   readonly groupReport?: GroupReport;
 }
 

@@ -3,12 +3,12 @@ import { type ErrorReply, RaftError, shortText } from '../core/errors.js';
 import { Fields } from './fields.js';
 import type { HostMetrics, JobFault, RaftMetrics, ScheduleAttempt, ScheduleStatus } from './metrics-reply.js';
 
-const ACTIONS = ['runNow', 'pause', 'resume'] as const;
+const ACTIONS: readonly ScheduleAction[] = ['runNow', 'pause', 'resume'];
 
 /** This is enough for `group/name`. */
 const MAX_NAME_LENGTH = 2_000;
 
-export type ScheduleAction = (typeof ACTIONS)[number];
+export type ScheduleAction = 'runNow' | 'pause' | 'resume';
 
 /** Asks for a report or, with `action`, changes a schedule. */
 export interface SchedulesRequest {
