@@ -28,6 +28,7 @@ import {
 import { SCHEDULING, ScheduleHost, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView } from '../runtime/leader-view.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
+import { isOpen } from '../runtime/open-endpoints.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
@@ -97,7 +98,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       datums: () => this.#datums,
       emit: (warning) => this.emit('warning', warning),
     });
-    const { ip, registry, transport } = this.#options;
+    const { ip, registry } = this.#options;
     const scheduling: Scheduling = {
       host: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       runTask: (signal, create) => this.#jobs.runTask(signal, create),
@@ -108,7 +109,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
         registry === undefined
           ? null
           : {
-              isPublic: transport.isUnauthenticated === true,
+              isPublic: () => isOpen(ip),
               isHalfFull: () => (this.#datums?.size ?? 0) > (registry.maxDataSize ?? Infinity) / 2,
             },
     };

@@ -38,9 +38,6 @@ export interface Transport {
   /** @internal Whether all nodes share one process, as in tests. */
   readonly inProcess?: boolean;
 
-  /** @internal Whether any client that can reach this node may read the registry. */
-  readonly isUnauthenticated?: boolean;
-
   /** Throws if `ip` is not a valid address for this transport. The message should show the expected form. */
   checkPeer?(ip: string): void;
 

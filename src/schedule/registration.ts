@@ -40,7 +40,8 @@ export interface Shared {
 /** Represents one `schedule` call, and holds everything that the schedule's runner and controls need. */
 export interface Registration extends ResolvedSchedule {
   readonly job: (context: ScheduleContext) => unknown;
-  readonly historyMode: HistoryMode;
+  /** The default depends on the transport, which may not have started when the schedule is registered. */
+  readonly currentHistoryMode: () => HistoryMode;
   /** The name of this process in the history. */
   readonly instance: string;
   readonly clock: Clock;
@@ -91,13 +92,13 @@ export function register(
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options.record);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
-  const isStatePublic = options.record === undefined && registry?.isPublic === true;
+  const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
   const registration: Registration = {
     ...options,
     name,
     job,
-    historyMode: options.historyMode ?? (isStatePublic ? 'no-errors' : 'full'),
+    currentHistoryMode: () => options.historyMode ?? (isStatePublic() ? 'no-errors' : 'full'),
     instance,
     clock,
     shared,

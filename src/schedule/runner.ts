@@ -303,9 +303,9 @@ export class Runner implements Task {
   }
 
   async #write(next: Write): Promise<void> {
-    const { historyMode, instance } = this.#schedule;
+    const { currentHistoryMode, instance } = this.#schedule;
     const own = next.claim === undefined ? (this.#attempt?.notesOn(next.state.run) ?? null) : { instance };
-    const state = withRecent({ ...next.state, writeId: crypto.randomUUID() }, historyMode, own);
+    const state = withRecent({ ...next.state, writeId: crypto.randomUUID() }, currentHistoryMode(), own);
     const write = { ...next, state };
     // Set `#state` before writing, so that `#onChange` recognizes this write. If someone else's write
     // follows, `#onChange` clears `#state`.

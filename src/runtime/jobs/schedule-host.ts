@@ -61,7 +61,7 @@ export interface Scheduling {
   /** Null if the node has no registry. Absent for groups and replicas, which cannot have one. */
   readonly registry?: {
     /** Whether clients can read the registry without authentication. */
-    readonly isPublic: boolean;
+    readonly isPublic: () => boolean;
     /** Whether the registry holds more than half of `maxDataSize`. */
     readonly isHalfFull: () => boolean;
   } | null;

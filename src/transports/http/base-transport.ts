@@ -1,9 +1,9 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import type { TlsOptions } from 'node:tls';
 import { type ErrorReply, RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { withoutAdminCommands } from '../../node/controller.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { declareOpen } from '../../runtime/open-endpoints.js';
 import { grantingSchedules } from '../../runtime/operations/command.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import {
@@ -13,7 +13,12 @@ import {
   send,
   type UpgradeHandler,
 } from './base-handler.js';
-import { exposedAddressOfServer, exposedAddressOfSocket, noAuthentication } from './exposure.js';
+import {
+  exposedAddressOfServer,
+  exposedAddressOfSocket,
+  isUnauthenticated,
+  noAuthentication,
+} from './exposure.js';
 import {
   BODY_LIMIT_BYTES,
   type HttpSettings,
@@ -43,6 +48,8 @@ export interface HttpParts {
 }
 
 interface Running extends HttpParts {
+  /** Set if the transport has declared the node as open to any client. */
+  readonly undeclare: (() => void) | null;
   readonly listener: HttpListener | null;
   readonly warn: (warning: RaftWarning) => void;
 }
@@ -65,16 +72,6 @@ export abstract class BaseHttpTransport implements Transport {
     this.#options = options;
     this.path = options.path ?? '/raft';
     this.maxRequestBytes = options.bodyLimitBytes ?? BODY_LIMIT_BYTES;
-  }
-
-  /** @internal */
-  get isUnauthenticated(): boolean {
-    const { secret, server, listen = true, tls } = this.#options;
-    // `tls` protects only the transport's own server. A mounted handler cannot know about its server.
-    const { requestCert, rejectUnauthorized = true } = (server ??
-      (listen ? tls : undefined) ??
-      {}) as TlsOptions;
-    return secret === undefined && !(requestCert === true && rejectUnauthorized);
   }
 
   /**
@@ -152,6 +149,7 @@ export abstract class BaseHttpTransport implements Transport {
       ...parts,
       warn,
       listener: listenerFor(this.#options, settings.address(local), mounted),
+      undeclare: isUnauthenticated(this.#options) ? declareOpen(local) : null,
     };
     this.#running = running;
     const opened = this.#lifecycle.then(() => running.listener?.open());
@@ -161,6 +159,7 @@ export abstract class BaseHttpTransport implements Transport {
     } catch (error) {
       if (this.#running === running) {
         this.#running = null;
+        running.undeclare?.();
         running.client.close();
         await running.inbound.close();
       }
@@ -173,6 +172,7 @@ export abstract class BaseHttpTransport implements Transport {
   stop(): Promise<void> {
     const running = this.#running;
     this.#running = null;
+    running?.undeclare?.();
     if (running !== null) this.#lifecycle = this.#lifecycle.then(() => shutDown(running));
     return this.#lifecycle;
   }

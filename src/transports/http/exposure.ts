@@ -2,6 +2,7 @@
 import type { Server, Socket } from 'node:net';
 import type { TLSSocket, TlsOptions } from 'node:tls';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { HttpTransportOptions } from './options.js';
 import { isLoopback } from './wire.js';
 
 /**
@@ -24,6 +25,14 @@ export function exposedAddressOfSocket(socket: Socket): string | null {
   const { localAddress, localPort, authorized } = socket as Partial<TLSSocket>;
   if (authorized || localAddress === undefined || localPort === undefined) return null;
   return unlessLoopback(localAddress, localPort);
+}
+
+/** Whether a transport with these options serves clients that have neither the secret nor a certificate. */
+export function isUnauthenticated({ secret, server, listen = true, tls }: HttpTransportOptions): boolean {
+  // `tls` protects only the transport's own server. A mounted handler cannot know about its server.
+  const serverOptions = (server ?? (listen ? tls : undefined) ?? {}) as TlsOptions;
+  const { requestCert, rejectUnauthorized = true } = serverOptions;
+  return secret === undefined && !(requestCert === true && rejectUnauthorized);
 }
 
 export function noAuthentication(address: string, supportsSecret: boolean): RaftWarning {
