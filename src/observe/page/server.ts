@@ -1,4 +1,4 @@
-// Every URL is only a query string, so the page works under any path and behind any proxy.
+// Every URL is the page's own with another query string, so the page works under any path and behind any proxy.
 
 const TOKEN_KEY = `raftbeat token for ${location.pathname.replace(/\/$/, '')}`;
 
@@ -46,7 +46,9 @@ async function send<Body>(method: string, query: string, timeoutMs: number): Pro
     return { ok: false, status: 401, message: 'the token contains characters that HTTP does not allow' };
   }
   const signal = AbortSignal.timeout(timeoutMs);
-  const response = await fetch(`?${query}`, { method, headers, signal, cache: 'no-store' }).catch(() => null);
+  // `fetch` rejects a URL with credentials, which a relative URL would inherit from the page's.
+  const url = `${location.origin}${location.pathname}?${query}`;
+  const response = await fetch(url, { method, headers, signal, cache: 'no-store' }).catch(() => null);
   if (response === null) return { ok: false, status: 0, message: 'the server is unreachable' };
   const body = await response.json().catch(() => null);
   if (response.ok && body !== null) return { ok: true, body };

@@ -196,6 +196,12 @@ describe('The status page', () => {
     expect(faults).toEqual([]);
   });
 
+  test('works if its URL has the credentials for a proxy', async () => {
+    const { page } = await openStatusPage(`user:password@${await serve(LEADER)}`);
+    await until(page, '#leader', /^a:1$/);
+    expect(page.url()).toContain('user:password@');
+  });
+
   test('does not overflow on a phone', async () => {
     const ip = await serve({ ...LEADER, ip: `${'a-long-name.'.repeat(8)}example:7001` });
     const { page } = await openStatusPage(ip);
