@@ -2,14 +2,14 @@
 
 import { checkOption, shortText } from '../core/errors.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
-import { controlSchedule } from './control.js';
+import type { JobFault } from '../wire/metrics-reply.js';
+import { controlSchedule, type ScheduleControl } from './control.js';
+import { Hosted } from './hosted.js';
 import { findMisreads } from './misreads.js';
 import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
-import { attemptsOf } from './recent.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
 import { iso } from './reports.js';
 import { Runner } from './runner.js';
-import { statusOf } from './status.js';
 
 export { controlSchedule, type RunNowOptions, type ScheduleControl } from './control.js';
 export type { ScheduleContext, ScheduleOptions } from './options.js';
@@ -36,18 +36,12 @@ export async function schedule(
   const resolved = resolveSchedule(options);
   checkOption('job', typeof job === 'function', 'a function', job);
   const registration = register(raft, resolved, job);
-  const { name, history, reports, shared, store, signal } = registration;
+  const { name, reports, shared, store, signal } = registration;
   const { host, runTask, namePrefix } = SCHEDULING.of(raft);
   let runner: Runner | null = null;
-  host.schedules.set(name, {
-    namePrefix,
-    status: () => statusOf(registration),
-    attempts: () => attemptsOf(history.state),
-    fault: () => runner?.fault() ?? runner?.runFault() ?? null,
-    get control() {
-      return controlSchedule(raft, resolved.name);
-    },
-  });
+  const fault = (): JobFault | null => runner?.fault() ?? runner?.runFault() ?? null;
+  const control = (): ScheduleControl => controlSchedule(raft, resolved.name);
+  host.schedules.set(name, new Hosted(registration, { namePrefix, fault, control }));
   try {
     announce(raft, registration);
     if (options.history !== resolved.historyMode)

@@ -22,6 +22,7 @@ const MAX_REASON_LENGTH = 300;
 
 /** The failures after which an action has certainly not been stored. */
 const NO_EFFECT_CODES: ReadonlySet<RaftErrorCode> = new Set([
+  'BAD_REQUEST',
   'BUSY',
   'CONFLICT',
   'NOT_LEADER',
