@@ -13,11 +13,20 @@ export function reasonOf(error: unknown): string {
   const describe = (current: unknown): string => {
     if (remaining-- <= 0) return '';
     if (typeof current !== 'object' || current === null) return String(current);
-    const { message, code, cause, errors } = current as Record<string, unknown>;
+    const { message, cause, errors } = current as Record<string, unknown>;
     const own = typeof message === 'string' ? message : '';
     const wrapped = [errors, cause].flat().filter((each) => each !== undefined && each !== null);
     const details = [...new Set(wrapped.map(describe))].filter((detail) => !own.includes(detail));
-    return [own, details.join('; ')].filter((part) => part !== '').join(': ') || String(code ?? current);
+    return [own, details.join('; ')].filter((part) => part !== '').join(': ') || withoutMessage(current);
   };
   return textOf(error, describe);
+}
+
+/** Describes a thrown object that has no message, such as a `Response` or the body of an API's reply. */
+function withoutMessage(thrown: object): string {
+  const { code, status, statusText, error } = thrown as Record<string, unknown>;
+  const parts = [code, status, statusText, error].filter((part) =>
+    ['string', 'number'].includes(typeof part),
+  );
+  return parts.join(' ').trim() || String(thrown);
 }

@@ -45,7 +45,7 @@ export interface ScheduleOptions {
   readonly retryDelaysMs?: readonly number[] | undefined;
   /**
    * What the state keeps about the last five successes and the last five other attempts. `'full'` includes
-   * the first 200 characters of each error, which anyone with access to the state or its backups can read.
+   * up to 200 characters of each error, which anyone with access to the state or its backups can read.
    * @default 'full', or 'no-errors' in a registry that HTTP or WebSocket serves without authentication
    */
   readonly history?: 'full' | 'no-errors' | 'none' | undefined;
@@ -133,7 +133,8 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
   );
   checkOption(
     'retryDelaysMs',
-    retryDelaysMs === undefined || (Array.isArray(retryDelaysMs) && [...retryDelaysMs].every(isRetryDelay)),
+    (retryDelaysMs ?? null) === null ||
+      (Array.isArray(retryDelaysMs) && [...retryDelaysMs].every(isRetryDelay)),
     'a list of delays from 0 ms to one year, such as [60_000, 600_000]',
     Array.isArray(retryDelaysMs) ? retryDelaysMs.find((ms) => !isRetryDelay(ms)) : retryDelaysMs,
   );

@@ -1,7 +1,16 @@
 // The JSON document in which a shared record holds the states of its schedules.
 import { RaftError } from '../core/errors.js';
+import { errorField } from '../runtime/errors.js';
+import { reasonOf } from '../runtime/reason.js';
 import { byteLength, fitHistory, HISTORY_BYTES } from './history-budget.js';
-import { checkVersion, FORMAT_VERSION } from './state.js';
+import { recentOf, withEntries } from './recent.js';
+import { checkVersion, FORMAT_VERSION, type State } from './state.js';
+
+/** How databases describe a value that does not fit. */
+const SIZE_ERROR = /too (?:large|long|big)|size|length/i;
+
+/** How PostgreSQL and MySQL describe a character that their encoding lacks. */
+const ENCODING_ERROR = /encoding|incorrect string value/i;
 
 export interface Document {
   readonly text: string;
@@ -21,6 +30,38 @@ export function encodeDocument(states: ReadonlyMap<string, unknown>, maxBytes: n
   const document = encode(HISTORY_BYTES);
   const isTooLarge = maxBytes < Infinity && byteLength(document.text) > maxBytes;
   return isTooLarge ? encode(maxBytes - byteLength(encode(0).text)) : document;
+}
+
+/**
+ * Returns the document to try after the record has rejected `rejected`, or null if its history is not to
+ * blame. Only `TOO_LARGE` is certain. Any other error may be an outage, which must not erase the history, so
+ * the document only shrinks to the size of `storedText`.
+ *
+ * @param isRepeated whether the previous swap was rejected too, which makes any error suspect
+ */
+export function fallbackDocument(
+  rejected: Document,
+  cause: unknown,
+  storedText: string,
+  isRepeated: boolean,
+): Document | null {
+  const [code, reason] = [errorField(cause, 'code'), reasonOf(cause)];
+  const isEncoding = ENCODING_ERROR.test(reason);
+  const isSize = code === 'TOO_LARGE' || SIZE_ERROR.test(reason);
+  if (!isEncoding && !isSize && (!isRepeated || code === 'TIMEOUT')) return null;
+  const states = isSize ? rejected.states : withAsciiHistory(rejected.states);
+  const sizeLimit = code === 'TOO_LARGE' ? 0 : byteLength(storedText);
+  const document = encodeDocument(states, isEncoding && !isSize ? Infinity : sizeLimit);
+  return document.text === rejected.text ? null : document;
+}
+
+function withAsciiHistory(states: Document['states']): Document['states'] {
+  const toAscii = (state: unknown): unknown => {
+    const entries = recentOf(state);
+    const ascii = JSON.stringify(entries).replace(/\P{ASCII}/gu, '?');
+    return entries.length === 0 ? state : withEntries(state as State, JSON.parse(ascii));
+  };
+  return new Map([...states].map(([name, state]) => [name, toAscii(state)]));
 }
 
 /** @throws RaftError `STORE_TOO_NEW`, `STORE_MISMATCH` */

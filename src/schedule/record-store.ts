@@ -2,12 +2,9 @@ import { RaftError } from '../core/errors.js';
 import { abortable } from '../replicas/abortable.js';
 import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
 import type { Clock } from '../runtime/clock.js';
-import { errorField } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import { reasonOf } from '../runtime/reason.js';
-import { byteLength } from './history-budget.js';
 import { withEntries } from './recent.js';
-import { type Document, decodeDocument, encodeDocument } from './record-document.js';
+import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.js';
 import type { State } from './state.js';
 import type { StateStore } from './store.js';
 
@@ -26,9 +23,6 @@ const MAX_SCHEDULES = 500;
 const POLL_SIZE = 100_000;
 const MIN_POLL_MS = 1_000;
 const MAX_POLL_MS = 60_000;
-
-/** How databases describe a value that does not fit. */
-const SIZE_ERROR = /too (?:large|long|big)|size|length/i;
 
 /** An open `StateStore`. */
 interface User {
@@ -149,7 +143,7 @@ export class RecordStore {
     }
   }
 
-  /** Swaps the record. If it rejects the write for its size, tries once more with less history. */
+  /** Swaps the record. If the history may have caused a rejection, tries once more with less of it. */
   async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
     const document = encodeDocument(states, this.#record.maxBytes);
     try {
@@ -157,23 +151,12 @@ export class RecordStore {
       this.#wasSwapRejected = false;
       return isStored;
     } catch (cause) {
-      const smaller = encodeDocument(states, this.#maxBytesAfter(cause));
+      const fallback = fallbackDocument(document, cause, this.#text ?? '', this.#wasSwapRejected);
       this.#wasSwapRejected = true;
       // A mismatch is no conflict here, because the rejected swap may have taken effect.
-      if (smaller.text.length < document.text.length && (await this.#swap(smaller))) return true;
+      if (fallback !== null && (await this.#swap(fallback))) return true;
       throw cause;
     }
-  }
-
-  /**
-   * Returns the size limit that a rejected swap suggests. Only `TOO_LARGE` is certain. Any other error may be
-   * an outage, which must not erase the history, so the limit is then the size that the record has now.
-   */
-  #maxBytesAfter(cause: unknown): number {
-    const code = errorField(cause, 'code');
-    if (code === 'TOO_LARGE') return 0;
-    const mayBeSize = SIZE_ERROR.test(reasonOf(cause)) || (this.#wasSwapRejected && code !== 'TIMEOUT');
-    return mayBeSize ? byteLength(this.#text ?? '') : Infinity;
   }
 
   async #swap({ text, states }: Document): Promise<boolean> {

@@ -2,6 +2,13 @@ import { reasonOf } from '../runtime/reason.js';
 
 const MAX_CHARACTERS = 200;
 
+/** A long error loses its middle, because its cause usually comes last, for example after an SQL statement. */
+const HEAD_CHARACTERS = 100;
+const GAP = '...';
+
+/** PostgreSQL's JSON functions reject NUL and unpaired surrogates. */
+const INVALID = /[\0\p{Surrogate}]/gu;
+
 /** Everything after the scheme of a URL. */
 const URL_REST = /(?<=:\/\/)[^\s"<>]+/g;
 
@@ -18,9 +25,11 @@ const RELATIVE_QUERY = /\?[^\s?=]+=[^\s"<>]*/g;
 export function shortError(error: unknown): string {
   const masked = reasonOf(error)
     .replace(URL_REST, (rest) => rest.replace(CREDENTIALS, '***@').replace(/\?.+/, '?***'))
-    .replace(RELATIVE_QUERY, '?***');
-  // Count code points, so that the cut does not split a surrogate pair.
-  const characters = [...masked.slice(0, 2 * MAX_CHARACTERS + 1)];
-  if (characters.length > MAX_CHARACTERS) characters.splice(MAX_CHARACTERS - 1, Infinity, '…');
-  return characters.join('');
+    .replace(RELATIVE_QUERY, '?***')
+    .replace(INVALID, '?');
+  // Count code points, so that a cut does not split a surrogate pair.
+  const start = [...masked.slice(0, 2 * MAX_CHARACTERS + 1)];
+  if (start.length <= MAX_CHARACTERS) return start.join('');
+  const end = [...masked.slice(-2 * MAX_CHARACTERS)].slice(HEAD_CHARACTERS + GAP.length - MAX_CHARACTERS);
+  return [...start.slice(0, HEAD_CHARACTERS), GAP, ...end].join('');
 }

@@ -272,7 +272,7 @@ export interface ScheduleAttempt {
   readonly isManual?: boolean;
   /** Set if the job returned after its signal was aborted. It succeeded, but its work may be incomplete. */
   readonly wasAborted?: boolean;
-  /** The first 200 characters of the error, with the credentials and query strings of URLs masked. */
+  /** The error, shortened to 200 characters, with the credentials and query strings of URLs masked. */
   readonly error?: string;
 }
 

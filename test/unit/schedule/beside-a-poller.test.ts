@@ -100,6 +100,13 @@ describe('a job that fails on the leader', () => {
     expect([service.messages('JOB_FAILED').length, service.leader]).toEqual([3, first]);
   });
 
+  test('hands over at its third failure, even if another job has failed only once', async () => {
+    const { service, stays } = await brokenFrom('replicas', 12);
+    addPoller(service, () => service.world.now >= 17_000);
+    service.add(ONCE, lasting(60_000));
+    expect([await stays(17.9), await stays(18.1)]).toEqual([true, false]);
+  });
+
   test('waits for at most one hour', async () => {
     const service = new Service('replicas', { leaderTimeoutMs: 60_000 });
     await service.runTo(150);

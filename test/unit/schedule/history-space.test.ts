@@ -128,6 +128,26 @@ describe('with a record that holds only 1,000 bytes,', () => {
   });
 });
 
+test.each([
+  [
+    'character with byte sequence 0xe2 0x9d 0x8c in encoding "UTF8" has no equivalent in encoding "LATIN1"',
+    0,
+  ],
+  ["Incorrect string value: '\\xF0' for column 'value'", 0],
+  ['no', 1],
+])('a record that rejects non-ASCII text with %j stops no run', async (message, stateErrors) => {
+  const job = (): unknown => cluster.attempts.length === 3 && Promise.reject(new Error('upload failed ❌'));
+  const { cluster, record } = singleNode({ maxAttempts: 1 }, job);
+  const realSwap = record.swap.bind(record);
+  vi.spyOn(record, 'swap').mockImplementation((expected, next, options) =>
+    next.includes('❌') ? Promise.reject(new Error(message)) : realSwap(expected, next, options),
+  );
+  await cluster.runTo(41);
+  expect(cluster.ticks()).toEqual([10, 20, 30, 40]);
+  expect(cluster.history.at(-2)?.error).toBe('upload failed ?');
+  expect(cluster.errorCodes.filter((code) => code !== 'JOB_FAILED')).toHaveLength(stateErrors);
+});
+
 test('an outage does not erase the history', async () => {
   const { cluster, record } = singleNode({ maxAttempts: 1 }, fail);
   await cluster.runTo(31);

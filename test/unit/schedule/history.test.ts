@@ -1,9 +1,12 @@
-import { RaftNode, type ScheduleAttempt } from 'raftbeat';
+import { RaftNode, type ScheduleAttempt, type Transport } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
+import { declareOpen } from '../../../src/runtime/open-endpoints.js';
 import { shortError } from '../../../src/schedule/short-error.js';
+import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
+import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import {
@@ -178,25 +181,50 @@ describe('the history', () => {
     ['a record', new ScheduleRecord(), true],
   ])('behind an unauthenticated transport, stores errors in %s: %s', async (_, record, hasError) => {
     const cluster = new ScheduleCluster();
-    Object.assign(SCHEDULING.of(cluster.node(A)).registry ?? {}, { isPublic: true });
     void cluster.add({ record, maxAttempts: 1 }, fail);
+    cleanups.push(declareOpen(A));
     await cluster.runTo(11);
     expect(cluster.history.map((entry) => 'error' in entry)).toEqual([hasError]);
   });
 });
 
-describe.each([HttpTransport, WebSocketTransport])('with %o,', (Transport) => {
-  const tls = { ca: 'ca', cert: 'cert', key: 'key', requestCert: true };
+test.each([
+  [{}, true],
+  [{ secret: 'x'.repeat(16) }, false],
+  [{ tls: { requestCert: true } }, false],
+  [{ tls: { requestCert: true, rejectUnauthorized: false } }, true],
+  [{ tls: { requestCert: true }, listen: false }, true],
+  [{ server: { requestCert: true } as never }, false],
+])('a transport with the options %j lacks authentication: %s', (options, expected) => {
+  expect(isUnauthenticated(options)).toBe(expected);
+});
+
+describe.each([HttpTransport, WebSocketTransport])('behind a wrapper of %o,', (Inner) => {
   test.each([
-    [{}, true],
-    [{ secret: 'x'.repeat(16) }, false],
-    [{ tls }, false],
-    [{ tls: { ...tls, requestCert: false } }, true],
-    [{ tls, listen: false }, true],
-  ])('the options %j make the registry public: %s', (options, isPublic) => {
-    const node = new RaftNode({ ip: '127.0.0.1:1', registry: true, transport: new Transport(options) });
-    expect(SCHEDULING.of(node).registry?.isPublic).toBe(isPublic);
+    [undefined, true],
+    ['x'.repeat(16), false],
+  ])('with the secret %j, the registry of a running node is public: %s', async (secret, isPublic) => {
+    const inner = new Inner({ listen: false, ...(secret && { secret }) });
+    const transport: Transport = Object.assign(Object.create(inner), {
+      start: (...[local, receive]: Parameters<Transport['start']>) => inner.start(local, receive),
+      checkPeer: undefined,
+      stop: () => inner.stop(),
+    });
+    const ip = 'history.test:1';
+    const node = new RaftNode({ ip, members: [ip], registry: true, transport });
+    await node.start();
+    const whileRunning = SCHEDULING.of(node).registry?.isPublic();
+    await node.stop();
+    expect([whileRunning, SCHEDULING.of(node).registry?.isPublic()]).toEqual([isPublic, false]);
   });
+});
+
+test.each([
+  [{ status: 502, error: 'quota exceeded', token: 'secret' }, '502 quota exceeded'],
+  [new Response('', { status: 404, statusText: 'Not Found' }), '404 Not Found'],
+  [{ error: { token: 'secret' } }, '[object Object]'],
+])('the thrown object %o is stored as %j', (thrown, stored) => {
+  expect(shortError(thrown)).toBe(stored);
 });
 
 test.each([
@@ -209,7 +237,9 @@ test.each([
   ['POST /send?api_key=k failed', 'POST /send?*** failed'],
   ['is ops@example.test right? No: id = ?', 'is ops@example.test right? No: id = ?'],
   ['x'.repeat(200), 'x'.repeat(200)],
-  ['😀'.repeat(201), `${'😀'.repeat(199)}…`],
+  ['😀'.repeat(201), `${'😀'.repeat(100)}...${'😀'.repeat(97)}`],
+  [`${'x'.repeat(900)}: no such table`, `${'x'.repeat(100)}...${'x'.repeat(82)}: no such table`],
+  ['a\0b\ud800', 'a?b?'],
   [`${'x'.repeat(185)} s3://id:hunter2hunter2@b`, `${'x'.repeat(185)} s3://***@b`],
 ])('the error %j is stored as %j', (message, stored) => {
   expect(shortError(new Error(message))).toBe(stored);

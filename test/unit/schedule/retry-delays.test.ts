@@ -52,6 +52,7 @@ test.each([
   ['the last delay repeats', { retryDelaysMs: [2_000, 5_000], maxAttempts: 4 }, [10, 12, 17, 22]],
   ['maxAttempts can cut the list short', { retryDelaysMs: [2_000, 5_000], maxAttempts: 2 }, [10, 12]],
   ['a delay may be shorter than the default', { retryDelaysMs: [0, 0, 0] }, [10, 10, 10, 10]],
+  ['null means the default', { retryDelaysMs: null as never }, [10, 11, 13]],
   ['an empty list means no retry', { retryDelaysMs: [] }, [10]],
   ['a timeout gets the delay too', { retryDelaysMs: [5_000], timeoutMs: 1_000 }, [10, 16]],
 ])('%s', async (_, options, starts) => {
