@@ -30,9 +30,9 @@ export async function stored(work: () => Promise<void>): Promise<void> {
  */
 export function errorField(error: unknown, name: 'code' | 'message' | 'name' | 'stack'): string | undefined {
   try {
-    const value = (error as Record<string, unknown>)[name];
+    const value = (error as Record<string, unknown> | undefined)?.[name];
     return typeof value === 'string' ? value : undefined;
   } catch {
-    return undefined; // User code can throw anything, including null and an object whose getters throw.
+    return undefined; // User code can throw anything, including an object whose getters throw.
   }
 }

@@ -11,6 +11,7 @@ import {
   type Loss,
   type Run,
   type Runs,
+  randomId,
   resumeAfter,
   type State,
   withDefinition,
@@ -46,7 +47,7 @@ export class Planner {
   readonly #clock: Clock;
   readonly #backlog: Backlog;
   /** The prefix of the id of every attempt that this planner creates. */
-  readonly #id: string = crypto.randomUUID();
+  readonly #id: string = randomId();
   #claims = 0;
   /**
    * The `cursorMs` that this node first read after it became the leader, and the wall-clock time of that

@@ -22,7 +22,16 @@ import { OverdueWatch } from './overdue.js';
 import { Planner, type Write } from './planner.js';
 import { withRecent } from './recent.js';
 import type { Registration } from './registration.js';
-import { decodeState, INITIAL, isSameWrite, isState, type Run, type State, withOutcome } from './state.js';
+import {
+  decodeState,
+  INITIAL,
+  isSameWrite,
+  isState,
+  type Run,
+  randomId,
+  type State,
+  withOutcome,
+} from './state.js';
 import { Sleeper } from './timers.js';
 
 /**
@@ -305,7 +314,7 @@ export class Runner implements Task {
   async #write(next: Write): Promise<void> {
     const { currentHistoryMode, instance } = this.#schedule;
     const own = next.claim === undefined ? (this.#attempt?.notesOn(next.state.run) ?? null) : { instance };
-    const state = withRecent({ ...next.state, writeId: crypto.randomUUID() }, currentHistoryMode(), own);
+    const state = withRecent({ ...next.state, writeId: randomId() }, currentHistoryMode(), own);
     const write = { ...next, state };
     // Set `#state` before writing, so that `#onChange` recognizes this write. If someone else's write
     // follows, `#onChange` clears `#state`.

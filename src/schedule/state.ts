@@ -81,6 +81,11 @@ export const INITIAL: State = {
   lastSuccessAtMs: null,
 };
 
+/** Returns 48 random bits. Every write replicates two such ids, so a whole UUID would be a tenth of it. */
+export function randomId(): string {
+  return crypto.randomUUID().slice(-12);
+}
+
 /**
  * Validates a stored state. Returns the initial state if nothing is stored.
  * @throws RaftError `STORE_TOO_NEW`, `STORE_CORRUPT`

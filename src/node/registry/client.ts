@@ -155,6 +155,8 @@ export class RegistryClient {
     const { maxRequestBytes } = this.#driver.options.transport;
     if (maxRequestBytes === undefined) return;
     const most = maxRequestBytes - MESSAGE_FRAME_BYTES;
+    // A character takes at most six bytes, as an escape, so most values need no encoding.
+    if (6 * (text.length + 1) <= most) return;
     const bytes = new TextEncoder().encode(JSON.stringify(text)).length;
     if (bytes <= most) return;
     throw tooLarge(`key and value need ${bytes} bytes, which exceeds the transport's limit of ${most}`);

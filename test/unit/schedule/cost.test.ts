@@ -36,7 +36,7 @@ test('when many schedules are due at once, their jobs start over several event l
 test('when a shared record contains more than 500 schedules, the node warns once and polls less often', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
-  const add = (at: number) => void cluster.add({ name: `tenant ${at}`, cron: '@daily', record });
+  const add = (at: number) => void cluster.add({ name: `tenant ${at}`.padEnd(40), cron: '@daily', record });
   for (let at = 0; at < 500; at++) add(at);
   await cluster.runTo(2);
   expect(cluster.warned('LARGE_RECORD')).toEqual([]);
