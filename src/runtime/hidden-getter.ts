@@ -1,19 +1,21 @@
 /**
- * An internal getter on a public class. All copies of the package use the same key, which is not an
- * identifier and so does not collide with the fields of a subclass.
+ * An internal getter on a public class. All copies of the package use the same keys, which cannot collide with
+ * the fields of a subclass.
  *
- * The getter must also work through an application's `Proxy`. Many proxies trap only `get`, ignore symbols or
- * wrap every function, so this is a plain property read with a string key.
+ * The getter must also work through an application's `Proxy`, which may trap only `get`, wrap every function,
+ * ignore symbols, or take every string for a method's name. So it is a plain property with both kinds of key.
  */
 export class HiddenGetter<Value> {
-  readonly #key: string;
+  readonly #name: string;
+  readonly #symbol: symbol;
 
   constructor(name: string) {
-    this.#key = `raftbeat: ${name}`;
+    this.#name = `raftbeat getter: ${name}`;
+    this.#symbol = Symbol.for(this.#name);
   }
 
   define(target: object, get: () => Value): void {
-    Object.defineProperty(target, this.#key, { get });
+    Object.defineProperties(target, { [this.#symbol]: { get }, [this.#name]: { get } });
   }
 
   isOn(target: unknown): boolean {
@@ -21,6 +23,6 @@ export class HiddenGetter<Value> {
   }
 
   of(target: unknown): Value {
-    return Reflect.get(Object(target), this.#key);
+    return Reflect.get(Object(target), this.#symbol) ?? Reflect.get(Object(target), this.#name);
   }
 }

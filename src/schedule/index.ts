@@ -1,12 +1,12 @@
 /** @module raftbeat/schedule */
 
-import { checkOption, shortText } from '../core/errors.js';
+import { checkOption } from '../core/errors.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { controlSchedule, type ScheduleControl } from './control.js';
 import { Hosted } from './hosted.js';
 import { findMisreads } from './misreads.js';
-import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
+import { ignoredOptions, resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
 import { iso } from './reports.js';
 import { Runner } from './runner.js';
@@ -44,11 +44,7 @@ export async function schedule(
   host.schedules.set(name, new Hosted(registration, { namePrefix, fault, control }));
   try {
     announce(raft, registration);
-    if (options.history !== resolved.historyMode)
-      reports.warn(
-        'UNKNOWN_OPTION',
-        `keeps its history without errors, because history must be 'full', 'no-errors' or 'none', got ${shortText(options.history)}`,
-      );
+    for (const text of ignoredOptions(options)) reports.warn('UNKNOWN_OPTION', text);
     await runTask(signal, (hooks) => {
       runner = new Runner(registration, hooks);
       return runner;

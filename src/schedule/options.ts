@@ -1,4 +1,4 @@
-import { checkOption } from '../core/errors.js';
+import { checkOption, shortText } from '../core/errors.js';
 import type { SharedRecord } from '../replicas/record.js';
 import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
@@ -131,13 +131,9 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     'a positive integer',
     maxAttempts,
   );
-  checkOption(
-    'retryDelaysMs',
-    (retryDelaysMs ?? null) === null ||
-      (Array.isArray(retryDelaysMs) && [...retryDelaysMs].every(isRetryDelay)),
-    'a list of delays from 0 ms to one year, such as [60_000, 600_000]',
-    Array.isArray(retryDelaysMs) ? retryDelaysMs.find((ms) => !isRetryDelay(ms)) : retryDelaysMs,
-  );
+  const delays: readonly number[] = Array.isArray(retryDelaysMs) ? [...retryDelaysMs] : [];
+  for (const ms of delays)
+    checkOption('retryDelaysMs', isRetryDelay(ms), 'a list of delays from 0 ms to one year', ms);
   const maxCatchUp = typeof catchUp === 'number' ? catchUp : { none: 0, latest: 1 }[catchUp];
   checkOption(
     'catchUp',
@@ -165,14 +161,30 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     record,
     maxAttempts,
     excusesHandovers: options.maxAttempts === undefined,
-    retryDelaysMs: [...(retryDelaysMs ?? [])],
-    // An application's own configuration may have a field of this name, so another value is no error. It
-    // could also be a failed attempt to keep errors out of the state.
+    retryDelaysMs: delays,
+    // An unknown value could be a failed attempt to keep errors out of the state.
     historyMode: history === undefined || HISTORY_MODES.includes(history) ? history : 'no-errors',
     maxCatchUp,
     timeoutMs,
     signal,
   };
+}
+
+/**
+ * Describes the options that have a value of the wrong kind. They are no errors, because an application's own
+ * configuration may have fields with these names.
+ */
+export function ignoredOptions({ history, retryDelaysMs }: ScheduleOptions): readonly string[] {
+  const ignored: string[] = [];
+  if (history !== undefined && !HISTORY_MODES.includes(history))
+    ignored.push(
+      `keeps its history without errors, because history must be 'full', 'no-errors' or 'none', got ${shortText(history)}`,
+    );
+  if (retryDelaysMs !== undefined && !Array.isArray(retryDelaysMs))
+    ignored.push(
+      `uses the default backoff, because retryDelaysMs must be a list such as [60_000, 600_000], got ${shortText(retryDelaysMs)}`,
+    );
+  return ignored;
 }
 
 function isRetryDelay(ms: unknown): boolean {

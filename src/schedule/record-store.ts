@@ -145,7 +145,8 @@ export class RecordStore {
 
   /** Swaps the record. If the history may have caused a rejection, tries once more with less of it. */
   async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
-    const document = encodeDocument(states, this.#record.maxBytes);
+    // A proxy of a record may take every property that is read for a method.
+    const document = encodeDocument(states, 'maxBytes' in this.#record ? this.#record.maxBytes : undefined);
     try {
       const isStored = await this.#swap(document);
       this.#wasSwapRejected = false;

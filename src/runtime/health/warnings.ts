@@ -52,7 +52,7 @@ export interface RaftWarning {
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
    *   unexpanded variable.
-   * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's `history` is ignored,
+   * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,
    *   probably because it is misspelled.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the
    *   quorum and the data.

@@ -1,6 +1,7 @@
 import { controlSchedule, type ScheduleTarget, schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { elected, KINDS } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 
 function read(target: object, key: PropertyKey, wrap = (method: () => unknown) => method): unknown {
   const value = Reflect.get(target, key);
@@ -17,6 +18,11 @@ const PROXIES: Record<string, (raft: object) => object> = {
   'binds the methods of its target': (raft) => new Proxy(raft, { get: (_, key) => read(raft, key) }),
   'ignores symbols': (raft) =>
     new Proxy({}, { get: (_, key) => (typeof key === 'symbol' ? undefined : read(raft, key)) }),
+  'takes every string for a method': (raft) =>
+    new Proxy(raft, {
+      get: (_, key) =>
+        key === 'leader' || typeof key === 'symbol' ? read(raft, key) : Reflect.get(raft, key).bind(raft),
+    }),
   'makes every method asynchronous': (raft) =>
     new Proxy(raft, { get: (_, key) => read(raft, key, asynchronous) }),
 };
@@ -36,4 +42,13 @@ describe.each(KINDS)('on %s,', (kind) => {
     await service.runTo(21);
     expect(job).toHaveBeenCalledOnce();
   });
+});
+
+test('a schedule works with a record behind a proxy that takes every property for a method', async () => {
+  const record = new Proxy(new ScheduleRecord(), {
+    get: (target, key) => Reflect.get(target, key).bind(target),
+  });
+  const { cluster } = singleNode({}, undefined, record);
+  await cluster.runTo(11);
+  expect(cluster.ticks()).toEqual([10]);
 });

@@ -52,7 +52,6 @@ test.each([
   ['the last delay repeats', { retryDelaysMs: [2_000, 5_000], maxAttempts: 4 }, [10, 12, 17, 22]],
   ['maxAttempts can cut the list short', { retryDelaysMs: [2_000, 5_000], maxAttempts: 2 }, [10, 12]],
   ['a delay may be shorter than the default', { retryDelaysMs: [0, 0, 0] }, [10, 10, 10, 10]],
-  ['null means the default', { retryDelaysMs: null as never }, [10, 11, 13]],
   ['an empty list means no retry', { retryDelaysMs: [] }, [10]],
   ['a timeout gets the delay too', { retryDelaysMs: [5_000], timeoutMs: 1_000 }, [10, 16]],
 ])('%s', async (_, options, starts) => {
@@ -104,6 +103,14 @@ describe('a configured wait', () => {
     expect([cluster.ticks(), cluster.faults()]).toEqual([ticks, []]);
   });
 
+  test('ends at once on a new leader if the default backoff passed before its election', async () => {
+    const run = storedRun(-5, { result: 'failed', retryAtMs: wallMs(595) });
+    const record = new ScheduleRecord().edit({ run, requestedRunAtMs: wallMs(-5) });
+    const { cluster } = singleNode(LONG, undefined, record);
+    await cluster.runTo(0.5);
+    expect(cluster.ticks()).toEqual([-5]);
+  });
+
   test("is measured on the leader's clock if the stored times are in the future", async () => {
     const run = storedRun(0, { result: 'failed', finishedAtMs: wallMs(900), retryAtMs: wallMs(905) });
     const { cluster } = singleNode({ retryDelaysMs: [5_000] }, undefined, new ScheduleRecord().edit({ run }));
@@ -121,7 +128,6 @@ test('without retryDelaysMs, runNow() for a run that waits for its retry is an e
 });
 
 test.each([
-  [60_000, '60000'],
   [[1, -1], '-1'],
   [['60000'], '"60000"'],
   [[Number.NaN], 'NaN'],
@@ -132,3 +138,15 @@ test.each([
     message: expect.stringMatching(`^retryDelaysMs: expected a list .* got ${got}$`),
   });
 });
+
+test.each([5_000, null])(
+  "an application's own retryDelaysMs: %j is ignored with a warning",
+  async (value) => {
+    const { cluster } = singleNode({ retryDelaysMs: value as never }, fail);
+    await cluster.runTo(15);
+    expect(seconds(cluster.attempts)).toEqual([10, 11, 13]);
+    expect(cluster.warned('UNKNOWN_OPTION')).toEqual([
+      expect.stringMatching(`must be a list .* got ${value}$`),
+    ]);
+  },
+);
