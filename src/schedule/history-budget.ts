@@ -1,6 +1,6 @@
 // Fits the histories of all schedules in a shared record into a number of bytes.
 import type { ScheduleAttempt } from '../wire/metrics-reply.js';
-import { recentOf, withEntries } from './recent.js';
+import { isIncomplete, recentOf, withEntries } from './recent.js';
 import type { State } from './state.js';
 
 /** The space for all history in one record. Every write replaces the whole record, so it must stay small. */
@@ -55,7 +55,8 @@ function byValue(entries: readonly ScheduleAttempt[]): readonly ScheduleAttempt[
 
 const [FAILURE, RUNNING, SUCCESS] = [0, 1, 2];
 
-function rankOf({ result }: ScheduleAttempt): number {
-  if (result === 'running') return RUNNING;
-  return result === 'succeeded' ? SUCCESS : FAILURE;
+/** A success after an abort ranks as a failure, because its work may be incomplete. */
+function rankOf(entry: ScheduleAttempt): number {
+  if (isIncomplete(entry)) return FAILURE;
+  return entry.result === 'running' ? RUNNING : SUCCESS;
 }

@@ -29,7 +29,7 @@ export function recentOf(state: unknown): readonly ScheduleAttempt[] {
 export function attemptsOf(state: State): readonly ScheduleAttempt[] {
   const { run } = state;
   const isRunning = (entry: ScheduleAttempt): boolean => run?.result === 'running' && isEntryOf(run, entry);
-  return recentOf(state).map((entry) =>
+  return withSuperseded(recentOf(state), run).map((entry) =>
     entry.result === 'running' && !isRunning(entry) ? { ...entry, result: 'unknown' } : entry,
   );
 }
@@ -40,7 +40,8 @@ export function attemptsOf(state: State): readonly ScheduleAttempt[] {
  */
 export function withRecent(state: State, mode: HistoryMode, own: AttemptNotes | null): State {
   if (mode === 'none') return withEntries(state, []);
-  const entries = state.run === null ? recentOf(state) : updated(recentOf(state), state.run, own);
+  const { run } = state;
+  const entries = run === null ? recentOf(state) : withSuperseded(updated(recentOf(state), run, own), run);
   return withEntries(state, mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry));
 }
 
@@ -80,11 +81,30 @@ function updated(
   return entry.result === 'running' ? [...trimmed(others), entry] : trimmed([...others, entry]);
 }
 
+/** Whether an attempt has ended, and may have left work undone. */
+export function isIncomplete({ result, wasAborted }: ScheduleAttempt): boolean {
+  return wasAborted === true || (result !== 'succeeded' && result !== 'running');
+}
+
+/**
+ * Marks the earlier attempts of a run that has completed. They outlast its success in the history, and would
+ * otherwise invite an operator to repeat the run.
+ */
+function withSuperseded(entries: readonly ScheduleAttempt[], run: Run | null): readonly ScheduleAttempt[] {
+  if (run?.result !== 'succeeded' || entries.some((entry) => entry.wasAborted && isEntryOf(run, entry)))
+    return entries;
+  const isEarlier = (entry: ScheduleAttempt): boolean =>
+    entry.scheduledAtMs === run.scheduledAtMs && isIncomplete(entry);
+  return entries.map((entry) => (isEarlier(entry) ? { ...entry, isSuperseded: true } : entry));
+}
+
 function trimmed(entries: readonly ScheduleAttempt[]): readonly ScheduleAttempt[] {
   if (entries.length <= KEPT) return entries;
   const successes = entries.filter(({ result }) => result === 'succeeded').slice(-KEPT);
   const others = entries.filter(({ result }) => result !== 'succeeded').slice(-KEPT);
-  return entries.filter((entry) => successes.includes(entry) || others.includes(entry));
+  // No fault reports an aborted success, so the last one stays too.
+  const aborted = entries.findLast(({ wasAborted }) => wasAborted);
+  return entries.filter((entry) => successes.includes(entry) || others.includes(entry) || entry === aborted);
 }
 
 function isEntryOf(run: Run, entry: ScheduleAttempt): boolean {

@@ -272,6 +272,8 @@ export interface ScheduleAttempt {
   readonly isManual?: boolean;
   /** Set if the job returned after its signal was aborted. It succeeded, but its work may be incomplete. */
   readonly wasAborted?: boolean;
+  /** Set if this attempt left its run incomplete, and a later attempt completed it. */
+  readonly isSuperseded?: boolean;
   /** The error, shortened to 200 characters, with the credentials and query strings of URLs masked. */
   readonly error?: string;
 }

@@ -106,7 +106,11 @@ function resultOf({
 /** Whether `attempt` did not complete its run, and no later attempt has taken that run over. */
 function needsRerun(attempt: ScheduleAttempt, later: readonly ScheduleAttempt[]): boolean {
   const isIncomplete = attempt.wasAborted || ['failed', 'timedOut', 'interrupted'].includes(attempt.result);
-  return isIncomplete && !later.some(({ scheduledAtMs }) => scheduledAtMs === attempt.scheduledAtMs);
+  return (
+    isIncomplete &&
+    !attempt.isSuperseded &&
+    !later.some(({ scheduledAtMs }) => scheduledAtMs === attempt.scheduledAtMs)
+  );
 }
 
 function describeJobFault(instance: string, { state, message, group }: JobFault): string {

@@ -46,7 +46,7 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
         verb: 'Run now',
         question: `Run ${name} now?`,
         effect:
-          'The leader starts an extra run for the current time, after any run in progress. Regular runs are not affected.',
+          'The leader starts an extra run for the current time, after any run in progress. A failing run gets its remaining attempts first, without their long delays.',
         done: `Requested a run of ${name}.`,
       };
     case 'runAgain': {

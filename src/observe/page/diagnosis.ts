@@ -55,7 +55,8 @@ export function canRunAgain(schedule: ScheduleReport, atMs: number): boolean {
     lastRun?.scheduledAtMs === atMs
       ? (lastAttemptOf(schedule) ?? lastRun)
       : attempts.findLast(({ scheduledAtMs }) => scheduledAtMs === atMs);
-  return requestedRunAtMs !== atMs && (latest === undefined || isIncomplete(latest));
+  const isOpen = latest === undefined || (isIncomplete(latest) && !('isSuperseded' in latest));
+  return requestedRunAtMs !== atMs && isOpen;
 }
 
 /** Returns the known times of the runs that put the schedule in trouble, newest first. */

@@ -4,7 +4,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { fitHistory } from '../../../src/schedule/history-budget.js';
 import { recentOf } from '../../../src/schedule/recent.js';
-import { encodeDocument } from '../../../src/schedule/record-document.js';
+import { encodeDocument, fallbackDocument } from '../../../src/schedule/record-document.js';
 import { INITIAL } from '../../../src/schedule/state.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
@@ -47,9 +47,36 @@ test.each([
   expect(letters.map((list) => list.join(''))).toEqual(kept);
 });
 
+test('eviction treats an aborted success as a failure', () => {
+  const states = statesOf(['fss']);
+  const aborted = Object.assign(recentOf(states.get('0'))[1] ?? {}, { wasAborted: true });
+  expect(recentOf(fitHistory(states, 1_200).get('0'))).toEqual([aborted]);
+});
+
 test('eviction keeps the newest entries of each kind', () => {
   const [state] = fitHistory(statesOf(['ffss']), 3 * 1_200).values();
   expect(recentOf(state).map(({ startedAtMs }) => startedAtMs)).toEqual([100, 110, 130]);
+});
+
+test('the budget counts every byte of the history', () => {
+  const states = statesOf(['fs', 'f']);
+  const size = (each: typeof states) => encodeDocument(each).text.length;
+  const bytes = size(states) - size(statesOf(['', '']));
+  const kept = (budget: number) => [...fitHistory(states, budget).values()].flatMap(recentOf).length;
+  expect([kept(bytes), kept(bytes - 1)]).toEqual([3, 2]);
+});
+
+test.each([
+  ['TOO_LARGE leaves no history', new RaftError('TOO_LARGE', 'no'), false, 0],
+  ['a size error leaves what fits the stored size', new Error('value too long'), false, 1],
+  ['an encoding error is no reason to evict', new Error('invalid encoding'), false, 2],
+  ['a first outage changes nothing', new Error('ECONNREFUSED'), false, null],
+  ['a second rejection leaves what fits the stored size', new Error('ECONNREFUSED'), true, 1],
+  ['a timeout is never repeated', new RaftError('TIMEOUT', 'no reply'), true, null],
+])('after a rejected swap, %s', (_, cause, isRepeated, entries) => {
+  const stored = encodeDocument(statesOf(['f'], 'é')).text;
+  const fallback = fallbackDocument(encodeDocument(statesOf(['ff'], 'é')), cause, stored, isRepeated);
+  expect(fallback && recentOf(fallback.states.get('0')).length).toBe(entries);
 });
 
 test('a document fills its limit in bytes as far as it can, and has at most 32 KiB of history', () => {
@@ -168,6 +195,20 @@ test('a rejected write that took effect does not run the job twice or not at all
   });
   await cluster.runTo(25);
   expect(cluster.ticks()).toEqual([10, 20]);
+});
+
+test('a registry write with an unknown outcome is not repeated without its history', async () => {
+  const cluster = new ScheduleCluster();
+  const node = cluster.node(A);
+  const publish = node.publish.bind(node);
+  void cluster.add({ maxAttempts: 1 });
+  await cluster.runTo(9);
+  vi.spyOn(node, 'publish').mockImplementationOnce(async (...args) => {
+    await publish(...args);
+    throw new RaftError('OUTCOME_UNKNOWN', 'no reply');
+  });
+  await cluster.runTo(12);
+  expect(cluster.ticks()).toEqual([10]);
 });
 
 describe('in the registry, no history is stored', () => {

@@ -94,6 +94,33 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
   });
 });
 
+describe("a schedule's fault", () => {
+  const failedOn = (instance: string, seconds: number, change = {}) => ({
+    ...storedRun(seconds, { result: 'failed' }),
+    instance,
+    ...change,
+  });
+  const loss = { cause: 'failed', firstMs: wallMs(0), lastMs: wallMs(0), clearedFromMs: wallMs(0) } as const;
+
+  test.each([
+    ['no attempt of another run', [failedOn('b', -10)], /make up for a run$/],
+    ['an attempt without an error', [failedOn('b', 0, { result: 'timedOut' })], /Attempt 1 timed out on b$/],
+    ['the last attempt', [failedOn('b', 0), failedOn('c', 0, { error: 'no' })], /failed on c: no$/],
+  ])('names %s', async (_, recent, message) => {
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ loss, recent }));
+    await cluster.runTo(1);
+    expect(cluster.faults()[0]?.message).toMatch(message);
+  });
+
+  test("prefers another instance's later attempt to this node's own", async () => {
+    const { cluster, record } = singleNode({ retryDelaysMs: [9_000] }, fail);
+    await cluster.runTo(11);
+    record.edit({ recent: [failedOn('b', 10, { attempt: 2, startedAtMs: wallMs(11) })] });
+    await cluster.runTo(13);
+    expect(cluster.faults()).toMatchObject(fault('retrying', `at ${iso(19)}. Attempt 2 failed on b`));
+  });
+});
+
 describe('the history', () => {
   test('keeps five successes and five other attempts, and successes push out no failure', async () => {
     const cluster = new ScheduleCluster();
@@ -101,6 +128,30 @@ describe('the history', () => {
     await cluster.runTo(507);
     const seconds = cluster.history.map(({ scheduledAtMs }) => (scheduledAtMs - wallMs(0)) / 1_000);
     expect(seconds).toEqual([3, 4, 5, 6, 7, 503, 504, 505, 506, 507]);
+  });
+
+  test('still shows that a retry completed a run after that success is gone', async () => {
+    const job = (): unknown => [1, 3, 4].includes(cluster.attempts.length) && fail();
+    const { cluster } = singleNode({ cron: EVERY_SECOND, retryDelaysMs: [0] }, job);
+    await cluster.runTo(9);
+    const failures = cluster.history.filter(({ result }) => result === 'failed');
+    expect(failures.map(({ isSuperseded }) => isSuperseded)).toEqual([true, undefined, undefined]);
+    expect(cluster.history.filter(({ scheduledAtMs }) => scheduledAtMs === wallMs(1))).toHaveLength(1);
+  });
+
+  test('keeps the last aborted success, until a rerun supersedes it', async () => {
+    const recent = [
+      { ...storedRun(0, { result: 'failed', startedAtMs: wallMs(-1) }), instance: 'a' },
+      { ...storedRun(0), instance: 'a', wasAborted: true },
+    ];
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run: storedRun(0), recent }));
+    await cluster.runTo(1);
+    expect(cluster.history).toEqual(recent);
+    await cluster.runTo(71);
+    expect(cluster.history.slice(0, -5)).toEqual(recent);
+    await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(0)) }));
+    await cluster.runTo(73);
+    expect(cluster.history.filter(({ isSuperseded }) => isSuperseded)).toHaveLength(2);
   });
 
   test('costs no extra write', async () => {

@@ -252,6 +252,16 @@ describe('when a backup from the middle of a run is restored after the run has s
   });
 });
 
+test('a repeated manual run keeps its retries, although an earlier one for the same time has succeeded', async () => {
+  const { cluster } = singleNode({ cron: '@yearly' }, ({ attempt }) => attempt === 1 && fail());
+  for (const seconds of [1, 5]) {
+    await cluster.runTo(seconds);
+    await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(0)) }));
+  }
+  await cluster.runTo(9);
+  expect(cluster.attempts.map(({ attempt }) => attempt)).toEqual([1, 2, 1, 2]);
+});
+
 describe('when deleteState() drops the retry of a manual run,', () => {
   test.each([
     ['after', 11.5],
