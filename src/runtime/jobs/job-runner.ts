@@ -122,15 +122,16 @@ export class JobRunner {
 
   /**
    * Returns the current problems of jobs and schedules. The problems that keep work from running on this node
-   * come first.
+   * come first. Late runs and retries come last, so that they cannot push a lost run out of the list.
    */
   faults(): readonly JobFault[] {
     const faults = this.#blockingFaults();
+    const retrying: JobFault[] = [];
     for (const { task } of this.#calls) {
       const fault = faults.length < MAX_LISTED_FAULTS ? task.runFault?.() : null;
-      if (fault) faults.push(fault);
+      if (fault) (fault.state === 'retrying' ? retrying : faults).push(fault);
     }
-    return faults.slice(0, MAX_LISTED_FAULTS);
+    return [...faults, ...retrying].slice(0, MAX_LISTED_FAULTS);
   }
 
   /** Whether a failed or hung job makes this node a poor choice as the leader. */

@@ -56,3 +56,11 @@ test('the health report lists at most 100 failing schedules', async () => {
   await cluster.runTo(11);
   expect(cluster.node(A).metrics().health.jobFaults).toHaveLength(100);
 });
+
+test('runs that wait for a retry do not push a lost run out of the health report', async () => {
+  const cluster = new ScheduleCluster();
+  for (let at = 0; at < 110; at++) void cluster.add({ name: `tenant ${at}`, retryDelaysMs: [5_000] }, fail);
+  void cluster.add({ maxAttempts: 1 }, fail);
+  await cluster.runTo(11);
+  expect(cluster.faults()[0]).toMatchObject({ state: 'failed', schedule: 'report' });
+});
