@@ -158,8 +158,8 @@ export interface HttpSettings {
 export interface UiSettings {
   /** Null if the page is public. */
   readonly token: string | null;
-  readonly errors: boolean;
-  readonly controls: boolean;
+  readonly errors?: boolean;
+  readonly controls?: boolean;
 }
 
 export function settingsOf(options: HttpTransportOptions): HttpSettings {

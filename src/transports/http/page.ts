@@ -29,7 +29,7 @@ export class StatusPage {
   /** The allowed methods for each path. */
   readonly methods: Readonly<Record<string, readonly string[]>>;
   readonly #receive: Receive;
-  readonly #settings: UiSettings;
+  readonly #settings: Required<UiSettings>;
   readonly #viewers = new Set<ServerResponse>();
   #timer: NodeJS.Timeout | null = null;
   #isFetching = false;
@@ -37,7 +37,7 @@ export class StatusPage {
   constructor(receive: Receive, settings: UiSettings) {
     this.methods = { ui: settings.controls ? ['GET', 'HEAD', 'POST'] : ['GET', 'HEAD'], events: ['GET'] };
     this.#receive = receive;
-    this.#settings = settings;
+    this.#settings = { errors: false, controls: false, ...settings };
   }
 
   /**
