@@ -1,6 +1,7 @@
 // Fits the histories of all schedules in a shared record into a number of bytes.
+import { isIncomplete } from '../wire/attempts.js';
 import type { ScheduleAttempt } from '../wire/metrics-reply.js';
-import { isIncomplete, recentOf, withEntries } from './recent.js';
+import { recentOf, withEntries } from './recent.js';
 import type { State } from './state.js';
 
 /** The space for all history in one record. Every write replaces the whole record, so it must stay small. */

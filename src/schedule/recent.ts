@@ -2,6 +2,7 @@
 //
 // Nothing depends on the history. Older releases leave it untouched, a store may drop any entry to save space
 // (`history-budget.ts`), and a damaged entry is ignored.
+import { isIncomplete } from '../wire/attempts.js';
 import type { ScheduleAttempt } from '../wire/metrics-reply.js';
 import { isTime, type Run, type State } from './state.js';
 
@@ -79,11 +80,6 @@ function updated(
   if (entry === null) return others;
   // An attempt in progress displaces nothing, or every success would first push out a failure.
   return entry.result === 'running' ? [...trimmed(others), entry] : trimmed([...others, entry]);
-}
-
-/** Whether an attempt has ended, and may have left work undone. */
-export function isIncomplete({ result, wasAborted }: ScheduleAttempt): boolean {
-  return wasAborted === true || (result !== 'succeeded' && result !== 'running');
 }
 
 /**

@@ -1,4 +1,5 @@
 // Formats the output of `raftbeat schedules`. Names and errors come from the application, so all of it is sanitized.
+import { elapsedMsOf, isIncomplete, lastAttemptOf, type Outcome } from '../../wire/attempts.js';
 import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import type { ActionReply, ScheduleReport } from '../../wire/schedules.js';
 import { sanitize, UNPRINTABLE } from '../command.js';
@@ -86,28 +87,23 @@ function stateOf({ fault, pausedAtMs }: ScheduleReport): string {
   return [fault?.state, pausedAtMs !== undefined && 'paused'].filter(Boolean).join(', ') || 'ok';
 }
 
-function lastResultOf({ lastRun, attempts }: ScheduleReport): string {
+function lastResultOf(schedule: ScheduleReport): string {
+  const { lastRun } = schedule;
   if (!lastRun) return '-';
-  const attempt = attempts.findLast(({ startedAtMs }) => startedAtMs === lastRun.startedAtMs);
+  const attempt = lastAttemptOf(schedule);
   return attempt === undefined ? resultOf(lastRun) : `${resultOf(attempt)} on ${attempt.instance}`;
 }
 
-function resultOf({
-  result,
-  wasAborted,
-}: {
-  readonly result: string;
-  readonly wasAborted?: boolean;
-}): string {
+function resultOf({ result, wasAborted }: Outcome): string {
   if (wasAborted) return 'returned after abort';
   return result === 'timedOut' ? 'timed out' : result;
 }
 
 /** Whether `attempt` did not complete its run, and no later attempt has taken that run over. */
 function needsRerun(attempt: ScheduleAttempt, later: readonly ScheduleAttempt[]): boolean {
-  const isIncomplete = attempt.wasAborted || ['failed', 'timedOut', 'interrupted'].includes(attempt.result);
   return (
-    isIncomplete &&
+    isIncomplete(attempt) &&
+    attempt.result !== 'unknown' &&
     !attempt.isSuperseded &&
     !later.some(({ scheduledAtMs }) => scheduledAtMs === attempt.scheduledAtMs)
   );
@@ -118,10 +114,10 @@ function describeJobFault(instance: string, { state, message, group }: JobFault)
   return `A whileLeader job on ${where} (${state}): ${message}`;
 }
 
-function durationOf({ result, startedAtMs, finishedAtMs }: ScheduleAttempt, nowMs: number): string {
-  const endMs = result === 'running' ? nowMs : finishedAtMs;
-  if (endMs === null) return '-';
-  const ms = Math.max(0, Math.round(endMs - startedAtMs));
+function durationOf(attempt: ScheduleAttempt, nowMs: number): string {
+  const elapsedMs = elapsedMsOf(attempt, nowMs);
+  if (elapsedMs === null) return '-';
+  const ms = Math.round(elapsedMs);
   if (ms < 1_000) return `${ms} ms`;
   return ms < 120_000 ? `${(ms / 1_000).toFixed(1)} s` : `${Math.round(ms / 60_000)} min`;
 }

@@ -1,5 +1,6 @@
+import { elapsedMsOf } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { durationOf, outcomeOf } from './diagnosis.js';
+import { outcomeOf } from './diagnosis.js';
 import { html, svg } from './dom.js';
 import { type Label, short, type Tone } from './format.js';
 
@@ -26,7 +27,7 @@ const LEGEND: readonly Label[] = [
 export function drawBars(all: readonly ScheduleAttempt[], nowMs: number): Element {
   const attempts = all.slice(-SLOTS).map((attempt) => {
     const [outcome, tone] = outcomeOf(attempt);
-    const ms = durationOf(attempt, nowMs);
+    const ms = elapsedMsOf(attempt, nowMs);
     return { tone, ms: ms ?? 0, text: ms === null ? outcome : `${outcome}, ${short(ms)}` };
   });
   const longest = Math.max(1, ...attempts.map(({ ms }) => ms));

@@ -1,9 +1,7 @@
 // What a schedule's report means for an operator.
-import type { ScheduleAttempt, ScheduleRunStatus } from '../../wire/metrics-reply.js';
+import { isIncomplete, lastAttemptOf, type Outcome } from '../../wire/attempts.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Label } from './format.js';
-
-type Outcome = Pick<ScheduleRunStatus | ScheduleAttempt, 'result'> & Pick<ScheduleAttempt, 'wasAborted'>;
 
 const OUTCOMES: Readonly<Record<Outcome['result'], Label>> = {
   succeeded: ['succeeded', 'good'],
@@ -17,11 +15,6 @@ const OUTCOMES: Readonly<Record<Outcome['result'], Label>> = {
 
 export function outcomeOf({ result, wasAborted }: Outcome): Label {
   return wasAborted ? ['aborted', 'fair'] : (OUTCOMES[result] ?? OUTCOMES.unknown);
-}
-
-/** Returns the attempt that `lastRun` describes, unless history lacks it. */
-export function lastAttemptOf({ attempts, lastRun }: ScheduleReport): ScheduleAttempt | undefined {
-  return attempts.findLast(({ startedAtMs }) => startedAtMs === lastRun?.startedAtMs);
 }
 
 /** Returns why the schedule needs attention, or null if it does not. */
@@ -43,11 +36,6 @@ export function statusOf(schedule: ScheduleReport): Label {
   return lastRun === null ? ['not run yet', 'neutral'] : outcomeOf(lastRun);
 }
 
-/** Whether the attempt has ended, and may have left work undone. */
-export function isIncomplete({ result, wasAborted }: Outcome): boolean {
-  return wasAborted === true || !['succeeded', 'running', 'pending'].includes(result);
-}
-
 /** Whether a run can be offered again: it is not requested or in progress, and is not known to be complete. */
 export function canRunAgain(schedule: ScheduleReport, atMs: number): boolean {
   const { attempts, lastRun, requestedRunAtMs } = schedule;
@@ -66,13 +54,4 @@ export function troubledRunsOf(schedule: ScheduleReport): readonly number[] {
   const times = lostRuns === undefined ? [] : [lostRuns.firstMs, lostRuns.lastMs];
   if (last !== null && isIncomplete(last)) times.push(last.scheduledAtMs);
   return [...new Set(times)].sort((a, b) => b - a);
-}
-
-/** Returns null if the end of the attempt is unknown. */
-export function durationOf(
-  { result, startedAtMs, finishedAtMs }: ScheduleAttempt,
-  nowMs: number,
-): number | null {
-  const endMs = result === 'running' ? nowMs : finishedAtMs;
-  return endMs === null ? null : Math.max(0, endMs - startedAtMs);
 }

@@ -1,16 +1,9 @@
+import { elapsedMsOf, lastAttemptOf } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Action } from './actions.js';
 import { drawBars } from './bars.js';
-import {
-  canRunAgain,
-  durationOf,
-  lastAttemptOf,
-  outcomeOf,
-  statusOf,
-  troubledRunsOf,
-  troubleOf,
-} from './diagnosis.js';
+import { canRunAgain, outcomeOf, statusOf, troubledRunsOf, troubleOf } from './diagnosis.js';
 import { badge, type Child, html } from './dom.js';
 import { moment, relative, short } from './format.js';
 
@@ -165,7 +158,7 @@ function drawAttempt(
   const { scheduledAtMs, startedAtMs, instance, error, isManual } = attempt;
   const cell = (label: string, text: string, kind = 'num'): Element =>
     html('td', { class: kind, 'data-label': label }, text);
-  const ms = durationOf(attempt, nowMs);
+  const ms = elapsedMsOf(attempt, nowMs);
   const isLatestOfRun =
     schedule.attempts.findLast((other) => other.scheduledAtMs === scheduledAtMs) === attempt;
   const facts = html(
