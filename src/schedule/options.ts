@@ -114,7 +114,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     timeZone = 'UTC',
     record,
     retryDelaysMs,
-    maxAttempts = Array.isArray(retryDelaysMs) ? retryDelaysMs.length + 1 : 3,
+    maxAttempts = isDelayList(retryDelaysMs) ? retryDelaysMs.length + 1 : 3,
     history,
     catchUp = 'latest',
     timeoutMs = Infinity,
@@ -131,9 +131,6 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     'a positive integer',
     maxAttempts,
   );
-  const delays: readonly number[] = Array.isArray(retryDelaysMs) ? [...retryDelaysMs] : [];
-  for (const ms of delays)
-    checkOption('retryDelaysMs', isRetryDelay(ms), 'a list of delays from 0 ms to one year', ms);
   const maxCatchUp = typeof catchUp === 'number' ? catchUp : { none: 0, latest: 1 }[catchUp];
   checkOption(
     'catchUp',
@@ -161,7 +158,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     record,
     maxAttempts,
     excusesHandovers: options.maxAttempts === undefined,
-    retryDelaysMs: delays,
+    retryDelaysMs: isDelayList(retryDelaysMs) ? [...retryDelaysMs] : [],
     // An unknown value could be a failed attempt to keep errors out of the state.
     historyMode: history === undefined || HISTORY_MODES.includes(history) ? history : 'no-errors',
     maxCatchUp,
@@ -171,7 +168,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
 }
 
 /**
- * Describes the options that have a value of the wrong kind. They are no errors, because an application's own
+ * Describes the options that have an invalid value. These are not errors, because an application's own
  * configuration may have fields with these names.
  */
 export function ignoredOptions({ history, retryDelaysMs }: ScheduleOptions): readonly string[] {
@@ -180,13 +177,14 @@ export function ignoredOptions({ history, retryDelaysMs }: ScheduleOptions): rea
     ignored.push(
       `keeps its history without errors, because history must be 'full', 'no-errors' or 'none', got ${shortText(history)}`,
     );
-  if (retryDelaysMs !== undefined && !Array.isArray(retryDelaysMs))
+  if (retryDelaysMs !== undefined && !isDelayList(retryDelaysMs))
     ignored.push(
-      `uses the default backoff, because retryDelaysMs must be a list such as [60_000, 600_000], got ${shortText(retryDelaysMs)}`,
+      `uses the default backoff, because retryDelaysMs must be a list of delays from 0 ms to one year, such as [60_000, 600_000], got ${shortText(retryDelaysMs)}`,
     );
   return ignored;
 }
 
-function isRetryDelay(ms: unknown): boolean {
-  return typeof ms === 'number' && ms >= 0 && ms <= MAX_RETRY_DELAY_MS;
+function isDelayList(value: unknown): value is readonly number[] {
+  const isDelay = (ms: unknown): boolean => typeof ms === 'number' && ms >= 0 && ms <= MAX_RETRY_DELAY_MS;
+  return Array.isArray(value) && [...value].every(isDelay);
 }

@@ -1,12 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import {
-  delay,
-  fail,
-  ScheduleCluster,
-  untilAborted,
-  wallMs,
-} from '../../support/schedules/schedule-cluster.js';
+import { delay, fail, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { elected, KINDS, Service } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
@@ -128,25 +122,15 @@ test('without retryDelaysMs, runNow() for a run that waits for its retry is an e
 });
 
 test.each([
-  [[1, -1], '-1'],
-  [['60000'], '"60000"'],
-  [[Number.NaN], 'NaN'],
-  [[Infinity], 'Infinity'],
-])('retryDelaysMs: %j is rejected', async (retryDelaysMs, got) => {
-  await expect(new ScheduleCluster().add({ retryDelaysMs: retryDelaysMs as never })).rejects.toMatchObject({
-    code: 'BAD_OPTION',
-    message: expect.stringMatching(`^retryDelaysMs: expected a list .* got ${got}$`),
-  });
+  [5_000, '5000'],
+  [null, 'null'],
+  [[1, -1], 'an array'],
+  [['1m'], 'an array'],
+  [[Number.NaN], 'an array'],
+  [[Infinity], 'an array'],
+])('retryDelaysMs: %j is ignored with a warning', async (value, got) => {
+  const { cluster } = singleNode({ retryDelaysMs: value as never }, fail);
+  await cluster.runTo(15);
+  expect(seconds(cluster.attempts)).toEqual([10, 11, 13]);
+  expect(cluster.warned('UNKNOWN_OPTION')).toEqual([expect.stringMatching(`must be a list .* got ${got}$`)]);
 });
-
-test.each([5_000, null])(
-  "an application's own retryDelaysMs: %j is ignored with a warning",
-  async (value) => {
-    const { cluster } = singleNode({ retryDelaysMs: value as never }, fail);
-    await cluster.runTo(15);
-    expect(seconds(cluster.attempts)).toEqual([10, 11, 13]);
-    expect(cluster.warned('UNKNOWN_OPTION')).toEqual([
-      expect.stringMatching(`must be a list .* got ${value}$`),
-    ]);
-  },
-);
