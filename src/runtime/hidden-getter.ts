@@ -3,7 +3,7 @@
  * the fields of a subclass.
  *
  * The getter must also work through an application's `Proxy`, which may trap only `get`, wrap every function,
- * ignore symbols, or take every string for a method's name. So it is a plain property with both kinds of key.
+ * ignore symbols, or treat every string key as a method. So it is a plain property with both kinds of key.
  */
 export class HiddenGetter<Value> {
   readonly #name: string;

@@ -263,7 +263,7 @@ export class Planner {
     return this.#skipRuns(write, { firstMs: first, lastMs: last }, reason);
   }
 
-  /** Runs that were due during a pause are no fault, so they get only a warning. */
+  /** Runs that were due during a pause are not a fault, so they get only a warning. */
   #skipRuns(write: Write, runs: Runs, reason: string): Write {
     const { pausedAtMs, resumedAtMs = 0 } = write.state;
     return this.#lose(write, runs, reason, pausedAtMs === undefined && runs.lastMs > resumedAtMs);

@@ -145,7 +145,7 @@ export class RecordStore {
 
   /** Swaps the record. If the history may have caused a rejection, tries once more with less of it. */
   async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
-    // A proxy of a record may take every property that is read for a method.
+    // Test with `in` first, because a proxy of a record may treat every property as a method.
     const document = encodeDocument(states, 'maxBytes' in this.#record ? this.#record.maxBytes : undefined);
     try {
       const isStored = await this.#swap(document);
@@ -154,7 +154,7 @@ export class RecordStore {
     } catch (cause) {
       const fallback = fallbackDocument(document, cause, this.#text ?? '', this.#wasSwapRejected);
       this.#wasSwapRejected = true;
-      // A mismatch is no conflict here, because the rejected swap may have taken effect.
+      // A mismatch is not a conflict here, because the rejected swap may have taken effect.
       if (fallback !== null && (await this.#swap(fallback))) return true;
       throw cause;
     }
