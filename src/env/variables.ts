@@ -17,6 +17,13 @@ const NAMES = [
 const VARIABLES: readonly string[] = NAMES.map((name) => PREFIX + name);
 /** `fromEnv` does not read this variable, but `raftbeat schedules` and the application's dashboard do. */
 const TOKEN_VARIABLE = 'RAFTBEAT_UI_TOKEN';
+/** Only `raftbeat/nestjs` reads this variable. It does not call `fromEnv` when the variable switches it off. */
+export const DISABLED_VARIABLE = 'RAFTBEAT_DISABLED';
+
+/** Whether `RAFTBEAT_DISABLED` is set to anything other than `0` or `false`. */
+export function isDisabled(env: Environment): boolean {
+  return !/^(?:0|false|)$/i.test(unquote(env[DISABLED_VARIABLE] ?? ''));
+}
 
 /**
  * Returns a variable's value after stripping surrounding whitespace, quotes and a trailing comma. An empty
@@ -39,7 +46,7 @@ export function readVariable(
  */
 export function ignoredVariables(env: Environment): readonly RaftWarning[] {
   const isKnown = (name: string): boolean =>
-    VARIABLES.includes(name) || name === TOKEN_VARIABLE || isServiceLink(name, env);
+    [...VARIABLES, TOKEN_VARIABLE, DISABLED_VARIABLE].includes(name) || isServiceLink(name, env);
   const unknown = Object.keys(env).filter((name) => name.toUpperCase().startsWith(PREFIX) && !isKnown(name));
   const marked = [...markedVariables(env).keys()].filter((name) => name !== 'RAFTBEAT_MEMBERS');
   return [
@@ -50,6 +57,9 @@ export function ignoredVariables(env: Environment): readonly RaftWarning[] {
       }),
     ),
     ...marked.map((name) => ignored(name, describeMark(name))),
+    ...(isDisabled(env)
+      ? [ignored(DISABLED_VARIABLE, 'it switches off only the module of raftbeat/nestjs')]
+      : []),
   ];
 }
 
@@ -66,7 +76,9 @@ function describeMark(variable: string): string {
 
 function suggest(variable: string): string {
   const given = variable.slice(PREFIX.length);
-  const intended = NAMES.find((name) => isMisspelling(given, name) || name.startsWith(given));
+  const intended = [...NAMES, 'DISABLED'].find(
+    (name) => isMisspelling(given, name) || name.startsWith(given),
+  );
   return intended ? `did you mean ${PREFIX}${intended}?` : `valid variables are ${VARIABLES.join(', ')}`;
 }
 

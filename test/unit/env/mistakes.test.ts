@@ -188,3 +188,11 @@ describe('when both RAFTBEAT_SECRETS and RAFTBEAT_SECRET are set', () => {
     ]);
   });
 });
+
+test.each([
+  ['1', ['ignoring RAFTBEAT_DISABLED because it switches off only the module of raftbeat/nestjs']],
+  ['0', []],
+  ['', []],
+])('RAFTBEAT_DISABLED=%s causes the warnings %j', (RAFTBEAT_DISABLED, expected) => {
+  expect(ignoredVariables({ RAFTBEAT_DISABLED }).map(({ message }) => message)).toEqual(expected);
+});
