@@ -17,6 +17,8 @@ interface Part {
    * can run at low priority alongside the parts that do depend on real time.
    */
   readonly isDeterministic?: boolean;
+  /** Environment variables for the commands. */
+  readonly env?: Readonly<Record<string, string>>;
   readonly commands: readonly string[];
 }
 
@@ -68,6 +70,25 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'signals, exits and async context in real processes',
     minutes: 1,
     commands: [tests('integration/processes')],
+  },
+  sweeps: {
+    about: 'every case of the seed loops and exhaustive sweeps that npm test only samples',
+    minutes: 2,
+    env: { SWEEPS: 'all' },
+    commands: [
+      'vitest related test/support/sweeps.ts --run --passWithNoTests=false --config test/vitest.config.ts --project "quick*"',
+    ],
+  },
+  darwin: {
+    about: 'the store tests on an imitation of macOS, without /proc',
+    minutes: 1,
+    commands: ['node --import tsx test/compat/darwin/run.ts'],
+  },
+  windows: {
+    about: 'the packed package on Node for Windows, under Wine',
+    needs: 'wine, wine64, micromamba',
+    minutes: 3,
+    commands: [tests('compat/windows')],
   },
   coverage: {
     about: 'code coverage of npm test',
@@ -223,8 +244,9 @@ async function runParts(parts: readonly string[], inBackground: boolean): Promis
   for (const name of parts) {
     const start = performance.now();
     const outcomes: Outcome[] = [];
-    for (const command of PARTS[name]?.commands ?? [])
-      outcomes.push(await run(command, inBackground, `\n== ${name}: ${command}\n`));
+    const { commands = [], env } = PARTS[name] ?? {};
+    for (const command of commands)
+      outcomes.push(await run(command, inBackground, `\n== ${name}: ${command}\n`, env));
     const isGood = outcomes.every((outcome) => outcome.isGood);
     const seconds = Math.round((performance.now() - start) / 1_000);
     results.push({
@@ -241,10 +263,16 @@ async function runParts(parts: readonly string[], inBackground: boolean): Promis
  * Runs a command, and collects its "skipped:" lines and the "violation:" lines of failed chaos runs. Its
  * output is streamed, or printed at the end if it runs in the background.
  */
-async function run(command: string, inBackground: boolean, heading = ''): Promise<Outcome> {
+async function run(
+  command: string,
+  inBackground: boolean,
+  heading = '',
+  env: Part['env'] = {},
+): Promise<Outcome> {
   if (!inBackground) process.stdout.write(heading);
   const child = spawn(inBackground ? LOW_PRIORITY + command : command, {
     shell: true,
+    env: { ...process.env, ...env },
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   let output = '';

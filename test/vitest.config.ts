@@ -1,5 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
 
@@ -19,7 +20,8 @@ const QUICK = FOLDERS.map((folder) => `test/${folder}/**/*.test.ts`);
 /** Files that mock a module need isolation, or the mock would leak into other files in the worker. */
 const MOCKING: readonly string[] = FOLDERS.flatMap((folder) =>
   readdirSync(new URL(folder, import.meta.url), { recursive: true, encoding: 'utf8' }).map(
-    (path) => `test/${folder}/${path}`,
+    // Globs need forward slashes, even on Windows.
+    (path) => `test/${folder}/${path.replaceAll(sep, '/')}`,
   ),
 )
   .filter((path) => path.endsWith('.test.ts'))

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { seeds } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -32,7 +33,7 @@ describe.each([
   test.each([[THREE], [FIVE]])(
     'survives the loss of its first leader after random starts and restarts (members: %j)',
     async (members) => {
-      for (let seed = 1; seed <= 15; seed++) {
+      for (const seed of seeds(15)) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members }, seed);
         const pause = () => cluster.world.advance(random.skewed(0.01, 3) * L);
@@ -196,7 +197,7 @@ describe.each([
     });
 
     test('if at most two of five nodes set this option, the cluster survives two crashes', async () => {
-      for (let seed = 1; seed <= 40; seed++) {
+      for (const seed of seeds(40)) {
         const random = new SimRandom(seed, 'operator');
         const cluster = deployment({ members: FIVE }, seed);
         const flagged = FIVE.filter(() => random.chance(0.5)).slice(0, 2);

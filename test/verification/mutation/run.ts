@@ -29,6 +29,9 @@ type Part = keyof typeof PARTS;
 const NEEDS_SERVER =
   '!src/replicas/{postgres/@(driver|lease-row|pooled-row|sql|table|transaction),kubernetes/api}.ts';
 
+// Some mutants are killed only by a case that `npm test` leaves to the `sweeps` part.
+process.env['SWEEPS'] ??= 'all';
+
 const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
 const wanted = values.mutate?.split(',') ?? sourceFiles();
 

@@ -1,0 +1,22 @@
+// Seed loops and exhaustive sweeps are too slow for `npm test`, which runs one case of each. The `sweeps` part
+// of `npm run verify` sets `SWEEPS=all`, and runs every test file that imports this module, even indirectly.
+
+const RUNS_ALL = process.env['SWEEPS'] === 'all';
+
+/**
+ * Returns `all` in the `sweeps` part, and `sample` in `npm test`. Use it for a number of runs, or to choose the
+ * sample yourself.
+ */
+export function sweepOr<T>(all: T, sample: T): T {
+  return RUNS_ALL ? all : sample;
+}
+
+/** Returns all `cases` in the `sweeps` part, and only the first one in `npm test`. */
+export function sweep<T>(cases: readonly T[]): readonly T[] {
+  return sweepOr(cases, cases.slice(0, 1));
+}
+
+/** Returns the seeds from 1 to `count` in the `sweeps` part, and only seed 1 in `npm test`. */
+export function seeds(count: number): readonly number[] {
+  return sweep(Array.from({ length: count }, (_, index) => index + 1));
+}
