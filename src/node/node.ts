@@ -105,13 +105,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       generation: () => this.#jobs.generation,
       log: this.#reporter.scheduleLog,
       instance: ip,
-      registry:
-        registry === undefined
-          ? null
-          : {
-              isPublic: () => isOpen(ip),
-              isHalfFull: () => (this.#datums?.size ?? 0) > (registry.maxDataSize ?? Infinity) / 2,
-            },
+      hasRegistry: registry !== undefined,
+      registry: {
+        isPublic: () => isOpen(ip),
+        isHalfFull: () => (this.#datums?.size ?? 0) > (registry?.maxDataSize ?? Infinity) / 2,
+      },
     };
     SCHEDULING.define(this, () => scheduling);
     OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('node', this.metrics())));

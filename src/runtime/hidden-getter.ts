@@ -8,14 +8,21 @@
 export class HiddenGetter<Value> {
   readonly #name: string;
   readonly #symbol: symbol;
+  /** The only key that raftbeat 0.3.0 knows. It holds a function that returns the value. */
+  readonly #legacy: symbol;
 
   constructor(name: string) {
     this.#name = `raftbeat getter: ${name}`;
     this.#symbol = Symbol.for(this.#name);
+    this.#legacy = Symbol.for(`raftbeat: ${name}`);
   }
 
   define(target: object, get: () => Value): void {
-    Object.defineProperties(target, { [this.#symbol]: { get }, [this.#name]: { get } });
+    Object.defineProperties(target, {
+      [this.#symbol]: { get },
+      [this.#name]: { get },
+      [this.#legacy]: { get: () => get },
+    });
   }
 
   isOn(target: unknown): boolean {
@@ -23,6 +30,7 @@ export class HiddenGetter<Value> {
   }
 
   of(target: unknown): Value {
-    return Reflect.get(Object(target), this.#symbol) ?? Reflect.get(Object(target), this.#name);
+    const owner = Object(target);
+    return owner[this.#symbol] ?? owner[this.#name] ?? owner[this.#legacy]?.();
   }
 }

@@ -83,7 +83,7 @@ export function register(
   options: ResolvedSchedule,
   job: Registration['job'],
 ): Registration {
-  const { host, generation, instance, log, registry, namePrefix = '' } = SCHEDULING.of(raft);
+  const { host, generation, instance = 'unknown', log, registry, namePrefix = '' } = SCHEDULING.of(raft);
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
@@ -121,11 +121,13 @@ export function findRegistration(raft: ScheduleTarget, name: string): Registrati
 }
 
 function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
-  const { host, registry, leaseRecord } = SCHEDULING.of(raft);
+  const { host, hasRegistry, registry, leaseRecord } = SCHEDULING.of(raft);
   if (record === undefined) {
-    if (registry)
-      return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, registry.isHalfFull);
-    const alternative = registry === null ? ', or set `registry: true` on every node' : '';
+    // A registry whose size and exposure are unknown gets no history.
+    const isHalfFull = registry?.isHalfFull ?? (() => true);
+    if (hasRegistry)
+      return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, isHalfFull);
+    const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';
     throw new RaftError(
       'BAD_OPTION',
       `record: schedule ${JSON.stringify(name)} has nowhere to keep its state; pass a record that only this service uses, such as inPostgres(pool, \`\${serviceName}-schedules\`)${alternative}`,

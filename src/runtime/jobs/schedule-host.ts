@@ -56,15 +56,17 @@ export interface Scheduling {
   readonly log: ScheduleLog | undefined;
   /** A prefix for schedule names, so that the schedules of different groups on one host do not collide. */
   readonly namePrefix?: string;
-  /** The id of the node or host, or the label of the replica. */
-  readonly instance: string;
-  /** Null if the node has no registry. Absent for groups and replicas, which cannot have one. */
+  /** The id of the node or host, or the label of the replica. An older copy of the package lacks it. */
+  readonly instance?: string;
+  /** Absent for groups and replicas, which cannot have a registry. */
+  readonly hasRegistry?: boolean;
+  /** Absent for groups and replicas, and in an older copy of the package. */
   readonly registry?: {
     /** Whether clients can read the registry without authentication. */
     readonly isPublic: () => boolean;
     /** Whether the registry holds more than half of `maxDataSize`. */
     readonly isHalfFull: () => boolean;
-  } | null;
+  };
   /**
    * The adapter for the database record that stores a replica's lease. Schedules cannot be stored in the same
    * database record.

@@ -95,10 +95,14 @@ async function handle(
   }
 }
 
-/** A group sees only its own schedules among those of its host. */
+/**
+ * A group sees only its own schedules among those of its host. Schedules of an older copy of the package are
+ * left out, because they have neither history nor controls.
+ */
 function schedulesOf({ host, namePrefix }: Target): ReadonlyMap<string, HostedSchedule> {
-  if (namePrefix === undefined) return host.schedules;
-  return new Map([...host.schedules].filter(([, schedule]) => schedule.namePrefix === namePrefix));
+  const isShown = (schedule: HostedSchedule): boolean =>
+    'control' in schedule && (namePrefix === undefined || schedule.namePrefix === namePrefix);
+  return new Map([...host.schedules].filter(([, schedule]) => isShown(schedule)));
 }
 
 function unknownSchedule(name: string, instance: string, known: readonly string[]): RaftError {

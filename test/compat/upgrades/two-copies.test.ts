@@ -1,0 +1,57 @@
+// One process loads this version and 19cd40e5, and passes an elector from one to the other.
+import * as current from 'raftbeat';
+import { dashboard } from 'raftbeat/dashboard';
+import * as currentReplicas from 'raftbeat/replicas';
+import * as currentSchedule from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { afterAll, describe, expect, test } from 'vitest';
+import { Previous } from '../../support/previous-release.js';
+import { World } from '../../support/virtual/time.js';
+
+const previous = new Previous('19cd40e5');
+afterAll(() => previous[Symbol.dispose]());
+
+const NEW = { ...current, ...currentReplicas, ...currentSchedule };
+const OLD = {
+  ...(await previous.import<typeof current>('.')),
+  ...(await previous.import<typeof currentReplicas>('./replicas')),
+  ...(await previous.import<typeof currentSchedule>('./schedule')),
+};
+
+function start(kind: 'node' | 'replica', { RaftNode, Replica }: typeof NEW, { schedule }: typeof NEW) {
+  const world = new World();
+  const options = { clock: world.host(), leaderTimeoutMs: 1_000 };
+  const raft =
+    kind === 'node'
+      ? new RaftNode({ ip: 'a', registry: true, ...options })
+      : new Replica({ record: new MemoryRecord(), ...options });
+  const runs: Date[] = [];
+  const state = kind === 'node' ? {} : { record: new MemoryRecord() };
+  void raft.on('warning', () => {}).start();
+  const done = schedule(raft, { name: 'report', cron: '*/10 * * * * *', ...state }, ({ scheduledAt }) => {
+    runs.push(scheduledAt);
+  });
+  const stop = () => Promise.all([raft.stop(), done, world.advance(10_000)]);
+  return { world, raft, runs, stop };
+}
+
+describe.each(['node', 'replica'] as const)('a %s', (kind) => {
+  test.each([
+    ['this version', 'the older one', NEW, OLD],
+    ['the older version', 'this one', OLD, NEW],
+  ])('of %s runs a schedule of %s', async (_, __, elector, scheduler) => {
+    const { world, raft, runs, stop } = start(kind, elector, scheduler);
+    await world.advance(25_000);
+    expect(runs).toHaveLength(2);
+    expect(raft.metrics().schedules).toMatchObject([{ lastRun: { result: 'succeeded' } }]);
+    await stop();
+  });
+});
+
+test("the dashboard leaves out an older copy's schedules, which have no history or controls", async () => {
+  const { world, raft, stop } = start('node', NEW, OLD);
+  await world.advance(15_000);
+  const response = await dashboard(raft, { authorize: () => true }).fetch(new Request('http://app/?json'));
+  expect(await response.json()).toMatchObject({ leader: 'a', schedules: [] });
+  await stop();
+});
