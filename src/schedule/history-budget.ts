@@ -45,19 +45,25 @@ export function fitHistory(
 
 /**
  * Orders one schedule's entries by how much an operator needs them: the latest failure, the attempt in
- * progress, the earlier failures, and the successes.
+ * progress, the earlier failures, the failures that a later attempt made up for, and the successes.
  */
 function byValue(entries: readonly ScheduleAttempt[]): readonly ScheduleAttempt[] {
   const withRank = (rank: number): ScheduleAttempt[] =>
     entries.filter((entry) => rankOf(entry) === rank).reverse();
   const failures = withRank(FAILURE);
-  return [...failures.slice(0, 1), ...withRank(RUNNING), ...failures.slice(1), ...withRank(SUCCESS)];
+  return [
+    ...failures.slice(0, 1),
+    ...withRank(RUNNING),
+    ...failures.slice(1),
+    ...withRank(SUPERSEDED),
+    ...withRank(SUCCESS),
+  ];
 }
 
-const [FAILURE, RUNNING, SUCCESS] = [0, 1, 2];
+const [FAILURE, RUNNING, SUPERSEDED, SUCCESS] = [0, 1, 2, 3];
 
 /** A success after an abort ranks as a failure, because its work may be incomplete. */
 function rankOf(entry: ScheduleAttempt): number {
-  if (isIncomplete(entry)) return FAILURE;
+  if (isIncomplete(entry)) return entry.isSuperseded === true ? SUPERSEDED : FAILURE;
   return entry.result === 'running' ? RUNNING : SUCCESS;
 }

@@ -78,6 +78,9 @@ function updated(
   const others = entries.filter((entry) => entry !== known);
   const entry = entryOf(run, notes);
   if (entry === null) return others;
+  // Another instance only knows when it noticed the interruption, which can be long after a crash.
+  if (own === null && entry.result === 'interrupted')
+    return trimmed([...others, { ...entry, finishedAtMs: known?.finishedAtMs ?? null }]);
   // An attempt in progress displaces nothing, or every success would first push out a failure.
   return entry.result === 'running' ? [...trimmed(others), entry] : trimmed([...others, entry]);
 }
@@ -97,7 +100,11 @@ function withSuperseded(entries: readonly ScheduleAttempt[], run: Run | null): r
 function trimmed(entries: readonly ScheduleAttempt[]): readonly ScheduleAttempt[] {
   if (entries.length <= KEPT) return entries;
   const successes = entries.filter(({ result }) => result === 'succeeded').slice(-KEPT);
-  const others = entries.filter(({ result }) => result !== 'succeeded').slice(-KEPT);
+  // A failure that a later attempt made up for goes first, so that it never pushes out a lost run.
+  const others = entries
+    .filter(({ result }) => result !== 'succeeded')
+    .sort((a, b) => Number(b.isSuperseded === true) - Number(a.isSuperseded === true))
+    .slice(-KEPT);
   // No fault reports an aborted success, so the last one stays too.
   const aborted = entries.findLast(({ wasAborted }) => wasAborted);
   return entries.filter((entry) => successes.includes(entry) || others.includes(entry) || entry === aborted);

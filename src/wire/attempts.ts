@@ -3,7 +3,7 @@ import type { ScheduleAttempt, ScheduleRunStatus } from './metrics-reply.js';
 import type { ScheduleReport } from './schedules.js';
 
 export type Outcome = Pick<ScheduleRunStatus | ScheduleAttempt, 'result'> &
-  Pick<ScheduleAttempt, 'wasAborted'>;
+  Pick<ScheduleAttempt, 'wasAborted' | 'isSuperseded'>;
 
 /** Whether the attempt has ended, and may have left work undone. */
 export function isIncomplete({ result, wasAborted }: Outcome): boolean {

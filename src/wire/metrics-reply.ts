@@ -264,7 +264,7 @@ export interface ScheduleAttempt {
   /** `unknown` means that the history lacks the outcome, for example because an older release stored it. */
   readonly result: 'running' | 'succeeded' | 'failed' | 'timedOut' | 'interrupted' | 'unknown';
   readonly startedAtMs: number;
-  /** After a crash, this is when the next leader noticed the interruption. */
+  /** Null while the attempt is running, or if its end is unknown, as after a crash. */
   readonly finishedAtMs: number | null;
   /** The id of the node or host that made the attempt, or the label of the replica. */
   readonly instance: string;

@@ -94,9 +94,10 @@ function lastResultOf(schedule: ScheduleReport): string {
   return attempt === undefined ? resultOf(lastRun) : `${resultOf(attempt)} on ${attempt.instance}`;
 }
 
-function resultOf({ result, wasAborted }: Outcome): string {
-  if (wasAborted) return 'returned after abort';
-  return result === 'timedOut' ? 'timed out' : result;
+function resultOf({ result, wasAborted, isSuperseded }: Outcome): string {
+  const sequel = isSuperseded ? ', completed later' : '';
+  if (wasAborted) return `returned after abort${sequel}`;
+  return (result === 'timedOut' ? 'timed out' : result) + sequel;
 }
 
 /** Whether `attempt` did not complete its run, and no later attempt has taken that run over. */

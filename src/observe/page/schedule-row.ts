@@ -155,7 +155,7 @@ function drawAttempt(
   attempt: ScheduleAttempt,
   { nowMs, controls }: RowOptions,
 ): Element {
-  const { scheduledAtMs, startedAtMs, instance, error, isManual } = attempt;
+  const { scheduledAtMs, startedAtMs, instance, error, isManual, isSuperseded } = attempt;
   const cell = (label: string, text: string, kind = 'num'): Element =>
     html('td', { class: kind, 'data-label': label }, text);
   const ms = elapsedMsOf(attempt, nowMs);
@@ -169,7 +169,12 @@ function drawAttempt(
     cell('started', moment(startedAtMs, schedule.timeZone)),
     cell('took', ms === null ? '–' : short(ms)),
     cell('on', instance, 'instance'),
-    html('td', 'outcome', badge(outcomeOf(attempt))),
+    html(
+      'td',
+      'outcome',
+      badge(outcomeOf(attempt)),
+      isSuperseded === true && html('p', 'quiet', 'completed later'),
+    ),
     html('td', 'n', controls && isLatestOfRun && runAgainButton(schedule, scheduledAtMs)),
   );
   const reason =

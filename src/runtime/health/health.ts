@@ -149,7 +149,9 @@ function describeNonVoting(members: readonly MemberStatus[]): readonly string[] 
 export function describeJobFaults(faults: readonly JobFault[]): readonly string[] {
   if (faults.length === 0) return [];
   const states = [...new Set(faults.map(({ state }) => state))].join(', ');
-  return [`${faults.length === 1 ? 'A job is' : 'Jobs are'} not running normally on this node (${states})`];
+  // Every node reports the faults of a schedule, wherever it ran.
+  const where = faults.every(({ schedule }) => schedule === undefined) ? ' on this node' : '';
+  return [`${faults.length === 1 ? 'A job is' : 'Jobs are'} not running normally${where} (${states})`];
 }
 
 export function describeDelay(

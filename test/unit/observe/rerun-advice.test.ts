@@ -27,4 +27,5 @@ test.each([
   } as const;
   const text = describeSchedule({ ...report, jobFaults: [], schedules: [schedule] });
   expect([canRunAgain(schedule, 0), text.includes('--run-again')]).toEqual([isOffered, isOffered]);
+  expect(text.includes('failed, completed later')).toBe(!isOffered);
 });

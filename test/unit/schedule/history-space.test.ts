@@ -53,6 +53,17 @@ test('eviction treats an aborted success as a failure', () => {
   expect(recentOf(fitHistory(states, 1_200).get('0'))).toEqual([aborted]);
 });
 
+test.each([
+  [1, [100]],
+  [2, [100, 110]],
+])('with room for %i entries, a superseded failure ranks between a lost run and a success', (count, kept) => {
+  const states = statesOf(['ffs']);
+  Object.assign(recentOf(states.get('0'))[1] ?? {}, { isSuperseded: true });
+  expect(recentOf(fitHistory(states, count * 1_200).get('0')).map(({ startedAtMs }) => startedAtMs)).toEqual(
+    kept,
+  );
+});
+
 test('eviction keeps the newest entries of each kind', () => {
   const [state] = fitHistory(statesOf(['ffss']), 3 * 1_200).values();
   expect(recentOf(state).map(({ startedAtMs }) => startedAtMs)).toEqual([100, 110, 130]);

@@ -64,7 +64,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
     service.kill(leader);
     await service.runTo(50);
     expect(service.leader.attempts).toMatchObject([
-      { result: 'interrupted', instance: leader.ip },
+      { result: 'interrupted', instance: leader.ip, finishedAtMs: null },
       { result: 'succeeded', instance: service.leader.ip },
     ]);
   });
@@ -137,6 +137,15 @@ describe('the history', () => {
     const failures = cluster.history.filter(({ result }) => result === 'failed');
     expect(failures.map(({ isSuperseded }) => isSuperseded)).toEqual([true, undefined, undefined]);
     expect(cluster.history.filter(({ scheduledAtMs }) => scheduledAtMs === wallMs(1))).toHaveLength(1);
+  });
+
+  test('keeps a lost run while retries complete many later runs', async () => {
+    const { cluster } = singleNode({ cron: EVERY_SECOND, retryDelaysMs: [0] }, ({ scheduledAt, attempt }) =>
+      attempt === 1 || scheduledAt.getTime() === wallMs(1) ? fail() : undefined,
+    );
+    await cluster.runTo(20.5);
+    const failures = cluster.history.filter(({ result }) => result === 'failed');
+    expect(failures.map(({ scheduledAtMs }) => scheduledAtMs)).toEqual([1, 1, 18, 19, 20].map(wallMs));
   });
 
   test('keeps the last aborted success, until a rerun supersedes it', async () => {
