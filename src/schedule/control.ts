@@ -101,17 +101,19 @@ async function runNow(schedule: Registration, options: RunNowOptions): Promise<D
   // Regular runs are due on whole seconds, so the default time must not be a whole second. Otherwise a job
   // that deduplicates by `scheduledAt` could mistake this run for a regular run.
   const requestedRunAtMs = scheduledAt?.getTime() ?? (now % 1_000 === 0 ? now + 1 : now);
-  await update(schedule, (value) => {
-    const state = decodeState(value);
-    if (state.requestedRunAtMs === undefined) return { ...state, requestedRunAtMs };
-    const waiting = `a manual run for ${iso(state.requestedRunAtMs)} that has not started yet`;
-    throw new RaftError('BUSY', `schedule ${JSON.stringify(schedule.name)} already has ${waiting}`);
-  });
+  await update(schedule, (value) => withRequest(schedule, decodeState(value), requestedRunAtMs));
   return new Date(requestedRunAtMs);
 }
 
+/** @throws RaftError `BUSY` if an earlier request has not started yet */
+export function withRequest({ name }: Registration, state: State, requestedRunAtMs: number): State {
+  if (state.requestedRunAtMs === undefined) return { ...state, requestedRunAtMs };
+  const waiting = `a manual run for ${iso(state.requestedRunAtMs)} that has not started yet`;
+  throw new RaftError('BUSY', `schedule ${JSON.stringify(name)} already has ${waiting}`);
+}
+
 /** Replaces the stored value with the result of `edit`, by compare-and-swap. */
-async function update(
+export async function update(
   { openStore }: Registration,
   edit: (value: unknown) => State | undefined,
 ): Promise<void> {

@@ -3,6 +3,7 @@ import type { LeaderContext } from '../runtime/jobs/types.js';
 import { Backlog } from './backlog.js';
 import { Calendar } from './calendar.js';
 import { missedRuns } from './missed-runs.js';
+import { withRun } from './outcomes.js';
 import type { Registration } from './registration.js';
 import { iso } from './reports.js';
 import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
@@ -15,7 +16,6 @@ import {
   resumeAfter,
   type State,
   withDefinition,
-  withRun,
 } from './state.js';
 
 /** The interval between warnings that a schedule's stored time is in the future. */
@@ -137,7 +137,7 @@ export class Planner {
    * that the next leader can retry the run.
    */
   restoreDuring(state: State, cursorMs: number, run: Run): Write {
-    return { state: withRun(this.#restored(state, cursorMs), run) };
+    return { state: withRun(this.#restored(state, cursorMs), run, this.#schedule.calendar) };
   }
 
   /** Reports the run that was unfinished when the state was lost, and the runs that may have started since. */
@@ -186,13 +186,13 @@ export class Planner {
 
   /** Continues a run that was interrupted or has failed. */
   #resume(state: State, run: Run, now: number): Write | Wait {
-    const { reports, history } = this.#schedule;
+    const { calendar, reports, history } = this.#schedule;
     const success = history.successOf(run);
-    if (success !== null) return { state: withRun(state, success) };
+    if (success !== null) return { state: withRun(state, success, calendar) };
     const { nextDueMs } = history;
     const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
     const end = (ended: Run, what: string): Write => ({
-      state: withRun(state, ended),
+      state: withRun(state, ended, calendar),
       report: () => reports.attemptEnded(ended, limit, what),
     });
     if (run.retryAtMs === null)
@@ -245,11 +245,13 @@ export class Planner {
 
   /**
    * Whether the run scheduled for the time `tick` is too late to start under `catchUp: 'none'`. Time spent
-   * waiting for a manual run to finish does not count as lateness.
+   * waiting for a manual run does not count as lateness. Neither does a retry after a configured delay, because
+   * such a delay can last until the next run is due.
    */
   #isTooLate({ run, resumedAtMs = 0 }: State, tick: number, now: number): boolean {
-    const { maxCatchUp, failoverMs } = this.#schedule;
-    const couldStartAt = Math.max(tick, run?.isManual === true ? (run.finishedAtMs ?? 0) : 0);
+    const { maxCatchUp, failoverMs, retryDelaysMs } = this.#schedule;
+    const isExcuse = run !== null && (run.isManual === true || (run.attempt > 1 && retryDelaysMs.length > 0));
+    const couldStartAt = Math.max(tick, isExcuse ? (run.finishedAtMs ?? 0) : 0);
     return maxCatchUp === 0 && (tick <= resumedAtMs || now - couldStartAt > failoverMs);
   }
 

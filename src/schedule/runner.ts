@@ -18,20 +18,12 @@ import type { JobFault } from '../wire/metrics-reply.js';
 import { AdoptionWatch } from './adoption.js';
 import { Attempt } from './attempt.js';
 import { HungWatch } from './hung-watch.js';
+import { withOutcome } from './outcomes.js';
 import { OverdueWatch } from './overdue.js';
 import { Planner, type Write } from './planner.js';
 import { withRecent } from './recent.js';
 import type { Registration } from './registration.js';
-import {
-  decodeState,
-  INITIAL,
-  isSameWrite,
-  isState,
-  type Run,
-  randomId,
-  type State,
-  withOutcome,
-} from './state.js';
+import { decodeState, INITIAL, isSameWrite, isState, type Run, randomId, type State } from './state.js';
 import { Sleeper } from './timers.js';
 
 /**
@@ -275,7 +267,7 @@ export class Runner implements Task {
       await this.#onWritten(this.#inDoubt);
       return true;
     }
-    const next = attempt?.unsaved ? withOutcome(state, attempt.unsaved) : null;
+    const next = attempt?.unsaved ? withOutcome(state, attempt.unsaved, this.#schedule.calendar) : null;
     if (next === null && this.#schedule.history.resetAtMs !== null) attempt?.onStateDeleted();
     if (next !== null) await this.#write({ state: next });
     else if (attempt?.isSettled === true) this.#attempt = null;

@@ -52,8 +52,8 @@ export interface Runs {
 export interface Loss extends Runs {
   readonly cause: 'failed' | 'skipped';
   /**
-   * The health report lists these lost runs until another run succeeds. That run must either be manual, or
-   * have been due at or after this time.
+   * The health report lists these lost runs until they are made up for, or a later run succeeds. A regular run
+   * counts only if it was due at or after this time.
    */
   readonly clearedFromMs: number;
 }
@@ -164,38 +164,4 @@ export function isSameWrite(a: State, b: State): boolean {
   return (
     a.writeId === b.writeId && a.pausedAtMs === b.pausedAtMs && a.requestedRunAtMs === b.requestedRunAtMs
   );
-}
-
-/**
- * Records the latest attempt. Also sets `loss` if the run has failed for good, or clears `loss` if a success
- * supersedes it.
- */
-export function withRun(state: State, run: Run): State {
-  const { result, scheduledAtMs, isManual = false } = run;
-  if (result === 'succeeded') {
-    const isCleared = isManual || scheduledAtMs >= (state.loss?.clearedFromMs ?? 0);
-    return { ...state, run, lastSuccessAtMs: run.finishedAtMs, loss: isCleared ? undefined : state.loss };
-  }
-  if (result === 'running' || run.retryAtMs !== null) return { ...state, run };
-  const times = { firstMs: scheduledAtMs, lastMs: scheduledAtMs, clearedFromMs: scheduledAtMs };
-  return { ...state, run, loss: { cause: 'failed', ...times } };
-}
-
-/**
- * Returns `state` updated with `outcome`. The outcome is either the result of an attempt, or a note that the
- * leader running the attempt has begun a handover. Returns null if the outcome is already stored or has been
- * superseded.
- */
-export function withOutcome(state: State, outcome: Run): State | null {
-  const { run } = state;
-  if (run?.scheduledAtMs !== outcome.scheduledAtMs || run.isManual !== outcome.isManual) return null;
-  if (run.result === 'succeeded') return null;
-  // Store a success even if a later leader has already begun a retry, because the success prevents further
-  // retries.
-  if (outcome.result === 'succeeded') return withRun(state, outcome);
-  if (run.attemptId !== outcome.attemptId || (outcome.result === 'running' && run.term === null)) return null;
-  // Let `pending` replace `interrupted`. The next leader records an unfinished attempt as `interrupted`,
-  // because that leader cannot know that the job never started.
-  const isOpen = run.result === 'running' || (run.result === 'interrupted' && outcome.result === 'pending');
-  return isOpen ? withRun(state, outcome) : null;
 }

@@ -12,6 +12,8 @@ interface Wording {
   readonly done: string;
 }
 
+const HURRIES_RETRIES = 'A failing run gets its remaining attempts first, without their long delays.';
+
 const dialog = find<HTMLDialogElement>('confirm');
 
 /**
@@ -45,16 +47,21 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
       return {
         verb: 'Run now',
         question: `Run ${name} now?`,
-        effect:
-          'The leader starts an extra run for the current time, after any run in progress. A failing run gets its remaining attempts first, without their long delays.',
+        effect: `The leader starts an extra run for the current time, after any run in progress. ${HURRIES_RETRIES}`,
         done: `Requested a run of ${name}.`,
       };
     case 'runAgain': {
       const time = moment(atMs, schedule.timeZone);
+      const { lastRun } = schedule;
+      const isOtherUnfinished =
+        lastRun !== null &&
+        lastRun.scheduledAtMs !== atMs &&
+        (lastRun.result === 'running' || lastRun.retryAtMs !== null);
+      const caution = isOtherUnfinished ? ` Another run is unfinished. ${HURRIES_RETRIES}` : '';
       return {
         verb: 'Run again',
         question: `Run ${name} again?`,
-        effect: `The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.`,
+        effect: `The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${caution}`,
         done: `Requested the run of ${name} for ${time}.`,
       };
     }

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, type ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { delay, fail, iso, type ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
@@ -25,6 +25,113 @@ describe('an operator who asks for a failed run', () => {
     await runAgain(cluster, wallMs(requested));
     await cluster.runTo(19);
     expect(cluster.ticks()).toEqual(ticks);
+  });
+});
+
+describe('an operator cannot double a run that', () => {
+  test.each([
+    ['is in its first attempt', 0, 10.5, [10]],
+    ['is in its retry', 1, 12, [10, 10]],
+  ])('%s', async (_, failures, seconds, ticks) => {
+    const { cluster } = singleNode({}, ({ attempt }, peer) =>
+      attempt <= failures ? fail() : delay(peer, 3_000),
+    );
+    await cluster.runTo(seconds);
+    await expect(runAgain(cluster, wallMs(10))).rejects.toMatchObject({
+      code: 'BUSY',
+      message: expect.stringContaining(`attempt ${failures + 1} of the run for ${iso(10)} is in progress`),
+    });
+    await cluster.runTo(19);
+    expect(cluster.ticks()).toEqual(ticks);
+  });
+
+  test('an earlier request has started', async () => {
+    const { cluster } = singleNode({}, (_, peer) => delay(peer, 3_000));
+    await cluster.runTo(1);
+    await runAgain(cluster, wallMs(0));
+    await cluster.runTo(3);
+    await expect(runAgain(cluster, wallMs(0))).rejects.toMatchObject({ code: 'BUSY' });
+    await cluster.runTo(9);
+    expect(cluster.ticks()).toEqual([0]);
+  });
+
+  test.each([{}, { retryDelaysMs: [60_000] }])('has timed out but not returned, with %j', async (options) => {
+    const { cluster } = singleNode(
+      { timeoutMs: 500, ...options },
+      ({ attempt }, peer) => attempt === 1 && cluster.attempts.length === 1 && delay(peer, 4_000),
+    );
+    await cluster.runTo(13);
+    await runAgain(cluster, wallMs(10));
+    await cluster.runTo(19);
+    expect(cluster.ticks()).toEqual([10, 10]);
+  });
+
+  test('has been retried since this instance last read the state', async () => {
+    const waiting = storedRun(0, { result: 'failed', retryAtMs: wallMs(5) });
+    const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit({ run: waiting }));
+    await cluster.runTo(0.5);
+    record.edit({ run: storedRun(0, { attempt: 2, result: 'running', finishedAtMs: null }) });
+    await expect(runAgain(cluster, wallMs(0))).rejects.toMatchObject({ code: 'BUSY' });
+  });
+});
+
+describe('during a pause,', () => {
+  async function paused(options = {}) {
+    const { cluster } = singleNode(options, undefined, new ScheduleRecord().edit({ pausedAtMs: wallMs(0) }));
+    await cluster.runTo(12);
+    return cluster;
+  }
+
+  test('a run that resume() would catch up on is refused', async () => {
+    const cluster = await paused();
+    await expect(runAgain(cluster, wallMs(10))).rejects.toMatchObject({
+      code: 'BUSY',
+      message: expect.stringContaining('resume the schedule'),
+    });
+    await cluster.finish(cluster.control.resume());
+    await cluster.runTo(19);
+    expect(cluster.ticks()).toEqual([10]);
+  });
+
+  test.each([
+    ['a run from before the pause', {}, 0],
+    ['a time at which no run was due', {}, 11],
+    ["any run under catchUp: 'none'", { catchUp: 'none' }, 10],
+  ])('%s is accepted', async (_, options, seconds) => {
+    const cluster = await paused(options);
+    await runAgain(cluster, wallMs(seconds));
+    await cluster.runTo(19);
+    expect(cluster.ticks()).toEqual([seconds]);
+  });
+});
+
+describe('after the runs at -30, -20 and -10 s were lost,', () => {
+  const loss = { cause: 'skipped', firstMs: wallMs(-30), lastMs: wallMs(-10), clearedFromMs: 0 } as const;
+
+  test.each([
+    ['the first', [-30], [], [-20, -10]],
+    ['the last', [-10], [], [-30, -20]],
+    ['both ends', [-30, -10], [], [-20, -20]],
+    ['all of them', [-30, -10, -20], [], null],
+    ['the one in the middle', [-20], [], [-30, -10]],
+    ['an older run', [-40], [], [-30, -10]],
+    ['a later time', [-5], [], null],
+    ['the first, which fails once', [-30, -30], [1], [-20, -10]],
+    ['the last, which fails', [-10], [1], [-30, -10]],
+    ['an older run, which fails once', [-40, -40], [1], [-30, -10]],
+    ['a later time, which fails', [-5], [1], [-5, -5]],
+  ])('a rerun of %s leaves the right runs in the fault', async (_, reruns, failing, left) => {
+    const job = (): unknown => failing.some((count) => count === cluster.attempts.length) && fail();
+    const { cluster } = singleNode({ maxAttempts: 1 }, job, new ScheduleRecord().edit({ loss }));
+    for (const [at, seconds] of reruns.entries()) {
+      await cluster.runTo(2 * at + 0.5);
+      await runAgain(cluster, wallMs(seconds));
+    }
+    await cluster.runTo(9);
+    const [firstMs, lastMs] = left?.map(wallMs) ?? [];
+    expect(cluster.ticks()).toEqual(reruns);
+    expect(cluster.status?.lostRuns).toEqual(left === null ? undefined : { firstMs, lastMs });
+    expect(cluster.faults()).toHaveLength(left === null ? 0 : 1);
   });
 });
 

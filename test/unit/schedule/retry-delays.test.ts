@@ -54,6 +54,25 @@ test.each([
   expect(seconds(cluster.attempts)).toEqual(starts);
 });
 
+test.each([
+  ['a configured retry', { retryDelaysMs: [600_000] }, 2, [40, 40, 100]],
+  ['a default retry', {}, 2, [40, 40]],
+  ['a first attempt', { retryDelaysMs: [600_000] }, 1, [40]],
+])(
+  "with catchUp: 'none', %s that ends 20 s into the next period decides whether the next run is too late",
+  async (_, options, slow, ticks) => {
+    const { cluster } = singleNode(
+      { cron: '* * * * *', catchUp: 'none', ...options },
+      ({ scheduledAt, attempt }, peer) => {
+        if (scheduledAt.getTime() !== wallMs(40)) return;
+        return attempt < slow ? fail() : delay(peer, 120_000 - cluster.world.now);
+      },
+    );
+    await cluster.runTo(130);
+    expect(cluster.ticks()).toEqual(ticks);
+  },
+);
+
 test('a handover uses no attempt, and gets the default backoff', async () => {
   const service = await elected('replicas');
   service.add({ ...DAILY, retryDelaysMs: [20_000] }, (context) =>

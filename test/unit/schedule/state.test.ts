@@ -1,14 +1,15 @@
 import { describe, expect, test } from 'vitest';
+import { Calendar } from '../../../src/schedule/calendar.js';
+import { withOutcome, withRun } from '../../../src/schedule/outcomes.js';
 import {
   decodeState,
   isSameWrite,
   type Run,
   type State,
   withDefinition,
-  withOutcome,
-  withRun,
 } from '../../../src/schedule/state.js';
 
+const CALENDAR = new Calendar('* * * * * *', 'UTC');
 const RUN: Run = {
   attemptId: 'first',
   attempt: 1,
@@ -89,7 +90,7 @@ test.each([
 ] as const)(
   'given the run %j, withRun() sets `loss` to %j (`loss` tracks failed or skipped runs)',
   (change, loss) => {
-    expect(withRun(STATE, { ...RUN, ...change }).loss).toEqual(loss);
+    expect(withRun(STATE, { ...RUN, ...change }, CALENDAR).loss).toEqual(loss);
   },
 );
 
@@ -126,7 +127,7 @@ describe('the outcome of an attempt', () => {
     ],
   ])('%s', (_name, stored, change, isStored) => {
     const outcome = { ...RUN, ...change };
-    expect(withOutcome({ ...STATE, run: { ...RUN, ...stored } }, outcome)?.run).toBe(
+    expect(withOutcome({ ...STATE, run: { ...RUN, ...stored } }, outcome, CALENDAR)?.run).toBe(
       isStored ? outcome : undefined,
     );
   });

@@ -1,0 +1,53 @@
+// How an attempt changes the state of its schedule, and in particular which runs count as lost.
+import type { Calendar } from './calendar.js';
+import type { Loss, Run, State } from './state.js';
+
+/** Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. */
+export function withRun(state: State, run: Run, calendar: Calendar): State {
+  const { loss } = state;
+  if (run.result === 'succeeded')
+    return { ...state, run, lastSuccessAtMs: run.finishedAtMs, loss: loss && stillLost(loss, run, calendar) };
+  if (run.result === 'running' || run.retryAtMs !== null) return { ...state, run };
+  if (loss !== undefined && wouldHide(run, loss)) return { ...state, run };
+  const ms = run.scheduledAtMs;
+  return { ...state, run, loss: { cause: 'failed', firstMs: ms, lastMs: ms, clearedFromMs: ms } };
+}
+
+/**
+ * Returns `state` updated with `outcome`. The outcome is either the result of an attempt, or a note that the
+ * leader running the attempt has begun a handover. Returns null if the outcome is already stored or has been
+ * superseded.
+ */
+export function withOutcome(state: State, outcome: Run, calendar: Calendar): State | null {
+  const { run } = state;
+  if (run?.scheduledAtMs !== outcome.scheduledAtMs || run.isManual !== outcome.isManual) return null;
+  if (run.result === 'succeeded') return null;
+  // Store a success even if a later leader has already begun a retry, because the success prevents further
+  // retries.
+  if (outcome.result === 'succeeded') return withRun(state, outcome, calendar);
+  if (run.attemptId !== outcome.attemptId || (outcome.result === 'running' && run.term === null)) return null;
+  // Let `pending` replace `interrupted`. The next leader records an unfinished attempt as `interrupted`,
+  // because that leader cannot know that the job never started.
+  const isOpen = run.result === 'running' || (run.result === 'interrupted' && outcome.result === 'pending');
+  return isOpen ? withRun(state, outcome, calendar) : null;
+}
+
+/** Returns the runs that remain lost after a success. A range can shrink only at its ends. */
+function stillLost(loss: Loss, { scheduledAtMs: ms, isManual }: Run, calendar: Calendar): Loss | undefined {
+  const { firstMs, lastMs, clearedFromMs } = loss;
+  if (isManual !== true) return ms >= clearedFromMs ? undefined : loss;
+  if (ms > lastMs || isOnlyRun(ms, loss)) return undefined;
+  if (ms === firstMs) return { ...loss, firstMs: Math.min(calendar.next(ms), lastMs) };
+  if (ms !== lastMs) return loss;
+  const [previous = firstMs] = calendar.backwards(firstMs, ms - 1);
+  return { ...loss, lastMs: previous };
+}
+
+/** Whether `run` is a rerun whose failure would take the place of other runs that are lost. */
+function wouldHide({ scheduledAtMs: ms, isManual }: Run, loss: Loss): boolean {
+  return isManual === true && ms <= loss.lastMs && !isOnlyRun(ms, loss);
+}
+
+function isOnlyRun(ms: number, { firstMs, lastMs }: Loss): boolean {
+  return ms === firstMs && ms === lastMs;
+}

@@ -1,0 +1,63 @@
+// "Run again" on the dashboard and the command line. Unlike `runNow()`, which requests an extra run, it never
+// adds to a run that the leader is going to complete anyway.
+import { RaftError } from '../core/errors.js';
+import { Calendar } from './calendar.js';
+import { update, withRequest } from './control.js';
+import { recentOf } from './recent.js';
+import type { Registration } from './registration.js';
+import { iso } from './reports.js';
+import { decodeState, isUnfinished, resumeAfter, type State } from './state.js';
+
+/**
+ * Has the run that was due at `ms` executed once more.
+ * @throws RaftError `BUSY` if that run is in progress or has yet to start; `BAD_REQUEST` for a mistyped time
+ */
+export async function runAgain(schedule: Registration, ms: number): Promise<void> {
+  checkTimeZone(schedule, ms);
+  await update(schedule, (value) => withRerun(schedule, decodeState(value), ms));
+}
+
+function withRerun(schedule: Registration, state: State, ms: number): State {
+  const { run, pausedAtMs } = state;
+  if (isUnfinished(run) && run.scheduledAtMs === ms) {
+    if (run.result === 'running')
+      throw new RaftError(
+        'BUSY',
+        `attempt ${run.attempt} of the run for ${iso(ms)} is in progress; wait for its result`,
+      );
+    // The retry is the requested run. A request ends a configured wait, but would follow a default one.
+    if (schedule.retryDelaysMs.length === 0) return state;
+  } else if (awaitsCatchUp(schedule, state, ms)) {
+    const advice = pausedAtMs === undefined ? 'wait for the leader' : 'resume the schedule';
+    throw new RaftError('BUSY', `the run for ${iso(ms)} has not been started or skipped yet; ${advice}`);
+  }
+  return withRequest(schedule, state, ms);
+}
+
+/** Whether a regular run was due at `ms`, and the leader may still start it. */
+function awaitsCatchUp({ calendar, maxCatchUp }: Registration, state: State, ms: number): boolean {
+  const isForfeited = maxCatchUp === 0 && state.pausedAtMs !== undefined;
+  return !isForfeited && ms > (resumeAfter(state, calendar.id) ?? Infinity) && isDue(calendar, ms);
+}
+
+/**
+ * Rejects a local time that was typed as UTC. The job would get the wrong `scheduledAt`, and the run that the
+ * operator meant would still be lost.
+ */
+function checkTimeZone({ calendar, history }: Registration, ms: number): void {
+  const { run, loss } = history.state;
+  const attempted = [run, ...recentOf(history.state)].map((each) => each?.scheduledAtMs);
+  const isKnown = [...attempted, loss?.firstMs, loss?.lastMs].includes(ms);
+  if (isKnown || isDue(calendar, ms) || !isDue(new Calendar(calendar.cron, 'UTC'), ms)) return;
+  const [before = -Infinity] = calendar.backwards(0, ms);
+  const after = calendar.next(ms);
+  const nearest = ms - before <= after - ms ? before : after;
+  throw new RaftError(
+    'BAD_REQUEST',
+    `no run was due at ${iso(ms)}, because the schedule's times are in ${calendar.timeZone}; the nearest one is ${iso(nearest)}`,
+  );
+}
+
+function isDue(calendar: Calendar, ms: number): boolean {
+  return calendar.next(ms - 1) === ms;
+}
