@@ -20,9 +20,9 @@ const TOKEN_VARIABLE = 'RAFTBEAT_UI_TOKEN';
 /** Only `raftbeat/nestjs` reads this variable. It does not call `fromEnv` when the variable switches it off. */
 export const DISABLED_VARIABLE = 'RAFTBEAT_DISABLED';
 
-/** Whether `RAFTBEAT_DISABLED` is set to anything other than `0` or `false`. */
+/** Whether `RAFTBEAT_DISABLED` is set to anything other than `0`, `false`, `no` or `off`. */
 export function isDisabled(env: Environment): boolean {
-  return !/^(?:0|false|)$/i.test(unquote(env[DISABLED_VARIABLE] ?? ''));
+  return !/^(?:0|false|no|off|)$/i.test(unquote(env[DISABLED_VARIABLE] ?? ''));
 }
 
 /**

@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
 import { Project, splitBy } from './project.js';
@@ -33,7 +34,11 @@ beforeAll(async () => {
   const scaffold = 'new app --directory . --skip-install --skip-git --package-manager npm'.split(' ');
   await project.exec('npx', '--yes', '--prefer-offline', '@nestjs/cli@11', ...scaffold);
   await project.install('croner');
-  project.copyExample('nestjs/raft.module.ts', 'src/raft.module.ts');
+  const release = fileURLToPath(new URL('../upgrades/raftbeat-19cd40e5.tgz', import.meta.url));
+  project.write(
+    'src/raft.module.ts',
+    await project.exec('tar', '-xzOf', release, 'package/examples/nestjs/raft.module.ts'),
+  );
   project.write('src/jobs.ts', JOB);
   const imports = "import { Jobs } from './jobs';\nimport { RaftModule } from './raft.module';\n";
   edit('src/app.module.ts', '@Module(', `${imports}@Module(`);

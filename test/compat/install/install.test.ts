@@ -99,10 +99,21 @@ test.runIf(await isInstalled('git'))(
 );
 
 test('the package works with the lowest supported version of each optional peer dependency', async () => {
-  // The `peerDependencies` range allows any version of croner, so the lowest supported version is given here.
-  // raftbeat/schedule checks croner's version at run time.
-  const lowest = Object.entries<string>({ ...peerDependencies, croner: '11.0.1' }).map(
+  // The `peerDependencies` ranges allow any version of these packages, so that no installation fails.
+  const unrestricted = { croner: '11.0.1', '@nestjs/common': '10.0.0', '@nestjs/core': '10.0.0' };
+  const lowest = Object.entries<string>({ ...peerDependencies, ...unrestricted }).map(
     ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
   );
   expect(await installAndRun([...lowest, await tarball()], 'peers.mjs')).toBe('replicated');
+});
+
+test.each(['6.0.0', '99.0.0-next.1'])('the package installs beside NestJS %s', async (nestVersion) => {
+  const stubs = await Promise.all(
+    ['@nestjs/common', '@nestjs/core'].map(async (name) => {
+      const directory = await temporaryDirectory();
+      await writeFile(join(directory, 'package.json'), JSON.stringify({ name, version: nestVersion }));
+      return directory;
+    }),
+  );
+  expect(await installAndRun([...stubs, await tarball()], ELECTION)).toBe('elected');
 });

@@ -1,11 +1,14 @@
 // Exercises each optional peer dependency: a cluster replicates a write over WebSocket into LMDB, runs a
-// schedule and exports metrics.
+// schedule and exports metrics, and a NestJS application runs a job.
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
 import { metrics } from '@opentelemetry/api';
 import { Registry } from 'prom-client';
 import { RaftNode } from 'raftbeat';
 import { LmdbStore } from 'raftbeat/lmdb';
+import { RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
 import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { schedule } from 'raftbeat/schedule';
@@ -60,4 +63,22 @@ const store = new LmdbStore(`./data/${members[1]}`);
 const { base, tail } = (await store.open(members[1])).data;
 assert.match(JSON.stringify([...base.datums.values(), ...tail]), /second/);
 await store.close();
+
+const steps = [];
+class App {
+  async poll({ signal }) {
+    steps.push('started');
+    while (!signal.aborted) await delay(10);
+    steps.push('finished');
+  }
+  onModuleDestroy() {
+    steps.push('closed');
+  }
+}
+WhileLeader()(App.prototype, 'poll');
+Module({ imports: [RaftbeatModule.forRoot({ elector: () => new RaftNode({ ip: 'nest' }) })] })(App);
+const app = await NestFactory.createApplicationContext(App, { logger: false });
+while (steps.length === 0) await delay(10);
+await app.close();
+assert.deepEqual(steps, ['started', 'finished', 'closed']);
 console.log('replicated');

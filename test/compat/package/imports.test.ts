@@ -11,6 +11,7 @@ const { exports, typesVersions, dependencies, peerDependencies, peerDependencies
 /** The optional packages that each subpath needs. */
 const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
   './lmdb': ['lmdb'],
+  './nestjs': ['@nestjs/common', '@nestjs/core', 'croner'],
   './opentelemetry': ['@opentelemetry/api'],
   './prometheus': ['prom-client'],
   './schedule': ['croner'],
@@ -62,7 +63,7 @@ test('./broadcast imports no Node modules, so that it works in browsers', async 
 });
 
 test('if only some entry points need a dependency, package.json declares it as an optional peer dependency', () => {
-  const optional = Object.values(OPTIONAL).flat().sort();
+  const optional = [...new Set(Object.values(OPTIONAL).flat())].sort();
   expect(Object.keys(peerDependencies).sort()).toEqual(optional);
   expect(peerDependenciesMeta).toEqual(
     Object.fromEntries(optional.map((each) => [each, { optional: true }])),

@@ -1,0 +1,86 @@
+// Translates the arguments of `@LeaderCron` into the options of `schedule`.
+import { RaftError } from '../core/errors.js';
+import { ignoredOptions, resolveSchedule, type ScheduleOptions } from '../schedule/options.js';
+import type { JobMethod } from './discovery.js';
+import { CRON_DEFAULTS, type CronDefaults, checkKeys, withoutUndefined } from './options.js';
+
+/** The remedy for each option of `@Cron` that has no equivalent. */
+const UNSUPPORTED: Readonly<Record<string, string>> = {
+  utcOffset: "Set timeZone instead, such as 'Europe/Berlin'",
+  initialDelay: 'Remove it; jobs start after every provider is ready',
+  threshold: 'Remove it, and use catchUp to choose which late runs start',
+  unrefTimeout: 'Remove it, and set RAFTBEAT_DISABLED=1 in scripts that must exit',
+};
+
+/** The aliases that only `@Cron` accepts. */
+const ALIASES: ReadonlyMap<unknown, string> = new Map([
+  ['@secondly', '* * * * * *'],
+  ['@minutely', '* * * * *'],
+  ['@weekdays', '0 0 * * 1-5'],
+  ['@weekends', '0 0 * * 0,6'],
+]);
+
+/** Matches a class name that a minifier chose, or the random name that Nest's `mixin()` gives. */
+const UNSTABLE_NAME = /^(?:.{0,2}|[\da-f]{21})$/;
+
+/**
+ * Returns the validated options for `schedule`, or null if the job is disabled.
+ * @throws RaftError `BAD_OPTION`
+ */
+export function scheduleOptionsOf(
+  method: JobMethod,
+  { cron, options }: NonNullable<JobMethod['schedule']>,
+  defaults: CronDefaults,
+): ScheduleOptions | null {
+  checkSupported(cron, options);
+  const { name, disabled, waitForCompletion: _, ...own } = options;
+  if (disabled) return null;
+  const chosen = { ...withoutUndefined(defaults), ...withoutUndefined(own) };
+  const result: ScheduleOptions = {
+    maxAttempts: chosen.retryDelaysMs === undefined ? 1 : undefined,
+    catchUp: 'none',
+    ...chosen,
+    name: name ?? defaultName(method),
+    cron,
+    timeZone: chosen.timeZone ?? hostTimeZone(),
+  };
+  resolveSchedule(result);
+  // `schedule` only warns about these values, and would then retry a job that did not ask for it.
+  const [ignored] = ignoredOptions(result);
+  if (ignored !== undefined) reject(ignored.replace(/^.*?because /, ''));
+  return result;
+}
+
+function checkSupported(cron: unknown, options: object): void {
+  if (typeof cron === 'object' && cron !== null)
+    reject('a date is not supported. Use a cron expression, or wait for the date in a @WhileLeader method');
+  if (ALIASES.has(cron)) reject(`${cron} is not supported. Write '${ALIASES.get(cron)}' instead`);
+  const given: Record<string, unknown> = { ...options };
+  for (const [key, remedy] of Object.entries(UNSUPPORTED))
+    if (given[key] !== undefined) reject(`${key} is not supported. ${remedy}`);
+  if (given['waitForCompletion'] === false)
+    reject('waitForCompletion: false is not supported, because runs never overlap. Remove it');
+  checkKeys('@LeaderCron', options, ['name', 'disabled', 'waitForCompletion', ...CRON_DEFAULTS]);
+}
+
+function defaultName({ type, key }: JobMethod): string {
+  if (UNSTABLE_NAME.test(type.name))
+    reject(
+      'the class name looks minified or generated, so it may differ between instances. Set the name option',
+    );
+  return `${type.name}.${String(key)}`;
+}
+
+function hostTimeZone(): string {
+  // `Intl` names no zone if TZ is empty, a path or a POSIX rule.
+  const zone: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
+  if (zone !== undefined && zone !== 'Etc/Unknown') return zone;
+  const year = new Date().getFullYear();
+  const offsets = Array.from({ length: 12 }, (_, month) => new Date(year, month).getTimezoneOffset());
+  if (offsets.every((offset) => offset === 0)) return 'UTC';
+  return reject("the host's time zone has no IANA name. Set timeZone, such as 'Europe/Berlin'");
+}
+
+function reject(problem: string): never {
+  throw new RaftError('BAD_OPTION', problem);
+}

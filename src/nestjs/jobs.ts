@@ -1,0 +1,97 @@
+import { Logger } from '@nestjs/common';
+import type { ModulesContainer } from '@nestjs/core';
+import { outsideJob } from '../runtime/jobs/running-jobs.js';
+import { reasonOf } from '../runtime/reason.js';
+import { type ScheduleOptions, schedule } from '../schedule/index.js';
+import { scheduleOptionsOf } from './cron-options.js';
+import { findJobMethods, invalidJob, type JobMethod } from './discovery.js';
+import { LOG_CONTEXT, type ModuleElector, type Settings } from './elector.js';
+
+interface Job extends JobMethod {
+  /** Absent for `@WhileLeader`. */
+  readonly options?: ScheduleOptions;
+}
+
+/** Starts and stops the jobs and the elector of one application. Each happens once, however often it is asked for. */
+export class Jobs {
+  readonly #elector: ModuleElector;
+  readonly #settings: Settings;
+  readonly #modules: ModulesContainer;
+  #started: Promise<void> | null = null;
+  #stopped: Promise<void> | null = null;
+
+  constructor(elector: ModuleElector, settings: Settings, modules: ModulesContainer) {
+    this.#elector = elector;
+    this.#settings = settings;
+    this.#modules = modules;
+  }
+
+  /** @throws RaftError `BAD_OPTION` if a job is invalid, or any error of the elector's `start()` */
+  start(): Promise<void> {
+    this.#started ??= this.#start();
+    return this.#started;
+  }
+
+  /** Waits for running jobs. It never rejects, because Nest would then skip the hooks of other providers. */
+  stop(): Promise<void> {
+    // A test may have replaced the elector with a stub that has no `stop`.
+    this.#stopped ??= outsideJob(async () => this.#elector.stop?.()).catch((error: unknown) =>
+      new Logger(LOG_CONTEXT).error(`the shutdown failed: ${reasonOf(error)}`),
+    );
+    return this.#stopped;
+  }
+
+  async #start(): Promise<void> {
+    const jobs = findJobMethods(this.#modules).flatMap((method) => this.#validate(method));
+    checkDistinct(jobs);
+    if (this.#settings.offReason !== null || this.#stopped !== null) return;
+    const running: Promise<void>[] = [];
+    try {
+      for (const job of jobs) {
+        running.push(this.#run(job));
+        // `schedule` has already rejected if it has nowhere to keep its state. Otherwise it stays pending.
+        await Promise.race([running.at(-1), null]).catch((error: unknown) => {
+          throw invalidJob(job.place, `RaftbeatModule: schedules.${reasonOf(error)}`);
+        });
+      }
+      if (this.#stopped === null) await this.#elector.start();
+    } catch (error) {
+      // A shutdown cancels a start that is in progress.
+      if (this.#stopped === null) throw error;
+    }
+    // From here on, a job rejects only if the elector fails. Leave that unhandled, so that the process ends
+    // instead of serving without its jobs.
+    void Promise.all(running);
+  }
+
+  #validate(method: JobMethod): readonly Job[] {
+    if (method.schedule === undefined) return [method];
+    const { record: _, ...defaults } = this.#settings.schedules ?? {};
+    try {
+      const options = scheduleOptionsOf(method, method.schedule, defaults);
+      return options === null ? [] : [{ ...method, options }];
+    } catch (error) {
+      throw invalidJob(method.place, reasonOf(error));
+    }
+  }
+
+  #run({ options, call }: Job): Promise<void> {
+    return options === undefined
+      ? this.#elector.whileLeader(call, { retry: true })
+      : schedule(this.#elector, { ...options, record: this.#settings.schedules?.record }, call);
+  }
+}
+
+function checkDistinct(jobs: readonly Job[]): void {
+  for (const job of jobs) {
+    const { options, type, key, place } = job;
+    const first = jobs.find((other) =>
+      options ? other.options?.name === options.name : other.type === type && other.key === key,
+    );
+    if (first === job) continue;
+    const problem = options
+      ? `the name ${JSON.stringify(options.name)} is already used by ${first?.place}. Set different names, or provide`
+      : `it would run alongside ${first?.place}. Provide`;
+    throw invalidJob(place, `${problem} the class in only one module`);
+  }
+}

@@ -1,0 +1,104 @@
+// Nest's decorators are called as functions here, because the package is compiled without decorator syntax.
+import {
+  type ConfigurableModuleAsyncOptions,
+  ConfigurableModuleBuilder,
+  type DynamicModule,
+  Global,
+  Inject,
+  Module,
+} from '@nestjs/common';
+import { ModulesContainer } from '@nestjs/core';
+import { RaftError } from '../core/errors.js';
+import { placeAtBothEnds } from '../workarounds/nest-hook-order.js';
+import { createElector, ELECTOR, offReason, type Settings } from './elector.js';
+import { Jobs } from './jobs.js';
+import { checkModuleOptions, type RaftbeatOptions } from './options.js';
+
+const SETTINGS = Symbol('raftbeat.SETTINGS');
+
+// Without `alwaysTransient`, Nest 10 silently merges two registrations whose options look alike.
+const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModuleBuilder<RaftbeatOptions>({
+  moduleName: 'Raftbeat',
+  alwaysTransient: true,
+}).build();
+
+/**
+ * Runs the {@link LeaderCron} and {@link WhileLeader} methods of an application, and provides {@link ELECTOR}
+ * to all of its modules. Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
+ * for up to `handoverMs`, before any other `onModuleDestroy` hook. Import the module once.
+ */
+export class RaftbeatModule {
+  readonly #jobs: Jobs;
+
+  static forRoot(options: RaftbeatOptions = {}): DynamicModule {
+    return { ...ConfigurableModuleClass.register(options), module: RaftbeatModule };
+  }
+
+  /** Takes the options from other providers, such as a configuration service or a database pool. */
+  static forRootAsync(options: ConfigurableModuleAsyncOptions<RaftbeatOptions>): DynamicModule {
+    return { ...ConfigurableModuleClass.registerAsync(options), module: RaftbeatModule };
+  }
+
+  /** @internal */
+  constructor(jobs: Jobs, modules: ModulesContainer) {
+    this.#jobs = jobs;
+    placeAtBothEnds(modules.values(), RaftbeatModule, RaftbeatShutdownModule);
+  }
+
+  /** @internal */
+  onApplicationBootstrap(): Promise<void> {
+    return this.#jobs.start();
+  }
+
+  /** @internal */
+  onModuleDestroy(): Promise<void> {
+    return this.#jobs.stop();
+  }
+}
+
+/** Stops the jobs in Nest 10, which destroys `RaftbeatModule` last. */
+class RaftbeatShutdownModule {
+  readonly #jobs: Jobs;
+
+  constructor(jobs: Jobs) {
+    this.#jobs = jobs;
+  }
+
+  onModuleDestroy(): Promise<void> {
+    return this.#jobs.stop();
+  }
+}
+
+function createSettings(modules: ModulesContainer, options: RaftbeatOptions = {}): Settings {
+  if ([...modules.values()].filter(({ metatype }) => metatype === RaftbeatModule).length > 1)
+    throw new RaftError(
+      'BAD_OPTION',
+      'RaftbeatModule is imported more than once. It is global, so import it only in the root module',
+    );
+  checkModuleOptions(options);
+  return { ...options, offReason: offReason(options) };
+}
+
+Module({})(RaftbeatShutdownModule);
+Inject(Jobs)(RaftbeatShutdownModule, undefined, 0);
+
+Global()(RaftbeatModule);
+Module({
+  imports: [RaftbeatShutdownModule],
+  providers: [
+    {
+      provide: SETTINGS,
+      inject: [ModulesContainer, { token: MODULE_OPTIONS_TOKEN, optional: true }],
+      useFactory: createSettings,
+    },
+    { provide: ELECTOR, inject: [SETTINGS], useFactory: createElector },
+    {
+      provide: Jobs,
+      inject: [ELECTOR, SETTINGS, ModulesContainer],
+      useFactory: (...dependencies: ConstructorParameters<typeof Jobs>) => new Jobs(...dependencies),
+    },
+  ],
+  exports: [ELECTOR, Jobs],
+})(RaftbeatModule);
+Inject(Jobs)(RaftbeatModule, undefined, 0);
+Inject(ModulesContainer)(RaftbeatModule, undefined, 1);

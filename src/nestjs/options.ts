@@ -1,0 +1,105 @@
+import type { Logger } from '@nestjs/common';
+import { checkOption, RaftError } from '../core/errors.js';
+import type { RaftNode } from '../node/node.js';
+import type { Replica } from '../replicas/replica.js';
+import { isMisspelling } from '../runtime/unknown-options.js';
+import type { ScheduleOptions } from '../schedule/options.js';
+
+/** The options of a schedule that can be set for one method or for all. The defaults follow `@Cron`. */
+export interface CronDefaults extends Pick<ScheduleOptions, 'retryDelaysMs' | 'timeoutMs' | 'history'> {
+  /** The IANA time zone of the cron expression. @default the host's time zone */
+  readonly timeZone?: string | undefined;
+  /**
+   * How many times a run may start, across all instances.
+   * @default 1, or the length of `retryDelaysMs` plus one
+   */
+  readonly maxAttempts?: number | undefined;
+  /**
+   * Which missed runs to execute late: `'none'`, the `'latest'`, or up to this many. A run that is late only
+   * because of a failover does not count as missed.
+   * @default 'none'
+   */
+  readonly catchUp?: ScheduleOptions['catchUp'];
+}
+
+/** Options of {@link LeaderCron}. */
+export interface LeaderCronOptions extends CronDefaults {
+  /**
+   * Identifies the schedule across instances and deploys. A new name starts with no history, so set it before
+   * you rename the class or method, and in minified or bundled builds.
+   * @default `Class.method`
+   */
+  readonly name?: string | undefined;
+  /** Registers no schedule. Any instance can lead, so use the same value on all of them. */
+  readonly disabled?: boolean | undefined;
+  /** Has no effect, because runs never overlap. */
+  readonly waitForCompletion?: true | undefined;
+}
+
+/** The options that `elector` should pass on to `fromEnv`, `RaftNode` or `Replica`. */
+export interface SharedOptions {
+  readonly logger: Logger;
+  readonly stopOnSignals: true;
+}
+
+/** Options of {@link RaftbeatModule}. */
+export interface RaftbeatOptions {
+  /**
+   * Creates the node or replica, which the module starts and stops.
+   * @default `(shared) => fromEnv({ ...shared, registry: true })`
+   */
+  readonly elector?: ((shared: SharedOptions) => RaftNode | Replica) | undefined;
+  /** Defaults for every {@link LeaderCron} method, and the `record` for their state, which a replica needs. */
+  readonly schedules?: (CronDefaults & Pick<ScheduleOptions, 'record'>) | undefined;
+  /**
+   * Whether this process joins the election and runs jobs. `RAFTBEAT_DISABLED=1` overrides `true`.
+   * @default true, unless a test runner has defined a global `describe`
+   */
+  readonly enabled?: boolean | undefined;
+}
+
+export const CRON_DEFAULTS: readonly (keyof CronDefaults)[] = [
+  'timeZone',
+  'maxAttempts',
+  'retryDelaysMs',
+  'catchUp',
+  'timeoutMs',
+  'history',
+];
+
+/** @throws RaftError `BAD_OPTION` */
+export function checkModuleOptions(options: RaftbeatOptions): void {
+  checkKeys('RaftbeatModule', options, ['elector', 'schedules', 'enabled'], 'Set node options in elector');
+  const { elector, schedules = {}, enabled } = options;
+  checkOption(
+    'RaftbeatModule: elector',
+    elector === undefined || typeof elector === 'function',
+    'a function, such as (shared) => new Replica({ ...shared, record })',
+  );
+  checkOption(
+    'RaftbeatModule: enabled',
+    enabled === undefined || enabled === !!enabled,
+    'a boolean',
+    enabled,
+  );
+  checkKeys('RaftbeatModule: schedules', schedules, ['record', ...CRON_DEFAULTS]);
+}
+
+/** @throws RaftError `BAD_OPTION` unless `options` is an object that sets only `known` keys */
+export function checkKeys(
+  owner: string,
+  options: object,
+  known: readonly string[],
+  advice = 'Remove it',
+): void {
+  checkOption(owner, typeof options === 'object' && options !== null, 'an object of options', options);
+  const unknown = Object.keys(withoutUndefined(options)).find((key) => !known.includes(key));
+  if (unknown === undefined) return;
+  const intended = known.find((key) => isMisspelling(unknown, key));
+  const remedy = intended ? `Did you mean "${intended}"?` : `${advice}; the options are ${known.join(', ')}`;
+  throw new RaftError('BAD_OPTION', `${owner} has no option "${unknown}". ${remedy}`);
+}
+
+export function withoutUndefined<Options extends object>(options: Options): Options {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Options;
+}

@@ -1,0 +1,23 @@
+// NestJS has no API for ordering lifecycle hooks. It sorts modules by `distance`, which has a public setter
+// but is not documented, and caches the order when it calls the first hook.
+//
+//   hook                      Nest 10           Nest 11 and 12
+//   onApplicationBootstrap    farthest first    farthest first
+//   onModuleDestroy           farthest first    nearest first
+
+/** The part of Nest's internal `Module` class that is used here. */
+interface ModuleRecord {
+  readonly metatype: unknown;
+  distance: number;
+}
+
+/**
+ * Moves two module classes to the opposite ends of the hook order. `nearest` is then bootstrapped last, and
+ * one of the two is destroyed first. Call this from a constructor, which runs before any hook.
+ */
+export function placeAtBothEnds(modules: Iterable<ModuleRecord>, nearest: unknown, farthest: unknown): void {
+  for (const module of modules) {
+    if (module.metatype === nearest) module.distance = -1;
+    if (module.metatype === farthest) module.distance = Number.MAX_VALUE;
+  }
+}

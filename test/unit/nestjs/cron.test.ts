@@ -1,0 +1,118 @@
+import {
+  LeaderCron,
+  type LeaderCronOptions,
+  type RaftbeatOptions,
+  type ScheduleContext,
+} from 'raftbeat/nestjs';
+import { expect, test, vi } from 'vitest';
+import { findRegistration } from '../../../src/schedule/registration.js';
+import { fail, START } from '../../support/schedules/schedule-cluster.js';
+import { Application, EVERY_TEN_SECONDS, reports } from './application.js';
+
+async function registered(options?: LeaderCronOptions, schedules?: RaftbeatOptions['schedules']) {
+  const app = new Application();
+  await app.boot({ providers: [reports([LeaderCron('0 3 * * *', options)])] }, { schedules });
+  return findRegistration(app.raft, options?.name ?? 'Reports.send');
+}
+
+/** Worker threads ignore changes to TZ, so this replaces what the module reads. */
+function setHostZone(timeZone: string | undefined, offsetOf: (month: number) => number = () => 0): void {
+  vi.spyOn(Intl.DateTimeFormat.prototype, 'resolvedOptions').mockReturnValueOnce({ timeZone } as never);
+  vi.spyOn(Date.prototype, 'getTimezoneOffset').mockImplementation(function (this: Date) {
+    return offsetOf(this.getMonth());
+  });
+}
+
+test('a method runs at each scheduled time with its context, and a failing run starts once', async () => {
+  const runs: number[] = [];
+  const job = ({ scheduledAt }: ScheduleContext) => runs.push(scheduledAt.getTime() - START) && fail();
+  const app = new Application();
+  await app.boot({ providers: [reports([LeaderCron(EVERY_TEN_SECONDS)], job)] });
+  await app.advance(25_000);
+  expect(runs).toEqual([10_000, 20_000]);
+});
+
+test('the defaults follow @Cron, also for options that are set to undefined', async () => {
+  const unset = { timeZone: undefined, maxAttempts: undefined, catchUp: undefined, utcOffset: undefined };
+  setHostZone('Europe/Berlin');
+  expect(await registered(unset, unset)).toMatchObject({
+    calendar: { timeZone: 'Europe/Berlin' },
+    maxAttempts: 1,
+    maxCatchUp: 0,
+  });
+});
+
+test("a method's options override the module's defaults", async () => {
+  const defaults = {
+    timeZone: 'Asia/Tokyo',
+    maxAttempts: 4,
+    catchUp: 7,
+    timeoutMs: 9,
+    history: 'none',
+  } as const;
+  const own = { name: 'own', catchUp: 'latest', timeoutMs: undefined, waitForCompletion: true } as const;
+  expect(await registered(own, defaults)).toMatchObject({
+    calendar: { timeZone: 'Asia/Tokyo' },
+    maxAttempts: 4,
+    maxCatchUp: 1,
+    timeoutMs: 9,
+    historyMode: 'none',
+  });
+});
+
+test('retryDelaysMs raises the default of maxAttempts', async () => {
+  const retryDelaysMs = [1_000, 2_000, 3_000];
+  expect(await registered({ retryDelaysMs })).toMatchObject({ maxAttempts: 4, retryDelaysMs });
+  expect(await registered({}, { retryDelaysMs })).toMatchObject({ maxAttempts: 4 });
+});
+
+test('a disabled method registers nothing', async () => {
+  expect(await registered({ disabled: true })).toBeUndefined();
+  expect(await registered({ disabled: false })).toBeDefined();
+});
+
+test.each([undefined, 'Etc/Unknown'])(
+  'a host zone named %s counts as UTC only without an offset',
+  async (zone) => {
+    setHostZone(zone);
+    expect(await registered()).toMatchObject({ calendar: { timeZone: 'UTC' } });
+    setHostZone(zone, (month) => (month === 6 ? -60 : 0));
+    await expect(registered()).rejects.toThrow(/^Reports.send in AppModule: .* Set timeZone/);
+    expect(await registered({ timeZone: 'Europe/London' })).toBeDefined();
+  },
+);
+
+test.each<[unknown, unknown, RegExp]>([
+  [new Date(), {}, /a date is not supported. Use a cron expression/],
+  ['@weekdays', {}, /Write '0 0 \* \* 1-5'/],
+  ['@weekends', {}, /Write '0 0 \* \* 0,6'/],
+  ['@minutely', {}, /Write '\* \* \* \* \*'/],
+  ['@secondly', {}, /Write '\* \* \* \* \* \*'/],
+  ['*/90 * * * *', {}, /cron: .*step/],
+  [null, {}, /cron: expected a cron expression/],
+  ['@daily', { utcOffset: 0 }, /utcOffset is not supported. Set timeZone/],
+  ['@daily', { utcOffset: 60, disabled: true }, /utcOffset is not supported/],
+  ['@daily', { waitForCompletion: false }, /runs never overlap. Remove it/],
+  ['@daily', { initialDelay: 1 }, /initialDelay is not supported. Remove it/],
+  ['@daily', { threshold: 1 }, /threshold is not supported. .*catchUp/],
+  ['@daily', { unrefTimeout: true }, /unrefTimeout is not supported. .*RAFTBEAT_DISABLED/],
+  ['@daily', { timezone: 'UTC' }, /no option "timezone". Did you mean "timeZone"/],
+  ['@daily', { record: {} }, /no option "record". Remove it; the options are name, disabled/],
+  ['@daily', { timeZone: 'Mars/Olympus' }, /timeZone: expected an IANA time zone/],
+  ['@daily', { retryDelaysMs: 1_000 }, /AppModule: retryDelaysMs must be a list/],
+  ['@daily', { history: false }, /AppModule: history must be/],
+  ['@daily', null, /expected an object of options/],
+  ['@daily', 'Europe/Berlin', /expected an object of options/],
+])('%s with %j fails the bootstrap, whether or not the module is enabled', async (cron, options, problem) => {
+  for (const enabled of [true, false]) {
+    const app = new Application();
+    const booted = app.boot(
+      { providers: [reports([LeaderCron(cron as never, options as never)])] },
+      { enabled },
+    );
+    await expect(booted).rejects.toThrow(problem);
+    await expect(booted).rejects.toThrow(/^Reports.send in AppModule: /);
+    await expect(booted).rejects.toMatchObject({ code: 'BAD_OPTION' });
+    expect(app.started).not.toHaveBeenCalled();
+  }
+});
