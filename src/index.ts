@@ -54,6 +54,7 @@ export type { RaftWarning } from './runtime/health/warnings.js';
 export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
 export { outsideJob } from './runtime/jobs/running-jobs.js';
 export type { PresetName, RuntimeOptions } from './runtime/options.js';
+export type { StopArgument, StopOptions } from './runtime/stop-options.js';
 export { MemoryStore } from './runtime/store/memory-store.js';
 export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
 

@@ -3,6 +3,7 @@ import { RaftNode } from '../node/node.js';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import type { StopArgument } from '../runtime/stop-options.js';
 import type { Settings } from './settings.js';
 
 const POLL_MS = 100;
@@ -54,9 +55,9 @@ export class EnvNode extends RaftNode {
     throw notRunning('node');
   }
 
-  override stop(): Promise<void> {
+  override stop(options?: StopArgument): Promise<void> {
     this.#stops++;
-    return super.stop();
+    return super.stop(options);
   }
 }
 

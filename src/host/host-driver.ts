@@ -152,12 +152,14 @@ export class HostDriver implements RunningHost {
    * Hands over every group that this host leads, before a shutdown. Resolves when every transfer is accepted
    * or rejected. The host also stops campaigning in all groups, because unanswered election requests could
    * delay the shutdown indefinitely.
+   *
+   * @param mayResign false for a group whose lease must expire instead
    */
-  async resignAll(): Promise<void> {
+  async resignAll(mayResign: (name: string) => boolean): Promise<void> {
     this.#isStopping = true;
     const mayLead = (ip: string): boolean => this.#electable.some((member) => member.ip === ip);
     const able = this.heartbeats.followers.filter(({ ip, upSince }) => upSince < Infinity && mayLead(ip));
-    const groupDrivers = [...this.heartbeats.led];
+    const groupDrivers = [...this.heartbeats.led].filter(({ name }) => mayResign(name));
     for (let from = 0; from < groupDrivers.length; from += MAX_AT_ONCE) {
       const now = groupDrivers.slice(from, from + MAX_AT_ONCE);
       for (const [at, groupDriver] of now.entries()) {

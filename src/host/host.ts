@@ -18,6 +18,7 @@ import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
+import { isCrash, type StopArgument } from '../runtime/stop-options.js';
 import { Waiters } from '../runtime/waiters.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
@@ -166,6 +167,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     return this.#lifecycle.start(() => this.#start());
   }
 
+  /** With `{ crashed: true }`, stops after an uncaught error. Each group hands over or not by itself. See `StopOptions`. */
+  stop(options?: StopArgument): Promise<void>;
   /**
    * Shuts down gracefully. The host aborts its jobs' signals, waits up to `handoverMs` for the jobs to end,
    * and transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and
@@ -180,7 +183,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * @throws the first error from closing the transport or the store; an error in one does not prevent closing
    *   the other
    */
-  stop(): Promise<void> {
+  stop(): Promise<void>;
+  stop(options?: StopArgument): Promise<void> {
+    if (isCrash(options)) for (const group of this.#groups.values()) group.onCrash();
     const stopped = this.#lifecycle.stop((started) => this.#stop(started));
     return [...this.#groups.values()].reduce((call, group) => group.exemptCaller(call), stopped);
   }
@@ -263,7 +268,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     // pending `leave()` itself.
     const isPending = (): boolean => this.#departures.get(group) === departure;
     await group.beginStop();
-    if (!isPending()) return;
+    if (!isPending() || !group.mayTransfer) return;
     const driver = this.#driver;
     const stored = driver === null ? null : await driver.leave(group.name);
     if (!isPending()) return;
@@ -350,7 +355,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     await started?.catch(() => {});
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#stopJobs();
-    await this.#driver?.resignAll();
+    await this.#driver?.resignAll((name) => this.#groups.get(name)?.mayTransfer !== false);
     await this.#shutDown();
   }
 

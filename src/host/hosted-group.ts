@@ -55,7 +55,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
     this.name = name;
     this.bootstrap = bootstrap;
     this.#host = host;
-    this.view = new LeaderView(host.ip, host.isStopping);
+    this.view = new LeaderView(host.options, host.isStopping);
     this.facade = new RaftGroup(this);
   }
 
@@ -136,6 +136,16 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
   /** See `JobRunner.drainsOnStop`. */
   get drainsOnStop(): boolean {
     return this.#jobs?.drainsOnStop === true;
+  }
+
+  /** See `JobRunner.onCrash`. */
+  onCrash(): void {
+    detached(() => this.runner.onCrash(this.view.ledMs));
+  }
+
+  /** See `JobRunner.mayTransfer`. */
+  get mayTransfer(): boolean {
+    return this.#jobs?.mayTransfer !== false;
   }
 
   /** See `JobRunner.beginStop`. */

@@ -32,6 +32,7 @@ import { isOpen } from '../runtime/open-endpoints.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
+import { isCrash, type StopArgument } from '../runtime/stop-options.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { createCore, createPeers } from './create-core.js';
 import { type DriverHooks, NodeDriver } from './driver.js';
@@ -117,7 +118,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = createPeers(this.#options);
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);
-    this.#view = new LeaderView(this.#options.ip);
+    this.#view = new LeaderView(this.#options);
     this.#view.jobs = this.#jobs;
     this.#lifecycle = new Lifecycle(
       new ExitSignals(
@@ -176,6 +177,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     return this.#lifecycle.start(() => this.#start());
   }
 
+  /** With `{ crashed: true }`, stops after an uncaught error. See `StopOptions`. */
+  stop(options?: StopArgument): Promise<void>;
   /**
    * Shuts down gracefully. A leader aborts its jobs' signals, waits up to `handoverMs` for the jobs to end,
    * and transfers leadership. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport
@@ -190,7 +193,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * @throws the first error from closing the transport or the store; an error in one does not prevent closing
    *   the other
    */
-  stop(): Promise<void> {
+  stop(): Promise<void>;
+  stop(options?: StopArgument): Promise<void> {
+    if (isCrash(options)) detached(() => this.#jobs.onCrash(this.#view.ledMs));
     return this.#jobs.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
   }
 
@@ -449,7 +454,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     await started?.catch(() => {});
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#jobs.beginStop();
-    if (this.#driver?.isLeader() === true) await this.#driver.transferLeadership().catch(() => {});
+    if (this.#driver?.isLeader() === true && this.#jobs.mayTransfer)
+      await this.#driver.transferLeadership().catch(() => {});
     await this.#shutDown();
   }
 

@@ -26,6 +26,7 @@ import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
 import { resolveRuntimeOptions } from '../runtime/options.js';
+import type { StopArgument } from '../runtime/stop-options.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
 import { Waiters } from '../runtime/waiters.js';
@@ -162,12 +163,15 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     return this.#node.start();
   }
 
+  /** With `{ crashed: true }`, stops after an uncaught error. See `StopOptions`. */
+  stop(options?: StopArgument): Promise<void>;
   /**
    * Waits up to `handoverMs` for running jobs, releases the lease and closes the dedicated connection.
    * Idempotent.
    */
-  stop(): Promise<void> {
-    return this.#node.stop();
+  stop(): Promise<void>;
+  stop(options?: StopArgument): Promise<void> {
+    return this.#node.stop(options);
   }
 
   /** Stops the replica at the end of an `await using` block. */

@@ -1,7 +1,7 @@
 import type { RaftCore } from '../core/core.js';
 import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { PeerSnapshot } from '../core/peer.js';
-import type { JobRunner } from './jobs/job-runner.js';
+import type { JobRunner, JobRunnerOptions } from './jobs/job-runner.js';
 
 /** A running core. Each method call checks the lease against the current time. */
 export interface LeaseSource {
@@ -17,17 +17,18 @@ export interface LeaseSource {
 export class LeaderView {
   /** The job runner. For a group, it is null until the group has a job or a call that waits for a leader. */
   jobs: JobRunner | null = null;
-  readonly #ip: string;
+  readonly #options: Pick<JobRunnerOptions, 'ip' | 'clock'>;
   readonly #isStopping: () => boolean;
   #source: LeaseSource | null = null;
   #announced: PeerSnapshot | null = null;
+  #announcedAt = 0;
 
   /**
    * @param isStopping whether the host is handing over all of its groups, including those without a job
    *   runner
    */
-  constructor(ip: string, isStopping: () => boolean = () => false) {
-    this.#ip = ip;
+  constructor(options: Pick<JobRunnerOptions, 'ip' | 'clock'>, isStopping: () => boolean = () => false) {
+    this.#options = options;
     this.#isStopping = isStopping;
   }
 
@@ -43,7 +44,13 @@ export class LeaderView {
   }
 
   get leader(): PeerSnapshot | null {
-    return this.#announced?.ip === this.#ip && !this.isLeader() ? null : this.#announced;
+    return this.#announced?.ip === this.#options.ip && !this.isLeader() ? null : this.#announced;
+  }
+
+  /** How long this node has been the leader, including a handover in progress, or 0. */
+  get ledMs(): number {
+    const { ip, clock } = this.#options;
+    return this.#announced?.ip === ip ? clock.now() - this.#announcedAt : 0;
   }
 
   /**
@@ -70,6 +77,7 @@ export class LeaderView {
       this.jobs?.onLeadershipLost();
     } else if (name === 'makeLeader') {
       this.#announced = (event as MakeLeaderEvent).leader;
+      this.#announcedAt = this.#options.clock.now();
       this.jobs?.onLeader(this.#announced);
     }
   }

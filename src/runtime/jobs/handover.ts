@@ -10,15 +10,26 @@ type HandoverOwner = Pick<JobOwner, 'label' | 'warn'>;
  * therefore one `handoverMs` deadline.
  */
 export class Handover {
-  /** Resolves when all jobs have ended, or after `handoverMs`. */
+  /** Resolves when all jobs have ended, or after `handoverMs`. See also `onCrash`. */
   readonly drained: Promise<void>;
+  readonly #running: RunningJobs;
+  /** Ends the ordinary wait for the jobs. */
+  readonly #crash = new AbortController();
+  #crashWait: Promise<unknown> | null = null;
   readonly #options: JobRunnerOptions;
   #transfers = 0;
   #onLastTransfer: () => void = () => {};
 
   constructor(running: RunningJobs, owner: HandoverOwner, options: JobRunnerOptions) {
+    this.#running = running;
     this.#options = options;
-    this.drained = this.#drain(running, owner);
+    this.drained = this.#drain(owner);
+  }
+
+  /** Replaces the wait for the jobs with one of `waitMs`, from which no job is exempt. Idempotent. */
+  onCrash(waitMs: number): void {
+    this.#crashWait ??= this.#running.drainAll(waitMs);
+    this.#crash.abort();
   }
 
   /**
@@ -58,21 +69,26 @@ export class Handover {
    * Waits for the jobs. A schedule must record that the handover interrupted its run, or the run would count
    * as a crash. Schedules therefore get one heartbeat interval to do so, even if `handoverMs` is shorter.
    */
-  async #drain(running: RunningJobs, owner: HandoverOwner): Promise<void> {
+  async #drain(owner: HandoverOwner): Promise<void> {
     const { handoverMs, timing } = this.#options;
-    await this.#waitForJobs(running, owner);
-    if (handoverMs < timing.heartbeatMs) await running.drainHolds(timing.heartbeatMs - handoverMs);
+    await this.#waitForJobs(owner);
+    if (handoverMs < timing.heartbeatMs)
+      await this.#running.drainHolds(timing.heartbeatMs - handoverMs, this.#crash.signal);
+    if (this.#crashWait !== null) await this.#crashWait;
   }
 
-  async #waitForJobs(running: RunningJobs, owner: HandoverOwner): Promise<void> {
+  async #waitForJobs(owner: HandoverOwner): Promise<void> {
+    const running = this.#running;
+    const { signal } = this.#crash;
     const { ip, clock, handoverMs } = this.#options;
     if (handoverMs === 0) return;
     if (!running.isDrained) {
       // Enable the exit warning only when the real clock is in use, because a simulation may abandon its
       // nodes at any point.
       const cancelExitWarning = clock === systemClock ? warnOnExit(owner.label?.() ?? ip) : null;
-      const isDrained = await running.drain(handoverMs);
+      const isDrained = await running.drain(handoverMs, signal);
       cancelExitWarning?.();
+      if (signal.aborted) return;
       if (!isDrained) owner.warn('SLOW_JOB', slowJobText(handoverMs));
     }
     running.skipExempt(() => owner.warn('JOB_NOT_AWAITED', NOT_AWAITED));

@@ -25,7 +25,8 @@
  *   └──────────────────────────────────────────────────────────────────────────┘
  *
  * The runner gives three guarantees:
- * 1. No overlap. The core keeps its lease while the jobs drain, so no other node can start a job.
+ * 1. No overlap. The core keeps its lease while the jobs drain, so no other node can start a job. After a
+ *    crash, the owner transfers leadership only if they have drained (`mayTransfer`).
  * 2. No silently idle leader. A leader starts each job, hands over, or reports a fault (`#supervise`).
  * 3. A failing job does not take the cluster down. The job backs off, not the node (`Job`, `JobFailover`).
  *    Nor does it keep a scheduled run from completing (`FailureStreak`).
@@ -104,6 +105,8 @@ export class JobRunner {
   /** How many times `cancelPending` has been called. */
   #cancellations = 0;
   #stops = 0;
+  /** Set from `onCrash` until the next start. */
+  #crash: { readonly mayHandOver: boolean; readonly waitMs: number } | null = null;
 
   constructor(owner: JobOwner, options: JobRunnerOptions) {
     this.#owner = owner;
@@ -162,9 +165,15 @@ export class JobRunner {
     return this.#running.includesCaller;
   }
 
+  /** Whether the owner may transfer leadership now. If not, it must let its lease expire. */
+  get mayTransfer(): boolean {
+    return this.#crash === null || (this.#crash.mayHandOver && this.#running.isIdle);
+  }
+
   // ---- Transitions
 
   onStarted(): void {
+    this.#crash = null;
     if (this.#state.name === 'failed') this.#enter({ name: 'following' });
   }
 
@@ -194,6 +203,20 @@ export class JobRunner {
    */
   get drainsOnStop(): boolean {
     return this.#handover !== null || this.#owner.election()?.holdsLease() === true;
+  }
+
+  /**
+   * Makes the current or next stop a stop after a crash; see `StopOptions`. Must precede `beginStop`, because
+   * a schedule asks from inside the abort whether this is a planned handover. Idempotent.
+   *
+   * @param ledMs how long the owner has been the leader. A new leader does not hand over, or a job that crashes
+   *   its process at once would take down every instance before a supervisor has restarted the first
+   */
+  onCrash(ledMs: number): void {
+    const { leaderTimeoutMs, heartbeatMs } = this.#options.timing;
+    const mayHandOver = ledMs >= leaderTimeoutMs;
+    this.#crash ??= { mayHandOver, waitMs: mayHandOver ? heartbeatMs : 0 };
+    this.#handover?.onCrash(this.#crash.waitMs);
   }
 
   /** Aborts the jobs at once. Resolves when the owner may give up its lease and close its transport. */
@@ -249,6 +272,7 @@ export class JobRunner {
     await handover.drained;
     if (isCurrent()) this.#enter({ name: 'transferring', handover, term: election.term });
     try {
+      if (!this.mayTransfer) throw notRunning('node');
       return await transfer();
     } finally {
       // Step down if the transfer failed, because the jobs have been aborted and the leader would be idle. Do
@@ -274,7 +298,9 @@ export class JobRunner {
   }
 
   #newHandover(): Handover {
-    return new Handover(this.#running, this.#owner, this.#options);
+    const handover = new Handover(this.#running, this.#owner, this.#options);
+    if (this.#crash !== null) handover.onCrash(this.#crash.waitMs);
+    return handover;
   }
 
   // ---- Calls of the application
@@ -352,7 +378,7 @@ export class JobRunner {
       running: this.#running,
       leadership: () => this.#leadership(),
       isRunning: () => this.#owner.election() !== null,
-      isHandingOver: () => this.isHandingOver,
+      isHandingOver: () => this.isHandingOver && this.#crash === null,
       onFault: () => this.#owner.onFault?.(),
     });
     let settle = (): void => {};

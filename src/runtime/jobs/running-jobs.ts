@@ -43,8 +43,8 @@ export class RunningJobs {
   readonly #running = new Set<Invocation>();
   readonly #holds = new Set<object>();
   /**
-   * One callback for each pending `drain` or `drainHolds` call. The callbacks run whenever a job ends or is
-   * exempted by `exemptCaller`.
+   * One callback for each pending wait. The callbacks run whenever a job ends or is exempted by
+   * `exemptCaller`.
    */
   readonly #waiters = new Set<() => void>();
 
@@ -56,6 +56,11 @@ export class RunningJobs {
   get isDrained(): boolean {
     for (const { handoverCalls } of this.#running) if (handoverCalls === 0) return false;
     return this.#holds.size === 0;
+  }
+
+  /** Like `isDrained`, except that no job is exempt. */
+  get isIdle(): boolean {
+    return this.#running.size === 0 && this.#holds.size === 0;
   }
 
   /** Whether the calling code belongs to one of these jobs. */
@@ -120,21 +125,26 @@ export class RunningJobs {
       if (invocation.handoverCalls > 0) invocation.onOverlap = onOverlap;
   }
 
-  /** Waits up to `timeoutMs` for the jobs to end, and returns whether they did. */
-  drain(timeoutMs: number): Promise<boolean> {
-    return this.#waitFor(() => this.isDrained, timeoutMs);
+  /** Waits for the jobs to end, and returns whether they did. Gives up after `timeoutMs`, or on `signal`. */
+  drain(timeoutMs: number, signal?: AbortSignal): Promise<boolean> {
+    return this.#waitFor(() => this.isDrained, timeoutMs, signal);
+  }
+
+  /** Like `drain`, except that no job is exempt. */
+  drainAll(timeoutMs: number): Promise<boolean> {
+    return this.#waitFor(() => this.isIdle, timeoutMs);
   }
 
   /**
    * Like `drain`, but waits only for the library's own work, which is registered with `hold()`, and not for
    * the application's jobs.
    */
-  drainHolds(timeoutMs: number): Promise<boolean> {
-    return this.#waitFor(() => this.#holds.size === 0, timeoutMs);
+  drainHolds(timeoutMs: number, signal?: AbortSignal): Promise<boolean> {
+    return this.#waitFor(() => this.#holds.size === 0, timeoutMs, signal);
   }
 
-  async #waitFor(isDone: () => boolean, timeoutMs: number): Promise<boolean> {
-    if (isDone() || timeoutMs === 0) return isDone();
+  async #waitFor(isDone: () => boolean, timeoutMs: number, signal?: AbortSignal): Promise<boolean> {
+    if (isDone() || timeoutMs === 0 || signal?.aborted === true) return isDone();
     return new Promise((resolve) => {
       const finish = (): void => {
         cancelTimer();
@@ -144,6 +154,7 @@ export class RunningJobs {
       const check = (): void => void (isDone() && finish());
       const cancelTimer = this.#clock.setTimer(finish, timeoutMs);
       this.#waiters.add(check);
+      signal?.addEventListener('abort', finish);
     });
   }
 
