@@ -105,8 +105,8 @@ describe('at any await before a run starts,', () => {
     Object.keys(STORES).map((store) => [loss, store] as Case),
   );
   const SAMPLE: Case[] = [
-    ['the lease expires', 'the registry'],
-    ['the leader stops', 'a record'],
+    ['the lease expires', 'a record'],
+    ['the leader resigns', 'the registry'],
   ];
 
   test.each(sweepOr(ALL, SAMPLE))(
