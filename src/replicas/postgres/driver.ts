@@ -27,6 +27,7 @@ export interface Pool extends PostgresPool {
   /** This method is missing if the pool is a wrapper that exposes only `query`. */
   connect?(): Promise<PooledClient>;
   readonly ending?: boolean;
+  readonly idleCount?: number;
   listenerCount(event: 'acquire' | 'error'): number;
   listeners?(event: 'acquire'): readonly object[];
   on(event: 'error', listener: () => void): unknown;

@@ -2,9 +2,9 @@ import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
 import { hasAcquireListener } from './acquire-watch.js';
-import { checkOut, endsOnRelease, giveBack } from './checkout.js';
+import { Checkout } from './checkout.js';
 import { Connection } from './connection.js';
-import { type Client, checkSupported, type Pool, type PooledClient, type Rows, rowsOf } from './driver.js';
+import { type Client, checkSupported, type Pool, type Rows, rowsOf } from './driver.js';
 import { isContention } from './errors.js';
 import { isInTransaction, isKnownIdle } from './transaction.js';
 
@@ -84,14 +84,14 @@ export class PoolBorrower {
   }
 
   /** Borrows a client from the pool. Returns null if the pool is being bypassed or fails to connect. */
-  async #borrow(signal: AbortSignal): Promise<PooledClient | null> {
+  async #borrow(signal: AbortSignal): Promise<Checkout | null> {
     signal.throwIfAborted();
     const pool = this.#pool;
     if (pool.connect === undefined || this.#abandoned > 0 || performance.now() < this.#bypassUntil)
       return null;
     if (this.#leaked !== null && !isKnownIdle(this.#leaked)) return null;
     this.#forgetLeak();
-    const borrowed = checkOut(pool as Required<Pool>).catch(() => {
+    const borrowed = Checkout.from(pool as Required<Pool>).catch(() => {
       this.#bypassUntil = Infinity;
       return null;
     });
@@ -99,9 +99,9 @@ export class PoolBorrower {
       return await abortable(signal, () => borrowed);
     } catch (error) {
       this.#abandoned++;
-      void borrowed.then((client) => {
+      void borrowed.then((checkout) => {
         this.#abandoned--;
-        if (client !== null) giveBack(client, false);
+        checkout?.giveBack(false);
       });
       throw error;
     }
@@ -109,35 +109,47 @@ export class PoolBorrower {
 
   /** Returns null, without running the query, if the pool is bypassed or has a leaked transaction. */
   async #queryInside(text: string, signal: AbortSignal): Promise<Rows | null> {
-    const client = await this.#requests.run(() => this.#borrow(signal));
-    if (client === null) return null;
-    const rows = await this.#queryAndGiveBack(client, text, signal);
-    if (rows !== null) return rows;
-    if (await endsOnRelease(this.#pool, client)) {
-      this.#wrapsCheckouts = true;
-      return this.#queryInside(text, signal);
+    const checkout = await this.#requests.run(() => this.#borrow(signal));
+    if (checkout === null) return null;
+    const { rows, inTransaction } = await this.#queryUnlessLeaked(checkout, text, signal);
+    if (!inTransaction) {
+      this.#wrapsCheckouts = false;
+      checkout.giveBack(false);
+      return rows;
     }
-    this.#onLeak(client);
-    return null;
+    const transaction = await checkout.giveBackInTransaction(signal);
+    if (transaction === 'disconnected') {
+      if (rows === null) return null;
+      throw new Error('the connection ended before the pool had committed its transaction');
+    }
+    if (rows !== null) return rows;
+    if (transaction === 'open') {
+      this.#onLeak(checkout.underlying);
+      return null;
+    }
+    this.#wrapsCheckouts = true;
+    return this.#queryInside(text, signal);
   }
 
-  /** Returns null if the client's transaction may have leaked. The caller must then give the client back. */
-  async #queryAndGiveBack(client: PooledClient, text: string, signal: AbortSignal): Promise<Rows | null> {
-    let rows: Rows;
+  /** `rows` is null if the client's transaction may have leaked. Gives the client back only on failure. */
+  async #queryUnlessLeaked(
+    checkout: Checkout,
+    text: string,
+    signal: AbortSignal,
+  ): Promise<{ readonly rows: Rows | null; readonly inTransaction: boolean }> {
+    const { client, underlying } = checkout;
     try {
-      checkSupported(client);
-      if (!(await abortable(signal, () => isInTransaction(client)))) this.#wrapsCheckouts = false;
-      else if (!this.#wrapsCheckouts) return null;
+      checkSupported(underlying);
+      const inTransaction = await abortable(signal, () => isInTransaction(underlying));
+      if (inTransaction && !this.#wrapsCheckouts) return { rows: null, inTransaction };
       this.#hasWarned = false;
-      rows = rowsOf(await abortable(signal, async () => client.query(text)));
+      return { rows: rowsOf(await abortable(signal, async () => client.query(text))), inTransaction };
     } catch (error) {
       // Discard the connection unless a concurrent transaction caused the error. After a timeout, the
       // connection may never respond again. After an SQL error, the server may have become a read-only standby.
-      giveBack(client, !isContention(error));
+      checkout.giveBack(!isContention(error));
       throw error;
     }
-    giveBack(client, false);
-    return rows;
   }
 
   #onLeak(client: Client): void {

@@ -11,39 +11,49 @@ const hasPooler = await hasPgBouncer();
 class OldClient extends pg.Client {}
 Object.assign(OldClient.prototype, { getTransactionStatus: undefined });
 
-/** Returns a pool whose clients hide everything but the methods that raftbeat needs. */
+/** Hides everything but the methods that raftbeat needs. */
+function facadeOf(client: pg.PoolClient) {
+  const [query, on, off] = [client.query, client.on, client.off].map((method) => method.bind(client));
+  return { query, on, off, release: client.release };
+}
+
 function withOpaqueClients(pool: pg.Pool): pg.Pool {
-  const connect = async () => {
-    const client = await pool.connect();
-    const [query, on, off] = [client.query, client.on, client.off].map((method) => method.bind(client));
-    return { query, on, off, release: client.release };
-  };
+  const connect = async () => facadeOf(await pool.connect());
   return Object.assign(Object.create(pool), { connect, query: pool.query.bind(pool) });
 }
 
 describe.skipIf(!(await hasPostgres()))('a pool that wraps each checkout in a transaction', () => {
   const server = sharedServer();
 
-  test.each([
-    ['the current pg', pg.Client],
-    ['an old version of pg', OldClient],
-  ])('is used without a warning, and selects the schema (%s)', async (_name, Client) => {
-    using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    const [admin, inner] = [poolOn(server.port), poolOn(server.port, { Client })];
-    await admin.query('CREATE SCHEMA tenant');
-    const connect = async () => {
-      const client = await inner.connect();
-      const { release } = client;
-      await client.query('BEGIN; SET LOCAL search_path = tenant');
-      return Object.assign(client, { release: () => void client.query('COMMIT').then(() => release()) });
-    };
-    const pool = Object.assign(Object.create(inner), { connect });
-    const records = ['a', 'b', 'c'].map((name) => inPostgres(pool, name));
-    await records[0]?.read(call());
-    await expect.poll(() => schemas(admin)).toEqual(['tenant']);
-    await Promise.all(records.map((record) => record.swap(null, 'x', call())));
-    await expect.poll(async () => (await admin.query('TABLE tenant.raftbeat_records')).rowCount).toBe(3);
-    expect(warn).not.toHaveBeenCalled();
+  type Wrap = (client: pg.PoolClient, commit: () => void) => object;
+
+  describe.each<[string, Wrap]>([
+    ['returns the client', (client, release) => Object.assign(client, { release })],
+    ['returns a facade', (client, release) => ({ ...facadeOf(client), release })],
+    ['commits late', (client, commit) => Object.assign(client, { release: () => setTimeout(commit, 20) })],
+  ])('and %s', (_name, wrap) => {
+    test.each([
+      ['the current pg', pg.Client],
+      ['an old version of pg', OldClient],
+    ])('selects the schema, and commits before a call resolves (%s)', async (_name, Client) => {
+      using warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+      const [admin, inner] = [poolOn(server.port), poolOn(server.port, { Client })];
+      await admin.query('CREATE SCHEMA tenant');
+      const connect = async () => {
+        const client = await inner.connect();
+        const { release } = client;
+        await client.query('BEGIN; SET LOCAL search_path = tenant');
+        const commitSlowly = () => client.query('SELECT pg_sleep(0.05); COMMIT');
+        return wrap(client, () => void commitSlowly().then(() => release()));
+      };
+      const pool = Object.assign(Object.create(inner), { connect });
+      const records = ['a', 'b', 'c'].map((name) => inPostgres(pool, name));
+      await records[0]?.read(call());
+      expect(await schemas(admin)).toEqual(['tenant']);
+      await Promise.all(records.map((record) => record.swap(null, 'x', call())));
+      expect((await admin.query('TABLE tenant.raftbeat_records')).rowCount).toBe(3);
+      expect(warn).not.toHaveBeenCalled();
+    });
   });
 });
 

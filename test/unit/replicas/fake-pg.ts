@@ -102,6 +102,10 @@ export class LendingPool extends FakePool {
   /** Runs after the `acquire` event, before the caller receives the client. */
   afterLending: (client: FakeClient) => unknown = () => {};
 
+  get idleCount(): number {
+    return this.idle.length;
+  }
+
   async connect(): Promise<FakeClient> {
     this.requests++;
     await this.beforeLending();
