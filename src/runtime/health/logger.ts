@@ -54,8 +54,19 @@ export type LooseMessageLogger = Pick<MessageLogger, 'log'> & { warn: any; error
 /**
  * The type of the `logger` option: a `Logger`, or either kind if `Kind` is `AnyKind`. The options interfaces
  * pass their type parameter here.
+ *
+ * Without `strict`, an inline logger's parameters need no types, and inferring those of `Logger` would reject
+ * one that takes the message first. The last member adds a second set of signatures there, to stop inference.
  */
-export type LoggerOption<Kind> = Logger | (Kind extends 'fields' ? Logger : LooseMessageLogger);
+export type LoggerOption<Kind> =
+  | Logger
+  | (Kind extends 'fields'
+      ? Logger
+      :
+          | LooseMessageLogger
+          | (undefined extends string
+              ? Pick<Logger, 'info'> & Record<'warn' | 'error', (...args: unknown[]) => unknown>
+              : never));
 
 /**
  * Selects both kinds of logger. TypeScript treats `Options<any>` as assignable to `Options`, so a program can

@@ -27,7 +27,7 @@ function start(kind: 'node' | 'replica', { RaftNode, Replica }: typeof NEW, { sc
       : new Replica({ record: new MemoryRecord(), ...options });
   const runs: Date[] = [];
   const state = kind === 'node' ? {} : { record: new MemoryRecord() };
-  void raft.on('warning', () => {}).start();
+  void raft.start();
   const done = schedule(raft, { name: 'report', cron: '*/10 * * * * *', ...state }, ({ scheduledAt }) => {
     runs.push(scheduledAt);
   });

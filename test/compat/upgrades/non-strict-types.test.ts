@@ -1,0 +1,25 @@
+// The type tests run under `strict`, but many NestJS projects do not.
+import { fileURLToPath } from 'node:url';
+import ts from 'typescript';
+import { expect, test } from 'vitest';
+
+const PROGRAM = `
+import { RaftNode, type RaftNodeOptions } from 'raftbeat';
+declare const write: (text: string) => void;
+new RaftNode({ ip: 'a', logger: { log: (m) => write(m), warn: (m) => write(m), error: (m) => write(m) } });
+new RaftNode({ ip: 'a', logger: { info() {}, warn: (f) => write(f.node), error: (f, m) => write(m) } });
+declare const derived: ConstructorParameters<typeof RaftNode>[0];
+derived.logger.warn({ node: 'a', event: 'warning' }, 'text');
+export const options: RaftNodeOptions = derived;
+`;
+
+test('inline loggers of both kinds compile without strict', () => {
+  const path = fileURLToPath(new URL('program.ts', import.meta.url));
+  const options = { strict: false, types: [], module: ts.ModuleKind.NodeNext };
+  const host = ts.createCompilerHost(options);
+  host.readFile = (name) => (name.endsWith('/program.ts') ? PROGRAM : ts.sys.readFile(name));
+  const program = ts.createProgram([path], options, host);
+  const source = program.getSourceFile(path);
+  expect(source?.text).toBe(PROGRAM);
+  expect(ts.formatDiagnostics(program.getSemanticDiagnostics(source), host)).toBe('');
+});
