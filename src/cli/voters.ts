@@ -50,8 +50,9 @@ export function voterProblems(
   });
 }
 
-function ownProblem({ rejoining, votes, members, startupWaitMs, leaderless }: VotingStatus): string | null {
-  if (rejoining) return 'cannot vote: its store is empty';
+function ownProblem(status: VotingStatus): string | null {
+  const { rejoining, votes, members, startupWaitMs, leaderless, groups, groupReport } = status;
+  if (rejoining || (groups === 0 && groupReport?.isBehind)) return 'cannot vote: its store is empty';
   if (votes === false && members === null)
     return 'cannot vote: it lost its data or is an observer (its version does not report which)';
   if (votes === false) return 'cannot vote: it has not been readmitted or promoted yet';

@@ -55,6 +55,8 @@ export class HostDriver implements RunningHost {
   readonly monitor: HealthMonitor;
   /** The last time at which this host went from leading no groups to leading at least one. */
   leadingSince = 0;
+  /** Whether the host started with an empty durable store, and has opened no group since. */
+  hasEmptyStore = false;
   readonly #counters: Counters;
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
@@ -123,6 +125,7 @@ export class HostDriver implements RunningHost {
     // as the host's heartbeats.
     core.wallClockGained(this.lease.aheadMs);
     this.groupDrivers.set(name, groupDriver);
+    this.hasEmptyStore = false;
     this.monitor.setLeaderless(true, name);
     this.#schedule(groupDriver);
     this.#armTimer();
@@ -130,7 +133,8 @@ export class HostDriver implements RunningHost {
   }
 
   /** Starts the timer. */
-  start(): void {
+  start(wasStoreEmpty: boolean): void {
+    this.hasEmptyStore = wasStoreEmpty && this.options.store.durable && this.groupDrivers.size === 0;
     this.#isStarted = true;
     this.#armTimer();
   }

@@ -323,7 +323,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
         (warning) => this.emit('warning', warning),
       );
       if (!driver.isRunning) throw new RaftError('NOT_RUNNING', 'this host is not running');
-      driver.start();
+      driver.start(isEmpty);
       driver.monitor.start(promisedMs);
     } catch (error) {
       this.#end(driver);

@@ -19,6 +19,7 @@ export interface DriverState extends Pick<RunningHost, 'options' | 'groupDrivers
   readonly heartbeats: CoalescedHeartbeats;
   readonly monitor: HealthMonitor;
   readonly leadingSince: number;
+  readonly hasEmptyStore: boolean;
 }
 
 export interface HostState {
@@ -67,7 +68,13 @@ export function hostStateReplyOf(driver: DriverState): Required<HostStateReply> 
   };
 }
 
-function groupReportOf({ options, groupDrivers, heartbeats, monitor }: DriverState): GroupReport {
+function groupReportOf({
+  options,
+  groupDrivers,
+  heartbeats,
+  monitor,
+  hasEmptyStore,
+}: DriverState): GroupReport {
   const unfollowed = new Set(heartbeats.unfollowed);
   const leaderless = monitor.leaderlessGroups.map((name) => ({
     name,
@@ -76,13 +83,17 @@ function groupReportOf({ options, groupDrivers, heartbeats, monitor }: DriverSta
   const notOpenHere = [...unfollowed].filter((name) => !groupDrivers.has(name));
   // A host that leads no group sends no heartbeats, so its record of rejections is out of date.
   const followers = heartbeats.led.size === 0 ? [] : heartbeats.followers;
+  // Without `bootstrap`, a first election needs every host, so this host once stored each group that has a leader.
+  const hasLostStore = hasEmptyStore && !options.bootstrap && notOpenHere.length > 0;
   return {
     uptimeMs: monitor.uptimeMs,
     leaderTimeoutMs: options.timing.leaderTimeoutMs,
     leaderless: leaderless.slice(0, MAX_LEADERLESS),
-    isBehind: leaderless.some(
-      ({ name, isNew }) => unfollowed.has(name) || (!isNew && groupDrivers.get(name)?.core.rejoining),
-    ),
+    isBehind:
+      hasLostStore ||
+      leaderless.some(
+        ({ name, isNew }) => unfollowed.has(name) || (!isNew && groupDrivers.get(name)?.core.rejoining),
+      ),
     unopened: [
       { ip: options.ip, names: notOpenHere },
       ...followers.map(({ ip, rejections }) => ({

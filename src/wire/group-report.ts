@@ -13,7 +13,7 @@ export interface GroupReport {
   readonly leaderTimeoutMs: number;
   /** The host's first `MAX_LEADERLESS` groups without a leader. A new group awaits its first election. */
   readonly leaderless: readonly { readonly name: string; readonly isNew: boolean }[];
-  /** Whether the host has lost the state of an open group, or does not follow that group's leader yet. */
+  /** Whether the host has lost the state of a group, or does not follow an open group's leader yet. */
   readonly isBehind: boolean;
   /** For this host and its followers, up to `MAX_UNOPENED` groups that have a leader but are not open there. */
   readonly unopened: readonly { readonly ip: string; readonly names: readonly string[] }[];

@@ -14,6 +14,11 @@ async function elected(members: readonly string[] = [A, B, C], options = {}) {
   return cluster;
 }
 
+function withDurableStores(cluster: HostCluster): HostCluster {
+  for (const { store } of cluster.sites) Object.assign(store, { durable: true });
+  return cluster;
+}
+
 /** Restarts a host with the given groups. */
 async function deploy(cluster: HostCluster, ip: string, names: readonly string[], { wipe = false } = {}) {
   const site = cluster.site(ip);
@@ -93,6 +98,23 @@ describe('the deploy gate passes after each restart', () => {
     expect(excused.at(-1)).toEqual({ name: null, notOpenOn: [B, C] });
   });
 
+  test.each([true, false])('when a release drops every group (durable stores: %s)', async (isDurable) => {
+    const cluster = isDurable ? withDurableStores(await elected()) : await elected();
+    await deploy(cluster, A, [], { wipe: !isDurable });
+    await cluster.advance(6 * L);
+    expect((await gate(cluster)).problems).toEqual([]);
+  });
+
+  test.each([false, true])('when a release adds the first group (bootstrap: %s)', async (bootstrap) => {
+    const cluster = withDurableStores(new HostCluster([A, B, C], { groups: 0, bootstrap }));
+    for (const { raft } of cluster.sites) await raft.start();
+    for (const ip of [A, B, C]) {
+      await deploy(cluster, ip, ['g0']);
+      await cluster.advance(6 * L);
+      expect((await gate(cluster)).problems).toEqual([]);
+    }
+  });
+
   test('when the hosts that keep a group all have priority 0', async () => {
     const cluster = new HostCluster([A, { ip: B, priority: 0 }, { ip: C, priority: 0 }], { groups: 2 });
     await cluster.elect();
@@ -123,6 +145,13 @@ describe('the deploy gate fails', () => {
     await cluster.advance(6 * L);
     await deploy(cluster, B, ['g0', 'g1', 'g2'], { wipe: true });
     await expectToFailFor(cluster, 10 * L);
+  });
+
+  test('if a host has lost its store and has opened no group', async () => {
+    const cluster = withDurableStores(await elected());
+    await deploy(cluster, A, [], { wipe: true });
+    await expectToFailFor(cluster, 6 * L);
+    expect((await gate(cluster)).problems).toEqual([`${A} cannot vote: its store is empty`]);
   });
 
   test('while a host recovers the lost state of a group that it has just opened', async () => {
