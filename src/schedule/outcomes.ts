@@ -2,7 +2,10 @@
 import type { Calendar } from './calendar.js';
 import type { Loss, Run, State } from './state.js';
 
-/** Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. */
+/**
+ * Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. Runs that
+ * are lost in a row form one range.
+ */
 export function withRun(state: State, run: Run, calendar: Calendar): State {
   const { loss } = state;
   if (run.result === 'succeeded')
@@ -10,7 +13,8 @@ export function withRun(state: State, run: Run, calendar: Calendar): State {
   if (run.result === 'running' || run.retryAtMs !== null) return { ...state, run };
   if (loss !== undefined && wouldHide(run, loss)) return { ...state, run };
   const ms = run.scheduledAtMs;
-  return { ...state, run, loss: { cause: 'failed', firstMs: ms, lastMs: ms, clearedFromMs: ms } };
+  const firstMs = loss !== undefined && calendar.next(loss.lastMs) === ms ? loss.firstMs : ms;
+  return { ...state, run, loss: { cause: 'failed', firstMs, lastMs: ms, clearedFromMs: ms } };
 }
 
 /**

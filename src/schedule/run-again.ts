@@ -6,7 +6,7 @@ import { update, withRequest } from './control.js';
 import { recentOf } from './recent.js';
 import type { Registration } from './registration.js';
 import { iso } from './reports.js';
-import { decodeState, isUnfinished, resumeAfter, type State } from './state.js';
+import { decodeState, isUnfinished, type Run, resumeAfter, type State } from './state.js';
 
 /**
  * Has the run that was due at `ms` executed once more.
@@ -19,6 +19,11 @@ export async function runAgain(schedule: Registration, ms: number): Promise<void
 
 function withRerun(schedule: Registration, state: State, ms: number): State {
   const { run, pausedAtMs } = state;
+  if (run !== null && isBlockedBy(schedule, run))
+    throw new RaftError(
+      'BUSY',
+      `attempt ${run.attempt} of the run for ${iso(run.scheduledAtMs)} timed out, and nothing can start until its job returns; if it hangs, restart that instance`,
+    );
   if (isUnfinished(run) && run.scheduledAtMs === ms) {
     if (run.result === 'running')
       throw new RaftError(
@@ -32,6 +37,12 @@ function withRerun(schedule: Registration, state: State, ms: number): State {
     throw new RaftError('BUSY', `the run for ${iso(ms)} has not been started or skipped yet; ${advice}`);
   }
   return withRequest(schedule, state, ms);
+}
+
+/** Whether a job that has timed out is still running. Other instances can tell only from its overdue retry. */
+function isBlockedBy({ name, shared, clock }: Registration, { result, retryAtMs }: Run): boolean {
+  const isHungHere = Boolean(shared.runners.get(name)?.hungFault);
+  return result === 'timedOut' && (isHungHere || clock.wallNow() > (retryAtMs ?? Infinity));
 }
 
 /** Whether a regular run was due at `ms`, and the leader may still start it. */

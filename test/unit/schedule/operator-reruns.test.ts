@@ -55,15 +55,24 @@ describe('an operator cannot double a run that', () => {
     expect(cluster.ticks()).toEqual([0]);
   });
 
-  test.each([{}, { retryDelaysMs: [60_000] }])('has timed out but not returned, with %j', async (options) => {
+  test.each([
+    ['its retry is overdue', {}, 11.6, 'BUSY', [10, 10]],
+    ['waits for a configured delay', { retryDelaysMs: [60_000] }, 11, 'accepted', [10, 10]],
+    ['is reported as hung', { maxAttempts: 1 }, 16.5, 'BUSY', [10]],
+  ])('has timed out but not returned, and %s', async (_, options, seconds, answer, ticks) => {
     const { cluster } = singleNode(
       { timeoutMs: 500, ...options },
-      ({ attempt }, peer) => attempt === 1 && cluster.attempts.length === 1 && delay(peer, 4_000),
+      (_, peer) => cluster.attempts.length === 1 && delay(peer, 7_000),
     );
-    await cluster.runTo(13);
-    await runAgain(cluster, wallMs(10));
-    await cluster.runTo(19);
-    expect(cluster.ticks()).toEqual([10, 10]);
+    await cluster.runTo(seconds);
+    expect(
+      await runAgain(cluster, wallMs(10)).then(
+        () => 'accepted',
+        ({ code }) => code,
+      ),
+    ).toBe(answer);
+    await cluster.runTo(19.5);
+    expect(cluster.ticks()).toEqual(ticks);
   });
 
   test('has been retried since this instance last read the state', async () => {
@@ -171,4 +180,23 @@ describe('for a schedule at 03:00 local time,', () => {
     await cluster.runTo(3);
     expect(cluster.attempts.map(({ scheduledAt }) => scheduledAt.getTime())).toEqual([time]);
   });
+});
+
+test('runs that fail in a row stay in the fault until each is made up for', async () => {
+  const { cluster } = singleNode({ maxAttempts: 1 }, (): unknown => cluster.attempts.length <= 3 && fail());
+  await cluster.runTo(31);
+  for (const [at, last] of [30, 20, 10].entries()) {
+    expect(cluster.status?.lostRuns).toEqual({ firstMs: wallMs(10), lastMs: wallMs(last) });
+    await runAgain(cluster, wallMs(last));
+    await cluster.runTo(33 + 2 * at);
+  }
+  expect(cluster.faults()).toEqual([]);
+});
+
+test('a run that was made up for does not return to the fault with the next failure', async () => {
+  const { cluster } = singleNode({ maxAttempts: 1 }, (): unknown => cluster.attempts.length !== 3 && fail());
+  await cluster.runTo(21);
+  await runAgain(cluster, wallMs(20));
+  await cluster.runTo(31);
+  expect(cluster.status?.lostRuns).toEqual({ firstMs: wallMs(30), lastMs: wallMs(30) });
 });

@@ -86,7 +86,7 @@ test.each([
   [{ result: 'succeeded', scheduledAtMs: 999, isManual: true }, undefined],
   [{ result: 'running' }, LOSS],
   [{ result: 'failed', retryAtMs: 2_000 }, LOSS],
-  [{ result: 'failed' }, { ...LOSS, firstMs: 1_000, lastMs: 1_000 }],
+  [{ result: 'failed' }, { ...LOSS, firstMs: 500, lastMs: 1_000 }],
 ] as const)(
   'given the run %j, withRun() sets `loss` to %j (`loss` tracks failed or skipped runs)',
   (change, loss) => {
