@@ -24,8 +24,8 @@ export function reasonOf(error: unknown): string {
 
 /** Describes a thrown object that has no message, such as a `Response` or the body of an API's reply. */
 function withoutMessage(thrown: object): string {
-  const { code, status, statusText, error } = thrown as Record<string, unknown>;
-  const parts = [code, status, statusText, error].filter((part) =>
+  const { code, statusCode, status = statusCode, statusText, error } = thrown as Record<string, unknown>;
+  const parts = [code, status, statusText, Object(error).message ?? error].filter((part) =>
     ['string', 'number'].includes(typeof part),
   );
   return parts.join(' ').trim() || String(thrown);

@@ -282,6 +282,8 @@ describe.each([HttpTransport, WebSocketTransport])('behind a wrapper of %o,', (I
 test.each([
   [{ status: 502, error: 'quota exceeded', token: 'secret' }, '502 quota exceeded'],
   [new Response('', { status: 404, statusText: 'Not Found' }), '404 Not Found'],
+  [{ error: { message: 'card declined', token: 'secret' } }, 'card declined'],
+  [{ statusCode: 429, body: 'secret' }, '429'],
   [{ error: { token: 'secret' } }, '[object Object]'],
 ])('the thrown object %o is stored as %j', (thrown, stored) => {
   expect(shortError(thrown)).toBe(stored);
