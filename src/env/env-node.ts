@@ -55,7 +55,7 @@ export class EnvNode extends RaftNode {
     throw notRunning('node');
   }
 
-  override stop(options?: StopArgument): Promise<void> {
+  override stop(options: StopArgument = null): Promise<void> {
     this.#stops++;
     return super.stop(options);
   }

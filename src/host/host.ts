@@ -184,7 +184,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    *   the other
    */
   stop(): Promise<void>;
-  stop(options?: StopArgument): Promise<void> {
+  stop(options: StopArgument = null): Promise<void> {
     if (isCrash(options)) for (const group of this.#groups.values()) group.onCrash();
     const stopped = this.#lifecycle.stop((started) => this.#stop(started));
     return [...this.#groups.values()].reduce((call, group) => group.exemptCaller(call), stopped);

@@ -194,7 +194,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    *   the other
    */
   stop(): Promise<void>;
-  stop(options?: StopArgument): Promise<void> {
+  stop(options: StopArgument = null): Promise<void> {
     if (isCrash(options)) detached(() => this.#jobs.onCrash(this.#view.ledMs));
     return this.#jobs.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
   }

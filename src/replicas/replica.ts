@@ -170,7 +170,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
    * Idempotent.
    */
   stop(): Promise<void>;
-  stop(options?: StopArgument): Promise<void> {
+  stop(options: StopArgument = null): Promise<void> {
     return this.#node.stop(options);
   }
 

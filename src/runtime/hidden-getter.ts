@@ -3,7 +3,8 @@
  * the fields of a subclass.
  *
  * The getter must also work through an application's `Proxy`, which may trap only `get`, wrap every function,
- * ignore symbols, or treat every string key as a method. So it is a plain property with both kinds of key.
+ * ignore symbols, or treat every string key as a method. So it is a plain property with both kinds of key. A
+ * recursive proxy also wraps every object that it reads, so the property holds a box whose method returns the value.
  */
 export class HiddenGetter<Value> {
   readonly #name: string;
@@ -18,9 +19,10 @@ export class HiddenGetter<Value> {
   }
 
   define(target: object, get: () => Value): void {
+    const box = { get };
     Object.defineProperties(target, {
-      [this.#symbol]: { get },
-      [this.#name]: { get },
+      [this.#symbol]: { get: () => box },
+      [this.#name]: { get: () => box },
       [this.#legacy]: { get: () => get },
     });
   }
@@ -31,6 +33,7 @@ export class HiddenGetter<Value> {
 
   of(target: unknown): Value {
     const owner = Object(target);
-    return owner[this.#symbol] ?? owner[this.#name] ?? owner[this.#legacy]?.();
+    const box = owner[this.#symbol] ?? owner[this.#name];
+    return box?.get === undefined ? owner[this.#legacy]?.() : box.get();
   }
 }

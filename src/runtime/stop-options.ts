@@ -17,6 +17,7 @@ export interface StopOptions {
  */
 export type StopArgument = StopOptions | NonNullable<unknown> | null;
 
-export function isCrash(options: StopArgument | undefined): boolean {
-  return (options as StopOptions | null | undefined)?.crashed === true;
+/** The parameter of each `stop()` defaults to null, because Mocha passes a callback if `stop.length` is 1. */
+export function isCrash(options: StopArgument): boolean {
+  return (options as StopOptions | null)?.crashed === true;
 }

@@ -7,7 +7,7 @@ import { recentOf, withEntries } from './recent.js';
 import { checkVersion, FORMAT_VERSION, type State } from './state.js';
 
 /** How databases describe a value that does not fit. */
-const SIZE_ERROR = /too (?:large|long|big)|size|length/i;
+const SIZE_ERROR = /too (?:large|long|big)|size|length|check constraint/i;
 
 /** How PostgreSQL and MySQL describe a character that their encoding lacks. */
 const ENCODING_ERROR = /encoding|incorrect string value/i;

@@ -2,6 +2,7 @@ import type { RaftNode } from 'raftbeat';
 import type { RaftGroup, RaftHost } from 'raftbeat/host';
 import type { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
+import { EnvNode } from '../../../src/env/env-node.js';
 import { L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { hang } from '../../support/schedules/schedule-cluster.js';
@@ -219,4 +220,9 @@ test('a host hands over the groups whose jobs have ended, and no others', async 
   await service.finish(crash(leader));
   await service.world.advance(50);
   expect([others.some((group) => group.isLeader()), service.leader]).toEqual([true, undefined]);
+});
+
+test.each(KINDS)('stop of %s declares no parameter, which Mocha would take for a callback', async (kind) => {
+  const { leader } = await elected(kind);
+  expect([leader.process.stop.length, EnvNode.prototype.stop.length]).toEqual([0, 0]);
 });

@@ -149,6 +149,7 @@ describe('with a record that holds only 1,000 bytes,', () => {
   test.each([
     new RaftError('TOO_LARGE', 'no'),
     new Error("Data too long for column 'value'"),
+    new Error('new row for relation "records" violates check constraint "records_v_check"'),
     new Error('Item size has exceeded the maximum'),
   ])('a write that is rejected with %s is repeated with less history', async (error) => {
     const { cluster, record } = limited(error);

@@ -13,7 +13,13 @@ const asynchronous =
   async (...args: unknown[]) =>
     method(...args);
 
+function deep(value: unknown): unknown {
+  if (typeof value !== 'object' || value === null) return value;
+  return new Proxy(value, { get: (_, key) => deep(read(value, key)) });
+}
+
 const PROXIES: Record<string, (raft: object) => object> = {
+  'wraps every object in another proxy': (raft) => deep(raft) as object,
   'forwards from an empty target': (raft) => new Proxy({}, { get: (_, key) => read(raft, key) }),
   'binds the methods of its target': (raft) => new Proxy(raft, { get: (_, key) => read(raft, key) }),
   'ignores symbols': (raft) =>
