@@ -1,6 +1,6 @@
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { isMisspelling } from '../runtime/unknown-options.js';
-import { markedVariables } from './byte-order-mark.js';
+import { hasUtf16File, hiddenVariables } from './env-file.js';
 import { type Environment, unquote } from './parse.js';
 
 const PREFIX = 'RAFTBEAT_';
@@ -33,22 +33,21 @@ export function readVariable(
   env: Environment,
   name: `RAFTBEAT_${(typeof NAMES)[number]}`,
 ): string | undefined {
-  // Read RAFTBEAT_MEMBERS even if its name starts with a byte order mark: without a member list, every node
-  // would be a leader. Other variables that start with a byte order mark stay ignored, because reading them
-  // could move the store or change the secret.
-  const marked = name === 'RAFTBEAT_MEMBERS' ? markedVariables(env).get(name) : undefined;
-  return unquote((marked ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
+  // Read RAFTBEAT_MEMBERS even if Node has misread its name: without a member list, every node would be a
+  // leader. Other hidden variables stay ignored, because reading them could move the store or change the
+  // secret.
+  const hidden = name === 'RAFTBEAT_MEMBERS' ? hiddenVariables(env).get(name)?.value : undefined;
+  return unquote((hidden ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
 }
 
-/**
- * Returns a warning for each unknown `RAFTBEAT_` variable, and for a variable that is ignored because its
- * name starts with a byte order mark.
- */
+/** Returns a warning for each unknown `RAFTBEAT_` variable, and for whatever Node misread in an env file. */
 export function ignoredVariables(env: Environment): readonly RaftWarning[] {
   const isKnown = (name: string): boolean =>
     [...VARIABLES, TOKEN_VARIABLE, DISABLED_VARIABLE].includes(name) || isServiceLink(name, env);
-  const unknown = Object.keys(env).filter((name) => name.toUpperCase().startsWith(PREFIX) && !isKnown(name));
-  const marked = [...markedVariables(env).keys()].filter((name) => name !== 'RAFTBEAT_MEMBERS');
+  const unknown = Object.keys(env).filter(
+    (name) => name.toUpperCase().startsWith(PREFIX) && !isKnown(canonicalName(name, env)),
+  );
+  const hidden = [...hiddenVariables(env)].filter(([name]) => name !== 'RAFTBEAT_MEMBERS');
   return [
     ...unknown.map(
       (name): RaftWarning => ({
@@ -56,7 +55,10 @@ export function ignoredVariables(env: Environment): readonly RaftWarning[] {
         message: `ignoring unknown variable ${name} (${suggest(name)})`,
       }),
     ),
-    ...marked.map((name) => ignored(name, describeMark(name))),
+    ...hidden.map(([name, { hasByteOrderMark }]) => ignored(name, whyHidden(name, hasByteOrderMark))),
+    ...(hasUtf16File(env)
+      ? [ignored('the env file', 'it looks like UTF-16, which Node cannot read. Save it as UTF-8')]
+      : []),
     ...(isDisabled(env)
       ? [ignored(DISABLED_VARIABLE, 'it switches off only the module of raftbeat/nestjs')]
       : []),
@@ -67,8 +69,16 @@ export function ignored(variable: string, reason: string): RaftWarning {
   return { code: 'UNKNOWN_OPTION', message: `ignoring ${variable} because ${reason}` };
 }
 
-function describeMark(variable: string): string {
-  const advice = 'a byte order mark precedes it in the env file. Save the file as UTF-8 without it';
+/** Returns `name` in upper case if `env` ignores letter case, as it does in the main thread on Windows. */
+function canonicalName(name: string, env: Environment): string {
+  const upper = name.toUpperCase();
+  return env[upper] !== undefined && !Object.keys(env).includes(upper) ? upper : name;
+}
+
+function whyHidden(variable: string, hasByteOrderMark: boolean): string {
+  const advice = hasByteOrderMark
+    ? 'a byte order mark precedes it in the env file. Save the file as UTF-8 without it'
+    : 'Node read the text before it in the env file as part of its name. Remove any indentation, spaces on blank lines and stray text there';
   return variable === 'RAFTBEAT_DATA_DIR'
     ? `${advice}, and move the store to that directory while the node is stopped`
     : advice;
