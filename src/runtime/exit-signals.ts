@@ -138,10 +138,19 @@ class SignalHandler {
     this.#unlisten();
     // Exit explicitly if this process has PID 1, because the kernel discards unhandled signals for that
     // process.
-    if (pid === 1) exit();
-    else this.#process.kill(pid, this.#name);
+    if (pid === 1 || !this.#raise()) exit();
     // Any remaining listeners belong to the signal-exit package. Force the exit after a second, because two
     // loaded versions of signal-exit can each wait for the other to exit.
     if (this.#process.listeners(this.#name).length > 0) setTimeout(exit, 1_000);
+  }
+
+  /** Returns false if the signal cannot be sent. Windows delivers SIGHUP and SIGBREAK, but cannot send them. */
+  #raise(): boolean {
+    try {
+      this.#process.kill(this.#process.pid, this.#name);
+      return true;
+    } catch {
+      return false;
+    }
   }
 }
