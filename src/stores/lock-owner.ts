@@ -1,5 +1,6 @@
 import { randomUUID } from 'node:crypto';
 import { readFile, readlink } from 'node:fs/promises';
+import { isOwnerListening } from './lock-socket.js';
 
 /** How often the owner of a lock updates the file's modification time. */
 export const TOUCH_INTERVAL_MS = 1_000;
@@ -60,6 +61,7 @@ export async function isRunning(owner: LockOwner, self: LockOwner): Promise<bool
   const stat = await processStat(owner.pid);
   if (stat?.state === 'Z' || stat?.state === 'X') return false;
   if (stat !== null && owner.start !== null) return owner.start === stat.start;
+  if (await isOwnerListening(owner.token)) return true;
   // The pid may have been reused, for example after a reboot on macOS or Windows. Rely on the pid alone only
   // if the owner runs an older raftbeat version. Those versions never touch the lock file, so there is no
   // other evidence.

@@ -1,8 +1,9 @@
 import { link, mkdir, readFile, rmdir, stat, utimes, writeFile } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftError } from '../core/errors.js';
-import { retryWhileBusy, rm } from './file/files.js';
+import { ifExists, retryWhileBusy, rm, succeeds } from './file/files.js';
 import { isRunning, type LockOwner, newOwner, parseOwner, TOUCH_INTERVAL_MS } from './lock-owner.js';
+import { listenAsOwner, removeSocket } from './lock-socket.js';
 
 /**
  * The owner of a lock touches the lock file periodically. If the owner's process cannot be checked, the lock
@@ -12,6 +13,8 @@ const MISSED_TOUCHES = 5;
 const GUARD_ABANDONED_MS = 10_000;
 const ACQUIRE_TIMEOUT_MS = 2 * GUARD_ABANDONED_MS;
 const RETRY_MS = 20;
+/** How `link` fails on a file system without hard links: on Linux, macOS, Windows and FUSE, respectively. */
+const NO_HARD_LINKS: readonly unknown[] = ['EPERM', 'ENOTSUP', 'EISDIR', 'ENOSYS'];
 
 /**
  * Tokens of released locks whose files could not be removed. If a lock file has this process's pid but its
@@ -22,8 +25,8 @@ const releasedTokens = new Set<string>();
 
 /**
  * An exclusive lock file that can be taken over once its owner has died. On the same host and in the same pid
- * namespace, the pid shows whether the owner is running. Other processes watch the modification time of the
- * file, which the owner touches every second.
+ * namespace, the pid shows whether the owner is running, together with `/proc` or a local socket. Other
+ * processes watch the modification time of the file, which the owner touches every second.
  *
  * The file is written under another name and then hard-linked, so readers never see it half-written. A
  * malformed file can only result from a power failure, and counts as stale.
@@ -35,15 +38,23 @@ export class FileLock {
   readonly #token: string;
   readonly #fileId: string;
   readonly #timer: NodeJS.Timeout;
+  readonly #stopListening: () => void;
   /** When the lock file was last confirmed to contain our token, measured at the start of that read. */
   #verifiedAt = -Infinity;
   #isTouching = false;
   #isReleased = false;
 
-  private constructor(path: string, token: string, fileId: string, onLost: () => void) {
+  private constructor(
+    path: string,
+    token: string,
+    fileId: string,
+    stopListening: () => void,
+    onLost: () => void,
+  ) {
     this.#path = path;
     this.#token = token;
     this.#fileId = fileId;
+    this.#stopListening = stopListening;
     this.#timer = setInterval(() => void this.#touch(onLost), TOUCH_INTERVAL_MS).unref();
   }
 
@@ -62,6 +73,7 @@ export class FileLock {
     const tryLink = (): Promise<boolean> => succeeds(link(draft, path), 'EEXIST');
     const attempt = async (): Promise<boolean> =>
       (await tryLink()) || ((await takeover.removeIfStale()) && tryLink());
+    const stopListening = self.start === null ? listenAsOwner(self.token) : () => {};
     try {
       await writeFile(draft, `${JSON.stringify(self)}\n`, { flag: 'wx' });
       const fileId = await fileIdOf(draft);
@@ -70,7 +82,10 @@ export class FileLock {
           throw new RaftError('STORE_FAILED', `could not acquire ${path} within ${ACQUIRE_TIMEOUT_MS} ms`);
         await delay(RETRY_MS);
       }
-      return new FileLock(path, self.token, fileId, onLost);
+      return new FileLock(path, self.token, fileId, stopListening, onLost);
+    } catch (error) {
+      stopListening();
+      throw explainLinkError(path, error);
     } finally {
       // A leftover temporary file is harmless, whereas throwing here would leak the lock.
       await rm(draft, { force: true }).catch(() => {});
@@ -105,6 +120,8 @@ export class FileLock {
       // lock file.
       releasedTokens.add(this.#token);
       throw error;
+    } finally {
+      this.#stopListening();
     }
   }
 
@@ -162,6 +179,7 @@ class Takeover {
       const isAlive = (await isRunning(owner, this.#self)) ?? (await this.#isTouched(owner));
       if (isAlive === null) return false;
       if (isAlive) throw this.#inUse(owner);
+      if (owner.start === null) await removeSocket(owner.token);
     }
     return this.#remove(text, 0);
   }
@@ -213,6 +231,17 @@ class Takeover {
   }
 }
 
+/** Returns a clearer error if `cause` shows that the file system has no hard links, and otherwise `cause`. */
+function explainLinkError(path: string, cause: unknown): unknown {
+  const { code, syscall } = cause as NodeJS.ErrnoException;
+  if (syscall !== 'link' || !NO_HARD_LINKS.includes(code)) return cause;
+  return new RaftError(
+    'STORE_FAILED',
+    `cannot create ${path} as a hard link (${code}). The store needs a file system with hard links, which FAT, exFAT and some shared folders lack: move it to another disk`,
+    { cause },
+  );
+}
+
 async function isAbandoned(guard: string): Promise<boolean> {
   const stats = await ifExists(stat(guard));
   // Use the absolute difference, because the modification time is in the future if the clock was set back.
@@ -227,20 +256,4 @@ function readLock(path: string): Promise<string | null> {
 async function fileIdOf(path: string): Promise<string> {
   const { ino, birthtimeNs, size } = await stat(path, { bigint: true });
   return `${ino} ${birthtimeNs} ${size}`;
-}
-
-/** Returns the result of `operation`, or null if its file does not exist. */
-async function ifExists<T>(operation: Promise<T>): Promise<T | null> {
-  return (await succeeds(operation, 'ENOENT')) ? operation : null;
-}
-
-/** Returns false if `operation` fails with `expectedCode`, and rethrows any other error. */
-async function succeeds(operation: Promise<unknown>, expectedCode: string): Promise<boolean> {
-  try {
-    await operation;
-    return true;
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === expectedCode) return false;
-    throw error;
-  }
 }

@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { open, replaceFile, supportsDsync } from './files.js';
+import { syncFile } from './sync.js';
 
 /**
  * The file is extended with this many zero bytes at a time. Most appends then leave the file's length
@@ -48,7 +49,7 @@ export class AppendOnlyFile {
     const end = this.#end + lines.length;
     const hasRoom = end <= this.#allocatedEnd;
     await this.#write(hasRoom ? lines : Buffer.concat([lines], lines.length + PREALLOCATE_BYTES));
-    if (!supportsDsync()) await this.#file.datasync();
+    if (!supportsDsync()) await syncFile(this.#file, 'datasync');
     if (!hasRoom) this.#allocatedEnd = end + PREALLOCATE_BYTES;
     this.#end = end;
   }

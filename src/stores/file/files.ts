@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError, textOf } from '../../core/errors.js';
 import { errorField } from '../../runtime/errors.js';
+import { syncFile } from './sync.js';
 
 /** Windows reports these error codes while another program, such as a virus scanner, has the file open. */
 const IN_USE: readonly unknown[] = ['EACCES', 'EBUSY', 'EPERM'];
@@ -88,7 +89,7 @@ export async function replaceFile(
       await file.writeFile(part);
       size += part.length;
     }
-    await file.sync();
+    await syncFile(file);
   } finally {
     await file.close();
   }
@@ -119,7 +120,7 @@ export async function replaceSmallFile(path: string, text: string): Promise<void
     const [file, parent] = await Promise.all(handles);
     await file.writeFile(text);
     await fs.rename(tempPath(path), path);
-    await parent.sync();
+    await syncFile(parent);
   } finally {
     // Closing has no effect on durability, so the caller need not wait for it.
     for (const handle of opened) if (handle.status === 'fulfilled') handle.value.close().catch(() => {});
@@ -143,7 +144,7 @@ export async function syncDirectory(path: string): Promise<void> {
   if (process.platform === 'win32') return;
   const directory = await open(path, constants.O_RDONLY);
   try {
-    await directory.sync();
+    await syncFile(directory);
   } finally {
     await directory.close();
   }
@@ -193,4 +194,20 @@ export function checkFormat(path: string, format: unknown, newest: number): void
     'STORE_TOO_NEW',
     `cannot open ${path}: ${reason}. The file is unchanged; upgrade raftbeat`,
   );
+}
+
+/** Returns the result of `operation`, or null if its file does not exist. */
+export async function ifExists<T>(operation: Promise<T>): Promise<T | null> {
+  return (await succeeds(operation, 'ENOENT')) ? operation : null;
+}
+
+/** Returns false if `operation` fails with `expectedCode`, and rethrows any other error. */
+export async function succeeds(operation: Promise<unknown>, expectedCode: string): Promise<boolean> {
+  try {
+    await operation;
+    return true;
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === expectedCode) return false;
+    throw error;
+  }
 }

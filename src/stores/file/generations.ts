@@ -1,17 +1,17 @@
-import { readdir } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { lstat, readdir } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
 import type { Batch, DataChanges, StoredData, StoredDatum } from '../../core/registry/datum.js';
 import type { Revision } from '../../core/revision.js';
 import { RegistryState } from '../../runtime/store/registry-state.js';
-import { corrupt, removeFiles } from './files.js';
+import { corrupt, removeFiles, succeeds } from './files.js';
 import { encodeHeader, encodeList, LineReader } from './lines.js';
 
 /**
- * Matches the name of a data file. Each generation has two files. The base file is a snapshot of the data at
+ * Matches a data file's suffix. Each generation has two files. The base file is a snapshot of the data at
  * the start of the generation. The tail file is a log with one line per save. Generation 1 starts empty and
  * has no snapshot.
  */
-const NAME = /^(?<kind>base|tail)\.(?<generation>[1-9]\d*)(?<isUnfinished>\.tmp)?$/;
+const SUFFIX = /\.(base|tail)\.([1-9]\d*)(\.tmp)?$/;
 
 export function snapshotPath(path: string, generation: number): string {
   return `${path}.base.${generation}`;
@@ -171,13 +171,24 @@ interface DataFile {
   readonly isUnfinished: boolean;
 }
 
+/**
+ * Lists the store's data files. On macOS and Windows, a file may be listed in another letter case or Unicode
+ * form than `path` has. Elsewhere, such a file belongs to another store. Only the file system knows which
+ * applies, so each file that is listed under another name is looked up under this store's name.
+ */
 async function findFiles(path: string): Promise<readonly DataFile[]> {
-  const beginning = `${basename(path)}.`;
-  const names = (await readdir(dirname(path))).filter((name) => name.startsWith(beginning));
-  return names.flatMap((name) => {
-    const { kind, generation, isUnfinished } = NAME.exec(name.slice(beginning.length))?.groups ?? {};
-    if (kind === undefined) return [];
-    const place = join(dirname(path), name);
-    return { path: place, kind, generation: Number(generation), isUnfinished: isUnfinished !== undefined };
-  });
+  const files = new Map<string, DataFile>();
+  for (const name of await readdir(dirname(path))) {
+    const [suffix, kind, generation, temporary] = SUFFIX.exec(name) ?? [];
+    if (kind === undefined) continue;
+    const file = {
+      path: path + suffix,
+      kind,
+      generation: Number(generation),
+      isUnfinished: temporary !== undefined,
+    };
+    if (name === basename(file.path) || (await succeeds(lstat(file.path), 'ENOENT')))
+      files.set(file.path, file);
+  }
+  return [...files.values()];
 }
