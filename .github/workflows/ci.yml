@@ -20,7 +20,7 @@ jobs:
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - run: .ci/run
-  smoke:
+  laptops:
     strategy:
       fail-fast: false
       matrix:
@@ -33,6 +33,7 @@ jobs:
         with:
           node-version: 24
       - run: npm ci
+      - run: npm test
       - run: npm start
       - run: npm run verify -- install
         # PowerShell would swallow the `--`.
