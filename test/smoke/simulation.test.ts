@@ -1,11 +1,14 @@
 import { formatReport, simulate } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
+import { sweep } from '../support/sweeps.js';
 
-test.each([
-  ['nodes', {}],
-  ['nodes with a registry', { registry: true }],
-  ['hosts with groups', { groups: 2 }],
-])(
+test.each(
+  sweep<[string, object]>([
+    ['nodes', {}],
+    ['nodes with a registry', { registry: true }],
+    ['hosts with groups', { groups: 2 }],
+  ]),
+)(
   'a short simulation of %s fails over under injected failures, and violates no guarantee',
   async (_, options) => {
     const report = await simulate({ seed: 1, peers: 3, ...options });

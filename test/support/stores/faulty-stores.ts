@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ContractCase } from '../../../src/testing/contract.js';
+import { sweep, sweepOr } from '../sweeps.js';
 
 /**
  * Registers tests that check a store contract itself. The contract must accept a correct store and reject
@@ -19,18 +20,21 @@ export function testAgainstFaultyStores<Fault extends string>(
     expect(await failingCases(casesFor(null))).toEqual([]);
   });
 
-  for (const fault of allFaults) {
+  for (const fault of sweep(allFaults)) {
     test(`rejects a store that ${fault}`, async () => {
       expect(await failingCases(casesFor(fault))).toEqual(expect.arrayContaining<string>([...faults[fault]]));
     });
   }
 
-  test('every case of the store contract detects at least one faulty store', async () => {
-    expect(await skippedCases(casesFor(null))).toEqual(new Map());
-    const failing: string[] = [];
-    for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));
-    expect(new Set(failing)).toEqual(new Set(casesFor(null).map(({ name }) => name)));
-  });
+  test.runIf(sweepOr(true, false))(
+    'every case of the store contract detects at least one faulty store',
+    async () => {
+      expect(await skippedCases(casesFor(null))).toEqual(new Map());
+      const failing: string[] = [];
+      for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));
+      expect(new Set(failing)).toEqual(new Set(casesFor(null).map(({ name }) => name)));
+    },
+  );
 }
 
 /** Runs `cases`, and returns the names of those that fail. */

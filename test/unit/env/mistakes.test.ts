@@ -72,6 +72,61 @@ describe('a byte order mark', () => {
   );
 });
 
+describe.each(['\n', '\t\n', '\t', '# billing\n', '# a\n# b\n\n', '\nexport ', 'stray text\n'])(
+  'when Node 20 puts %j before a name',
+  (before) => {
+    test('RAFTBEAT_MEMBERS is still read', () => {
+      const env = { [`${before}RAFTBEAT_MEMBERS`]: '127.0.0.1:1' };
+      expect(readSettings(env, {}).options.members).toEqual(['127.0.0.1:1']);
+      expect(ignoredVariables(env)).toEqual([]);
+    });
+
+    test.each(['RAFTBEAT_DATA_DIR', 'NODE_ENV'])('%s is ignored with a warning', (name) => {
+      const env = { [before + name]: 'production' };
+      expect(readSettings(env, {}).options.store).toMatchObject({ path: resolve('.raftbeat/raft-local') });
+      expect(ignoredVariables(env)).toEqual([
+        {
+          code: 'UNKNOWN_OPTION',
+          message: expect.stringMatching(`^ignoring ${name} because .*spaces on blank lines`),
+        },
+      ]);
+    });
+  },
+);
+
+test.each([
+  '\n# RAFTBEAT_MEMBERS',
+  '# RAFTBEAT_MEMBERS',
+  '\nRAFTBEAT_MEMBERS\n# old',
+  '\nOLD_RAFTBEAT_MEMBERS',
+  'MIIEvQ\nc2VjcmV0',
+])('the misread name %j is neither used nor reported', (name) => {
+  expect(readSettings({ [name]: 'a:1' }, {}).options.members).toEqual(['local']);
+  expect(ignoredVariables({ [name]: 'a:1' })).toEqual([]);
+});
+
+test('a byte order mark is reported even before a variable of the application', () => {
+  expect(ignoredVariables({ '\uFEFFPORT': '1' })).toMatchObject([
+    { message: expect.stringContaining('PORT') },
+  ]);
+});
+
+test.each(['\uFFFD\uFFFDR', '\uFFFD\uFFFD'])('the name %j is reported as a UTF-16 env file', (name) => {
+  expect(ignoredVariables({ [name]: '', ...NODE })).toEqual([
+    { code: 'UNKNOWN_OPTION', message: expect.stringMatching(/UTF-16.*UTF-8/) },
+  ]);
+});
+
+test('a lower-case variable causes a warning only where names are case-sensitive', () => {
+  const env: Record<string, string> = { raftbeat_bind: '1' };
+  const onWindows = new Proxy(env, { get: (_, name) => env[String(name).toLowerCase()] });
+  expect(ignoredVariables(onWindows)).toEqual([]);
+  for (const elsewhere of [env, { ...env, RAFTBEAT_BIND: '1' }])
+    expect(ignoredVariables(elsewhere)).toMatchObject([
+      { message: expect.stringContaining('raftbeat_bind') },
+    ]);
+});
+
 describe.each([
   ['$(openssl rand -hex 32)', 'an unexpanded command'],
   ['`openssl rand -hex 32`', 'an unexpanded command'],

@@ -133,6 +133,14 @@ test('when a process with PID 1 receives a signal, its exit code is 128 plus the
   expect(await newProcess({ pid: 1 }).signal()).toEqual(['a stopped', 'b stopped', 'exit 143']);
 });
 
+test('when the signal cannot be re-raised, as on Windows, the exit code is 128 plus its number', async () => {
+  const { fake, signal } = newProcess();
+  fake.kill = () => {
+    throw Object.assign(new Error('kill ENOSYS'), { code: 'ENOSYS' });
+  };
+  expect(await signal()).toEqual(['a stopped', 'b stopped', 'exit 143']);
+});
+
 /** Starts a node with stopOnSignals, and replaces `process.kill` with a spy. */
 async function listening() {
   const kill = vi.spyOn(process, 'kill').mockReturnValue(true);

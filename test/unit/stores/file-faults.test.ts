@@ -4,12 +4,14 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import type { StoredState } from '../../../src/core/outputs.js';
 import type { Batch } from '../../../src/core/registry/datum.js';
 import { FileStore } from '../../../src/stores/file/file.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
 interface InjectedFaults {
   failAt: number | null;
   code: string;
-  noHardLinks: boolean;
+  /** The error code with which `link` fails. */
+  linkCode: string | null;
   /** The maximum number of bytes that one write accepts. */
   bytesAtOnce: number;
 }
@@ -20,7 +22,7 @@ const disk = vi.hoisted(() => {
   const faults: InjectedFaults = {
     failAt: null,
     code: 'EIO',
-    noHardLinks: false,
+    linkCode: null,
     bytesAtOnce: 1_000_000,
   };
   const begin = (what: string): boolean => steps.push(what) - 1 !== faults.failAt;
@@ -57,8 +59,9 @@ vi.mock('node:fs/promises', async (original) => {
           () => handle.write(bytes, offset, Math.min(length, disk.faults.bytesAtOnce), position),
           () => handle.write(bytes, offset, length >> 1, position),
         ),
-      datasync: () => disk.step(`sync data of ${name(path)}`, () => handle.datasync()),
-      sync: () => disk.step(`sync ${name(path)}`, () => handle.sync()),
+      // Syncs are recorded but skipped, because they are slow and no test here can see their effect.
+      datasync: () => disk.step(`sync data of ${name(path)}`, async () => {}),
+      sync: () => disk.step(`sync ${name(path)}`, async () => {}),
       close: () =>
         disk.step(
           `close ${name(path)}`,
@@ -83,11 +86,27 @@ vi.mock('node:fs/promises', async (original) => {
         ? disk.step('check state.lock', () => real.stat(path, options))
         : real.stat(path, options),
     link: async (from: string, to: string) => {
-      if (disk.faults.noHardLinks) throw Object.assign(new Error('EPERM: link'), { code: 'EPERM' });
+      const code = disk.faults.linkCode;
+      if (code !== null) throw Object.assign(new Error(code), { code, syscall: 'link' });
       await real.link(from, to);
     },
   };
 });
+
+const IS_LINUX = process.platform === 'linux';
+const IS_WINDOWS = process.platform === 'win32';
+
+/** Returns the steps that apply to a platform. Windows cannot sync a directory. */
+function stepsOn(platform: string, steps: readonly string[]): readonly string[] {
+  return steps.filter((step) => platform !== 'win32' || !/^(open|sync|close) directory$/.test(step));
+}
+
+/** Returns the steps to fail: each one in a sweep, and otherwise only the middle one. */
+function failingSteps(steps: readonly string[]): readonly { step: string; index: number }[] {
+  return steps
+    .map((step, index) => ({ step, index }))
+    .filter(({ index }) => sweepOr(true, index === steps.length >> 1));
+}
 
 const IP = 'a:1';
 const OLD: StoredState = { term: 7, voteFor: 'b:1', promisedMs: 500 };
@@ -117,7 +136,7 @@ const LINUX_SAVE = [
   'sync directory',
 ];
 const LINUX_CLEANUP = ['close state.tmp', 'close directory'];
-const OPEN = [
+const OPEN = stepsOn(process.platform, [
   'mkdir directory',
   'remove state.tmp',
   'open state',
@@ -126,7 +145,7 @@ const OPEN = [
   'open directory',
   'sync directory',
   'close directory',
-];
+]);
 
 let directory: string;
 let path: string;
@@ -143,7 +162,7 @@ afterEach(async () => {
   Object.assign(disk.faults, {
     failAt: null,
     code: 'EIO',
-    noHardLinks: false,
+    linkCode: null,
     bytesAtOnce: 1_000_000,
   });
   vi.useRealTimers();
@@ -170,17 +189,21 @@ function termOnDisk(): unknown {
 describe.each([
   ['linux', LINUX_SAVE, LINUX_CLEANUP],
   ['darwin', SAVE, []],
+  ['win32', stepsOn('win32', SAVE), []],
 ] as const)('a FileStore save on %s', (platform, steps, cleanup) => {
-  beforeEach(() => void vi.spyOn(process, 'platform', 'get').mockReturnValue(platform));
+  beforeEach(({ skip }) => {
+    skip(IS_WINDOWS && platform === 'linux', 'Windows cannot replace a file that is still open');
+    vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+  });
 
-  it('writes a temporary file, syncs it, renames it, and then syncs the directory', async () => {
+  it('writes a temporary file, syncs it, renames it, and then syncs the directory if it can', async () => {
     const store = await openedWithOld();
     await store.save(NEW);
     expect(disk.steps).toEqual([...steps, ...cleanup]);
     await store.close();
   });
 
-  it.each(steps.map((step, index) => ({ step, index })))(
+  it.each(failingSteps(steps))(
     'leaves the state file intact if the step $step fails',
     async ({ step, index }) => {
       const store = await openedWithOld();
@@ -198,7 +221,7 @@ describe.each([
     },
   );
 
-  it.each(steps.map((step, index) => ({ step, index })))(
+  it.each(failingSteps(steps))(
     'succeeds after an earlier save failed at the step $step',
     async ({ index }) => {
       const store = await openedWithOld();
@@ -213,8 +236,9 @@ describe.each([
   );
 });
 
-const APPEND = ['write state.tail.1'];
-const SWAP = [
+const WRITE = 'write state.tail.1';
+const APPEND = IS_LINUX ? [WRITE] : [WRITE, 'sync data of state.tail.1'];
+const SWAP = stepsOn(process.platform, [
   'open state.tail.2.tmp',
   'write state.tail.2.tmp',
   'sync state.tail.2.tmp',
@@ -231,7 +255,7 @@ const SWAP = [
   ...SAVE.slice(-3),
   'remove state.tail.1',
   ...SAVE.slice(-3),
-];
+]);
 
 function batch(seq: number): Batch {
   return { revision: { term: 1, seq }, ops: [] };
@@ -259,7 +283,7 @@ describe('when FileStore saves registry data', () => {
       'a changed term or vote is written before the data',
       NEW,
       { append: [batch(2)] },
-      [...LINUX_SAVE, ...LINUX_CLEANUP, ...APPEND],
+      [...(IS_LINUX ? [...LINUX_SAVE, ...LINUX_CLEANUP] : stepsOn(process.platform, SAVE)), ...APPEND],
     ],
     [
       'a new log file is created before a new snapshot is written',
@@ -281,7 +305,7 @@ describe('when FileStore saves registry data', () => {
       changes: { append: [batch(2)] },
       next: { tail: [batch(1), batch(2)] },
     })),
-    ...SWAP.map((step, index) => ({ step, index, changes: { base }, next: { base } })),
+    ...failingSteps(SWAP).map(({ step, index }) => ({ step, index, changes: { base }, next: { base } })),
   ])('if the step $step fails, later saves fail until the store is reopened', async (each) => {
     const store = await openedWithData();
     failAt(each.index + 1);
@@ -315,7 +339,7 @@ describe('when FileStore saves registry data', () => {
     const platform = vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
     const store = await openedWithData();
     await store.save(OLD, { append: [batch(2)] });
-    expect(disk.steps).toEqual([...SAVE.slice(0, 1), ...APPEND, 'sync data of state.tail.1']);
+    expect(disk.steps).toEqual([...SAVE.slice(0, 1), WRITE, 'sync data of state.tail.1']);
     await store.close();
     platform.mockRestore();
   });
@@ -324,7 +348,7 @@ describe('when FileStore saves registry data', () => {
     const store = await openedWithData();
     disk.faults.bytesAtOnce = 50;
     await store.save(OLD, { append: [batch(2)] });
-    expect(disk.steps).toEqual([...SAVE.slice(0, 1), ...APPEND, ...APPEND]);
+    expect(disk.steps).toEqual([...SAVE.slice(0, 1), WRITE, ...APPEND]);
     await store.close();
     expect((await store.open(IP))?.data?.tail).toEqual([...former, batch(2)]);
     await store.close();
@@ -374,16 +398,19 @@ describe('when FileStore saves registry data', () => {
 });
 
 describe('FileStore.open()', () => {
-  it('syncs the directory, because a killed process may have left its last save unsynced', async () => {
-    const store = await openedWithOld();
-    await store.close();
-    failAt(null);
-    await store.open(IP);
-    expect(disk.steps).toEqual(OPEN);
-    await store.close();
-  });
+  it.skipIf(IS_WINDOWS)(
+    'syncs the directory, because a killed process may have left its last save unsynced',
+    async () => {
+      const store = await openedWithOld();
+      await store.close();
+      failAt(null);
+      await store.open(IP);
+      expect(disk.steps).toEqual(OPEN);
+      await store.close();
+    },
+  );
 
-  it('syncs the parent of each directory that it creates', async () => {
+  it.skipIf(IS_WINDOWS)('syncs the parent of each directory that it creates', async () => {
     const store = new FileStore(join(directory, 'one', 'two', 'state'));
     failAt(null);
     await store.open(IP);
@@ -395,7 +422,7 @@ describe('FileStore.open()', () => {
     await store.close();
   });
 
-  it.each(OPEN.map((step, index) => ({ step, index })))(
+  it.each(failingSteps(OPEN))(
     'leaves no lock behind and can be retried after a failure at the step $step',
     async ({ step, index }) => {
       const store = await openedWithOld();
@@ -410,14 +437,25 @@ describe('FileStore.open()', () => {
     },
   );
 
-  it('fails with STORE_FAILED and leaves no file behind on a file system without hard links', async () => {
-    disk.faults.noHardLinks = true;
-    await expect(new FileStore(path).open(IP)).rejects.toMatchObject({
-      code: 'STORE_FAILED',
-      cause: { code: 'EPERM' },
-    });
-    expect(readdirSync(directory)).toEqual([]);
-  });
+  it.each([
+    ['EPERM', 'linux', /needs a file system with hard links/],
+    ['ENOSYS', 'linux', /needs a file system with hard links/],
+    ['ENOTSUP', 'darwin', /needs a file system with hard links/],
+    ['EISDIR', 'win32', /needs a file system with hard links/],
+    ['ENOSPC', 'linux', /^cannot open .*ENOSPC$/],
+  ] as const)(
+    'names the cause and leaves no file behind if a hard link fails with %s on %s',
+    async (code, platform, message) => {
+      vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+      disk.faults.linkCode = code;
+      await expect(new FileStore(path).open(IP)).rejects.toMatchObject({
+        code: 'STORE_FAILED',
+        message: expect.stringMatching(message),
+        cause: { code },
+      });
+      expect(readdirSync(directory)).toEqual([]);
+    },
+  );
 });
 
 describe('FileStore.close()', () => {

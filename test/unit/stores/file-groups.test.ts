@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { StoredState } from 'raftbeat';
 import { FileGroupStore, type FileGroupStoreOptions } from 'raftbeat/file';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { sweepOr } from '../../support/sweeps.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
 const IP = 'a:1';
@@ -71,8 +72,8 @@ describe('FileGroupStore', () => {
   });
 
   it.each([
-    ['grown by more than compactAfterBytes', 1, 20_000],
-    ['doubled in size', 200, 100],
+    ['grown by more than compactAfterBytes', 1, sweepOr(20_000, 1_000)],
+    ['doubled in size', sweepOr(200, 30), 100],
   ])('compacts the log only after it has %s', async (_, groups, compactAfterBytes) => {
     const store = new FileGroupStore(directory, { compactAfterBytes });
     await store.open(IP);
@@ -80,9 +81,9 @@ describe('FileGroupStore', () => {
     await store.close();
     await store.open(IP);
     const live = lengthOf(store);
-    const { ino } = statSync(store.path);
+    const { ino } = statSync(store.path, { bigint: true });
     let longest = 0;
-    while (statSync(store.path).ino === ino) {
+    while (statSync(store.path, { bigint: true }).ino === ino) {
       longest = lengthOf(store);
       await store.save(new Map([['g0', STATE]]));
     }

@@ -4,11 +4,14 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, readdir, readFile, rm, rmdir, symlink, utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
-import { afterEach, beforeEach, describe, expect, it } from 'vitest';
+import { setImmediate as tick } from 'node:timers/promises';
+import { Worker } from 'node:worker_threads';
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RaftError, type RaftErrorCode } from '../../../src/core/errors.js';
 import type { StoredState } from '../../../src/core/outputs.js';
 import { FileStore } from '../../../src/stores/file/file.js';
+import { compiled } from '../../support/compiled.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 import { type StoreProcess, withStoreProcesses } from './store-process.js';
 
@@ -24,9 +27,18 @@ beforeEach(async () => {
   [directory, removeDirectory] = await makeDirectory();
   path = join(directory, 'state');
 });
-afterEach(() => removeDirectory());
+afterEach(async () => {
+  vi.useRealTimers();
+  await removeDirectory();
+});
 
-const tick = (): Promise<void> => delay(1);
+/** Returns every `step`th position below `length` in a sweep, and otherwise only the middle one. */
+function positions(length: number, step = 1): readonly number[] {
+  return sweepOr(
+    Array.from({ length: Math.ceil(length / step) }, (_, at) => at * step),
+    [length >> 1],
+  );
+}
 
 async function saved(state: StoredState = STATE): Promise<void> {
   const store = new FileStore(path);
@@ -112,7 +124,7 @@ describe('FileStore.open()', () => {
     const intact = await readFile(path);
     // Flipping every seventh bit covers every byte and every bit position. Flipping all bits would take seven
     // times as long.
-    for (let bit = 0; bit < intact.length * 8; bit += 7) {
+    for (const bit of positions(intact.length * 8, 7)) {
       const tampered = Buffer.from(intact);
       tampered[bit >> 3] = (tampered[bit >> 3] ?? 0) ^ (1 << (bit & 7));
       await writeFile(path, tampered);
@@ -124,7 +136,7 @@ describe('FileStore.open()', () => {
     await saved();
     const intact = await readFile(path);
     for (const byte of [0, '0'.charCodeAt(0), '9'.charCodeAt(0)]) {
-      for (let position = 0; position < intact.length; position += 1) {
+      for (const position of positions(intact.length)) {
         if (intact[position] === byte) continue;
         await writeFile(path, Buffer.from(intact).fill(byte, position, position + 1));
         expect(await codeOf(read()), `byte ${position} = ${byte}`).toBe('STORE_CORRUPT');
@@ -135,7 +147,7 @@ describe('FileStore.open()', () => {
   it('reports STORE_CORRUPT when the state file is truncated to any length', async () => {
     await saved();
     const intact = await readFile(path);
-    for (let length = 0; length < intact.length; length += 1) {
+    for (const length of positions(intact.length)) {
       await writeFile(path, intact.subarray(0, length));
       expect(await codeOf(read()), `cut to ${length} bytes`).toBe('STORE_CORRUPT');
     }
@@ -144,7 +156,7 @@ describe('FileStore.open()', () => {
   it('reports STORE_CORRUPT when the state file ends in zeros or extra data', async () => {
     await saved();
     const intact = await readFile(path);
-    for (let length = 0; length < intact.length; length += 1) {
+    for (const length of positions(intact.length)) {
       await writeFile(path, Buffer.from(intact).fill(0, length));
       expect(await codeOf(read()), `zeros from ${length}`).toBe('STORE_CORRUPT');
     }
@@ -225,10 +237,14 @@ describe('FileStore on an unusable path', () => {
     expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: expect.any(Error) });
   });
 
-  linuxOnly('reports STORE_FAILED when the path is a symbolic link, even a dangling link', async () => {
-    await symlink(join(directory, 'nowhere'), path);
-    expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: { code: 'ELOOP' } });
-  });
+  // Windows has no O_NOFOLLOW.
+  it.skipIf(process.platform === 'win32')(
+    'reports STORE_FAILED when the path is a symbolic link, even a dangling link',
+    async () => {
+      await symlink(join(directory, 'nowhere'), path);
+      expect(await failure(read())).toMatchObject({ code: 'STORE_FAILED', cause: { code: 'ELOOP' } });
+    },
+  );
 
   it('reports STORE_FAILED when a directory is in the place of the lock file', async () => {
     await mkdir(`${path}.lock`);
@@ -242,7 +258,7 @@ describe('FileStore on an unusable path', () => {
     await mkdir(`${path}.tmp`);
     expect(await failure(store.save({ ...STATE, term: 8 }))).toMatchObject({
       code: 'STORE_FAILED',
-      cause: { code: 'EISDIR' },
+      cause: { syscall: 'open', code: expect.stringMatching(/^(EISDIR|EPERM)$/) },
     });
     await rmdir(`${path}.tmp`);
     await store.close();
@@ -378,8 +394,15 @@ describe("FileStore's lock file", () => {
   });
 
   it('is not taken over from another thread of the same process', async () => {
-    await leaveLock({ ...(await ownLock()), token: 'of another thread' });
-    expect(await codeOf(read())).toBe('STORE_IN_USE');
+    const thread = new Worker(await compiled(new URL('store-thread.ts', import.meta.url)), {
+      workerData: path,
+    });
+    try {
+      await once(thread, 'message');
+      expect(await codeOf(read())).toBe('STORE_IN_USE');
+    } finally {
+      await thread.terminate();
+    }
   });
 
   linuxOnly("is taken over if this process has reused the dead owner's pid", async () => {
@@ -407,10 +430,14 @@ describe("FileStore's lock file", () => {
 
     it('is not taken over while the owner keeps refreshing the file', async () => {
       await leaveLock(await lockOf(1_000));
-      let touches = 0;
-      const holder = setInterval(() => void utimes(`${path}.lock`, ++touches, touches), 5);
-      const error = await failure(read());
-      clearInterval(holder);
+      // Stop the clock, so that the lock cannot expire on a busy machine.
+      vi.useFakeTimers({ toFake: ['performance'] });
+      let isOpening = true;
+      const opening = failure(read()).finally(() => {
+        isOpening = false;
+      });
+      for (let time = 1; isOpening; time += 1) await utimes(`${path}.lock`, time, time);
+      const error = await opening;
       expect(error.code).toBe('STORE_IN_USE');
       expect(error.message).toContain(`held by process ${process.ppid}:`);
     });
@@ -463,9 +490,14 @@ describe("FileStore's lock file", () => {
 
   it('is monitored for deletion even while the store is idle', async () => {
     const store = new FileStore(path);
-    const lost = new Promise<RaftError>((resolve) => void store.open(IP, resolve));
-    while (!existsSync(`${path}.lock`)) await tick();
+    vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    let opening: Promise<unknown> | undefined;
+    const lost = new Promise<RaftError>((resolve) => {
+      opening = store.open(IP, resolve);
+    });
+    await opening;
     await rm(`${path}.lock`);
+    vi.advanceTimersByTime(1_000);
     expect(await lost).toMatchObject({ code: 'STORE_FAILED', message: expect.stringContaining('its lock') });
     await store.close();
   });
@@ -479,6 +511,7 @@ describe("FileStore's lock file", () => {
   });
 
   it('cannot be acquired while another process is taking over the lock', async () => {
+    vi.useFakeTimers({ toFake: ['Date', 'performance'] });
     await writeFile(`${path}.lock`, '');
     await mkdir(`${path}.lock.takeover`);
     const store = new FileStore(path);
@@ -543,8 +576,18 @@ describe('When several processes use one FileStore', () => {
     });
   });
 
+  it('a paused process keeps its lock until it is killed', async () => {
+    await withStoreProcesses(1, async ([paused]) => {
+      await paused!.send({ type: 'open', path, ip: IP });
+      await paused!.send({ type: 'pause' });
+      expect(await codeOf(read())).toBe('STORE_IN_USE');
+      await paused!.kill();
+      expect(await read()).toBe(null);
+    });
+  });
+
   it('killing a process during a save leaves an intact state for the next process', async () => {
-    await withStoreProcesses(5, async (processes) => {
+    await withStoreProcesses(sweepOr(5, 2), async (processes) => {
       let least = 0;
       for (const storeProcess of processes) {
         const answer = await storeProcess.send({ type: 'open', path, ip: IP });
@@ -562,12 +605,12 @@ describe('When several processes use one FileStore', () => {
     });
   });
 
-  it("exactly one of six competing processes takes over a dead process's lock", async () => {
-    await withStoreProcesses(7, async ([dying, ...contenders]) => {
+  it("exactly one of several competing processes takes over a dead process's lock", async () => {
+    await withStoreProcesses(sweepOr(7, 3), async ([dying, ...contenders]) => {
       await dying!.send({ type: 'open', path, ip: IP });
       await dying!.kill();
       const stale = await readFile(`${path}.lock`);
-      for (let round = 0; round < 60; round += 1) {
+      for (let round = 0; round < sweepOr(60, 2); round += 1) {
         const place = join(directory, `round-${round}`);
         await writeFile(`${place}.lock`, stale);
         if (round % 2 === 1) {

@@ -27,7 +27,9 @@ test('the stores import no synchronous function from node:fs', async () => {
   const files = (await fs.readdir(folder, { recursive: true })).filter((name) => name.endsWith('.ts'));
   const sources = await Promise.all(files.map((name) => fs.readFile(new URL(name, folder), 'utf8')));
   const imports = sources.flatMap((source) => String(source).match(/^import [^;]+ from 'node:fs'/gm) ?? []);
-  expect(new Set(imports)).toEqual(new Set(["import { constants } from 'node:fs'"]));
+  expect(new Set(imports)).toEqual(
+    new Set(["import { constants } from 'node:fs'", "import { fdatasync, fsync } from 'node:fs'"]),
+  );
 });
 
 test('when the disk stalls, FileLock starts no new refresh while the previous refresh is pending', async () => {

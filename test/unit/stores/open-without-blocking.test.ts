@@ -3,9 +3,10 @@ import { MemoryNetwork, RaftNode, type RaftStore, type StoredDatum } from 'raftb
 import { FileStore } from 'raftbeat/file';
 import { LmdbStore } from 'raftbeat/lmdb';
 import { expect, test, vi } from 'vitest';
+import { sweepOr } from '../../support/sweeps.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
-const DATUMS = 60_000;
+const DATUMS = sweepOr(60_000, 10_000);
 
 /**
  * Calls `action`, and returns the largest number of entries that were added to maps within one event loop

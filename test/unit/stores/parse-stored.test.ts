@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
 import { parseStored } from '../../../src/stores/parse-stored.js';
 import { SEED } from '../../support/messages.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 const unit = fc.constantFrom(
   ' ',
@@ -24,7 +25,7 @@ test('parseStored() preserves keys and values of any length, including spaces an
   const lines = fc.array(fc.oneof(op, fc.record({ ip: text, ops: fc.array(op) }), fc.array(text)));
   fc.assert(
     fc.property(lines, (line) => void expect(parseStored(JSON.stringify(line))).toEqual(line)),
-    { seed: SEED, numRuns: 500 },
+    { seed: SEED, numRuns: sweepOr(500, 50) },
   );
 });
 

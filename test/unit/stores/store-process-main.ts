@@ -1,5 +1,6 @@
 import { FileStore } from '../../../src/stores/file/file.js';
 import { endWithParent } from '../../support/parent.js';
+import { PATIENCE_MS } from '../../support/patience.js';
 
 /**
  * A command from the parent. This process opens, saves and closes file stores on command, and sends one reply
@@ -8,6 +9,7 @@ import { endWithParent } from '../../support/parent.js';
 export type Command =
   | { readonly type: 'open'; readonly path: string; readonly ip: string }
   | { readonly type: 'saveForever'; readonly voteFor: string }
+  | { readonly type: 'pause' }
   | { readonly type: 'close' };
 
 export type Answer =
@@ -29,6 +31,7 @@ async function execute(command: Command): Promise<unknown> {
     void saveForever(command.voteFor);
     return null;
   }
+  if (command.type === 'pause') return null;
   await store?.close();
   store = null;
   return null;
@@ -49,7 +52,10 @@ process.on('message', async (command: Command) => {
       error: `${(error as { code?: string }).code}: ${(error as Error).message}`,
     }),
   );
-  process.send?.(answer);
+  process.send?.(answer, () => {
+    // Block the event loop, as a breakpoint does. Windows has no SIGSTOP.
+    if (command.type === 'pause') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, PATIENCE_MS);
+  });
 });
 endWithParent();
 process.send?.('ready');
