@@ -1,0 +1,7 @@
+import { expect, test } from 'vitest';
+import { newOwner } from '../../../src/stores/lock-owner.js';
+
+test.runIf(process.env['IMITATED_PLATFORM'])('the stores see darwin, and nothing in /proc', async () => {
+  expect(process.platform).toBe('darwin');
+  expect(await newOwner()).toMatchObject({ start: null, boot: null, namespace: null });
+});
