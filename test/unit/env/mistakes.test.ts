@@ -113,7 +113,7 @@ test('a byte order mark is reported even before a variable of the application', 
 
 test.each(['\uFFFD\uFFFDR', '\uFFFD\uFFFD'])('the name %j is reported as a UTF-16 env file', (name) => {
   expect(ignoredVariables({ [name]: '', ...NODE })).toEqual([
-    { code: 'UNKNOWN_OPTION', message: expect.stringMatching(/UTF-16.*UTF-8/) },
+    { code: 'UNKNOWN_OPTION', message: expect.stringMatching(/env file.*UTF-16.*UTF-8/) },
   ]);
 });
 

@@ -10,7 +10,6 @@ import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 import { RaftError, type RaftErrorCode } from '../../../src/core/errors.js';
 import type { StoredState } from '../../../src/core/outputs.js';
 import { FileStore } from '../../../src/stores/file/file.js';
-import { compiled } from '../../support/compiled.js';
 import { sweepOr } from '../../support/sweeps.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 import { type StoreProcess, withStoreProcesses } from './store-process.js';
@@ -394,7 +393,7 @@ describe("FileStore's lock file", () => {
   });
 
   it('is not taken over from another thread of the same process', async () => {
-    const thread = new Worker(await compiled(new URL('store-thread.ts', import.meta.url)), {
+    const thread = new Worker(new URL('store-thread.mjs', import.meta.url), {
       workerData: path,
     });
     try {
