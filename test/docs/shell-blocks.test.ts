@@ -9,7 +9,7 @@ const RUNBOOKS = ['src/docs/operations.md', 'src/docs/recovery.md'];
 const blocksOf = (text: string): string[] => [...text.matchAll(SHELL_BLOCK)].map(([, block = '']) => block);
 
 test('no shell block has a comment that zsh would run', () => {
-  const commented = DOCUMENTS.filter(({ path }) => !path.startsWith('test/')).flatMap(({ path, text }) =>
+  const commented = DOCUMENTS.flatMap(({ path, text }) =>
     blocksOf(text)
       .flatMap((block) => block.split('\n'))
       .filter((line) => (RUNBOOKS.includes(path) ? /\s#/ : /(^|\s)#/).test(line))

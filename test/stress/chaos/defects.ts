@@ -17,9 +17,9 @@ export const DEFECTS: readonly SeededBug[] = [
     name: 'no fsync',
     transport: 'websocket',
     patches: [
-      patch(FILES, 'await file.sync();', ''),
-      patch(FILES, 'await directory.sync();', ''),
-      patch(FILES, 'await parent.sync();', ''),
+      patch(FILES, 'await syncFile(file);', ''),
+      patch(FILES, 'await syncFile(directory);', ''),
+      patch(FILES, 'await syncFile(parent);', ''),
       patch(FILES, ' | O_SYNC', ''),
       patch('stores/file/append-only-file.ts', 'constants.O_DSYNC : 0', '0 : 0'),
     ],

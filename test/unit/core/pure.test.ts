@@ -1,5 +1,5 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { posix, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { RaftCore, RaftPeerSet } from 'raftbeat';
@@ -8,7 +8,8 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/core/cluster.js';
 import { candidate, leaderOf } from '../../support/core/helpers.js';
 
-const source = fileURLToPath(new URL('../../../src/', import.meta.url));
+// TypeScript uses forward slashes, even on Windows.
+const source = fileURLToPath(new URL('../../../src/', import.meta.url)).replaceAll(sep, '/');
 
 /** Returns the compiler errors for each of `texts`, compiled as part of src/core. */
 function coreErrors(texts: readonly string[]): readonly (readonly string[])[] {
@@ -56,9 +57,10 @@ describe('purity', () => {
       const text = readFileSync(`${source}core/${file}`, 'utf8').replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*/g, '');
       expect(text, file).not.toMatch(/\b(Date|Math\.random|await\b|async|globalThis|import\()/);
       for (const [, from] of text.matchAll(/from '([^']*)'/g))
-        expect(from?.startsWith('.') ? join('core', dirname(file), from) : from, file).toMatch(
-          /^(core\/.*\.js|eventemitter3|debug)$/,
-        );
+        expect(
+          from?.startsWith('.') ? posix.join('core', file.replaceAll(sep, '/'), '..', from) : from,
+          file,
+        ).toMatch(/^(core\/.*\.js|eventemitter3|debug)$/);
     }
   });
 

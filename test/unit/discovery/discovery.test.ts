@@ -143,7 +143,10 @@ test('discovery with byFile() rereads the peer file as soon as the file is modif
   expect(await discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
 });
 
-test('discovery with byFile() rereads the peer file as soon as Kubernetes updates the mounted volume', async () => {
+test('discovery with byFile() rereads the peer file as soon as Kubernetes updates the mounted volume', async ({
+  skip,
+}) => {
+  skip(process.platform === 'win32', 'symbolic links need privileges on Windows');
   const directory = newDirectory();
   const put = (version: string, text: string): void => {
     mkdirSync(join(directory, version));
