@@ -56,9 +56,11 @@ export class Planner {
   #inherited: { readonly cursorMs: number; readonly atMs: number } | null = null;
   /**
    * The wall-clock interval during which the failover to this leader may have been in progress. Runs that
-   * were due in this interval do not count as missed.
+   * were due in this interval do not count as missed. It grows while further runs queue behind them.
    */
   #failover: { readonly from: number; readonly until: number } | null = null;
+  /** Whether this planner has ever found no run due, which means that the failover delays no more runs. */
+  #hasCaughtUp = false;
   /** When this planner first saw that an attempt waits for its retry, on the monotonic clock. */
   #backoff: { readonly attemptId: string; readonly since: number } | null = null;
   #reportedAttemptId: string | null = null;
@@ -229,7 +231,10 @@ export class Planner {
     this.#failover ??= { from: Math.max(now - failoverMs, history.registeredAtMs), until: now };
     const first = calendar.next(after);
     if (after - now > failoverMs) return this.#waitOutSkew(after, now);
+    this.#hasCaughtUp ||= first > now;
     if (first > now) return { untilMs: first };
+    if (this.#isQueuedByFailover(state, first, now))
+      this.#failover = { ...this.#failover, until: Math.max(this.#failover.until, first) };
     const { from, until } = this.#failover;
     const isDueToFailover = first > Math.max(from, state.resumedAtMs ?? 0) && first <= until;
     const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
@@ -241,6 +246,18 @@ export class Planner {
     if (!isDueToFailover && this.#isTooLate(state, tick, now))
       return this.#skip({ state: advanced }, first, tick, advice);
     return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);
+  }
+
+  /**
+   * Whether the run scheduled for the time `tick` is late only because the failover delayed the previous run.
+   * A run that needed a retry, or took longer than the time between the two, would have delayed it anyway.
+   */
+  #isQueuedByFailover({ run }: State, tick: number, now: number): boolean {
+    if (this.#hasCaughtUp || this.#failover === null || run?.attempt !== 1) return false;
+    const { scheduledAtMs, startedAtMs, finishedAtMs } = run;
+    const wasDelayed = scheduledAtMs > this.#failover.from && scheduledAtMs <= this.#failover.until;
+    const wasShort = (finishedAtMs ?? now) - startedAtMs < tick - scheduledAtMs;
+    return wasDelayed && wasShort && now - tick <= this.#schedule.failoverMs;
   }
 
   /**
