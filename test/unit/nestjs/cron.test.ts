@@ -83,7 +83,7 @@ test.each([undefined, 'Etc/Unknown'])(
 );
 
 test.each<[unknown, unknown, RegExp]>([
-  [new Date(), {}, /a date is not supported. Use a cron expression/],
+  [new Date(0), {}, /a date is not supported. Use a cron expression/],
   ['@weekdays', {}, /Write '0 0 \* \* 1-5'/],
   ['@weekends', {}, /Write '0 0 \* \* 0,6'/],
   ['@minutely', {}, /Write '\* \* \* \* \*'/],

@@ -3,6 +3,7 @@ import { RaftNode } from 'raftbeat';
 import { ELECTOR, type LeaderContext, LeaderCron, RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
+import { Jobs } from '../../../src/nestjs/jobs.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';
 import { delay, fail } from '../../support/schedules/schedule-cluster.js';
@@ -114,6 +115,20 @@ test('an elector that cannot start fails the bootstrap', async () => {
   const app = new Application();
   app.started.mockRejectedValue(new Error('port in use'));
   await expect(app.boot(scheduled())).rejects.toThrow('port in use');
+});
+
+test('a shutdown during a bootstrap hook keeps the elector and the jobs from starting', async () => {
+  const app = new Application();
+  const useFactory = (jobs: Jobs) => ({ onApplicationBootstrap: () => jobs.stop() });
+  await app.boot({ providers: [...scheduled().providers, { provide: 'hook', inject: [Jobs], useFactory }] });
+  expect([app.started.mock.calls, app.names]).toEqual([[], []]);
+});
+
+test("a shutdown that cancels the elector's start does not fail the bootstrap", async () => {
+  const app = new Application();
+  const useFactory = (jobs: Jobs) => void app.started.mockImplementation(() => jobs.stop().then(fail));
+  await app.boot({ providers: [{ provide: 'hook', inject: [Jobs], useFactory }] });
+  expect(app.started).toHaveBeenCalledOnce();
 });
 
 test('providers close even if the elector fails to stop', async () => {

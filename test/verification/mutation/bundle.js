@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
-import { resolve } from 'node:path';
 import { Script } from 'node:vm';
 import { build } from 'esbuild';
 
 /**
  * The path of the module that holds the tests' cleanup functions. Every bundle includes that module and
- * exports a loader for it, so that the runner can clean up after a test.
+ * exports a loader for it, so that the runner can clean up after a test. The path is relative, because
+ * Stryker loads this file before it changes to its sandbox directory.
  */
-export const CLEANUPS = resolve('test/support/cleanups.ts');
+export const CLEANUPS = './test/support/cleanups.ts';
 
 /**
  * Bundles the test files at `paths` into one function, `(exports, require, mutation) => void`. Calling it
@@ -33,6 +33,8 @@ export async function bundle(paths, mutated) {
     define: { 'import.meta': 'mutation.meta' },
     // Removes the branches of the mutants that are not kept.
     minifySyntax: true,
+    // The NestJS module names schedules after their classes.
+    keepNames: process.env.MUTATION_PART === 'nestjs',
     plugins: [{ name: 'mutants', setup: ({ onLoad }) => onLoad({ filter: /\/src\/.*\.ts$/ }, load) }],
   });
   return new Script(`(exports, require, mutation) => {${outputFiles[0].text}\n}`).runInThisContext();

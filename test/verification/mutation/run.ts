@@ -22,6 +22,7 @@ const PARTS = {
   schedule: { files: /^src\/schedule\//, threshold: 90 },
   replicas: { files: /^src\/replicas\//, threshold: 93 },
   env: { files: /^src\/env\//, threshold: 93 },
+  nestjs: { files: /^src\/nestjs\//, threshold: 90 },
 } as const;
 type Part = keyof typeof PARTS;
 

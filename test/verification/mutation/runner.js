@@ -24,6 +24,7 @@ const TESTS = {
   schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
   replicas: /^unit\/(replicas\/.*|jobs\/every-elector)\.test\.ts$/,
   env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,
+  nestjs: /^unit\/nestjs\/.*\.test\.ts$/,
 };
 
 /** Tests run in tiers by duration, fastest first, because most mutants die early. */
