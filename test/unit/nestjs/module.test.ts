@@ -131,6 +131,28 @@ test("a shutdown that cancels the elector's start does not fail the bootstrap", 
   expect(app.started).toHaveBeenCalledOnce();
 });
 
+test('a shutdown while the jobs are being registered keeps the elector from starting', async () => {
+  const app = new Application();
+  const useFactory = (jobs: Jobs) => ({
+    onApplicationBootstrap: () => Promise.all([jobs.start(), jobs.stop()]),
+  });
+  await app.boot({ providers: [...scheduled().providers, { provide: 'hook', inject: [Jobs], useFactory }] });
+  expect(app.started).not.toHaveBeenCalled();
+});
+
+test('a module that is off needs no elector, and its node has an empty registry', async () => {
+  const context = await new Application().boot({}, { enabled: false, elector: undefined });
+  expect(context.get<RaftNode>(ELECTOR).getDatum('key')?.value).toBeUndefined();
+});
+
+test('a test can replace the elector with a stub that has no stop method', async () => {
+  const app = new Application();
+  const context = await app.boot({}, { enabled: false });
+  Object.assign(context.get(ELECTOR), { stop: undefined });
+  await context.close();
+  expect(app.logs).toEqual([expect.stringContaining('switched off')]);
+});
+
 test('providers close even if the elector fails to stop', async () => {
   const app = new Application();
   vi.spyOn(app.raft, 'stop').mockRejectedValue(new Error('disk full'));
