@@ -17,7 +17,10 @@ const alias = Object.entries<{ default?: string }>(exports).flatMap(([subpath, t
 const FOLDERS = ['unit', 'docs', 'smoke'];
 const QUICK = FOLDERS.map((folder) => `test/${folder}/**/*.test.ts`);
 
-/** Files that mock a module need isolation, or the mock would leak into other files in the worker. */
+/**
+ * Files that mock or reset modules need isolation. Otherwise a mock would leak into the worker's other files,
+ * and a reset would make them load and optimize the library again.
+ */
 const MOCKING: readonly string[] = FOLDERS.flatMap((folder) =>
   readdirSync(new URL(folder, import.meta.url), { recursive: true, encoding: 'utf8' }).map(
     // Globs need forward slashes, even on Windows.
@@ -25,7 +28,9 @@ const MOCKING: readonly string[] = FOLDERS.flatMap((folder) =>
   ),
 )
   .filter((path) => path.endsWith('.test.ts'))
-  .filter((path) => /^vi\.mock\(/m.test(readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')));
+  .filter((path) =>
+    /^vi\.mock\(|vi\.resetModules\(/m.test(readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')),
+  );
 
 export default defineConfig({
   resolve: { alias },
@@ -33,8 +38,9 @@ export default defineConfig({
     root: fileURLToPath(new URL('..', import.meta.url)),
     silent: 'passed-only',
     setupFiles: ['test/support/setup.ts'],
-    // Use more workers than cores, because many tests wait for timers and sockets.
-    maxWorkers: availableParallelism() + 2,
+    // One extra worker fills the waits for timers and sockets. Each further worker would compile the library
+    // again, for no gain.
+    maxWorkers: availableParallelism() + 1,
     maxConcurrency: 4,
     expect: { requireAssertions: true, poll: { timeout: 120_000 } },
     // The timeouts are generous, so that only a hang times out, even on a slow machine.

@@ -1,5 +1,6 @@
 import { RaftError, type RaftRequest, type Receive, type RequestOptions, type Transport } from 'raftbeat';
 import { LATENCY } from '../constants.js';
+import { clone } from './clone.js';
 import { type Fault, failing } from './fault.js';
 import type { VirtualProcess, World } from './time.js';
 
@@ -58,6 +59,8 @@ export class Network {
   onLeaving: (ip: string, request: RaftRequest, reply: unknown) => void = () => {};
   readonly #serving = new Map<string, { readonly host: VirtualProcess; readonly receive: Receive }>();
   readonly #treats: Treat[] = [];
+  /** One error per address, because capturing a stack trace for each request is slow. */
+  readonly #refusals = new Map<string, RaftError>();
   #held: (() => void)[] = [];
 
   constructor(world: World) {
@@ -149,10 +152,12 @@ export class Network {
     resolve: (reply: unknown) => void,
     reject: (cause: unknown) => void,
   ): void {
-    const copy = structuredClone(request);
+    const copy = clone(request);
     const serving = this.#serving.get(to);
     if (serving === undefined) {
-      back(() => reject(new RaftError('UNREACHABLE', `no node is listening at ${to}`)));
+      const refusal = this.#refusals.get(to) ?? new RaftError('UNREACHABLE', `no node is listening at ${to}`);
+      this.#refusals.set(to, refusal);
+      back(() => reject(refusal));
       return;
     }
     for (let time = 0; time < times; time++) {
@@ -160,7 +165,7 @@ export class Network {
         void serving.receive(copy, from).then((reply) => {
           this.answered.push({ at: this.world.now, from: to, to: from, request, reply });
           this.onLeaving(to, request, reply);
-          const answer = alter(structuredClone(reply));
+          const answer = alter(clone(reply));
           back(() => resolve(answer), replyMs);
         });
       });

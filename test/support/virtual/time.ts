@@ -90,8 +90,10 @@ export class VirtualProcess implements Clock {
   nextAt(): number {
     if (this.#isStalled) return Number.POSITIVE_INFINITY;
     if (this.#checks.length > 0) return Number.NEGATIVE_INFINITY;
-    const timers = [...this.#timers].map((timer) => timer.due + this.#lostMs);
-    return Math.min(Number.POSITIVE_INFINITY, ...timers, ...this.#mail.map((mail) => mail.at));
+    let next = Number.POSITIVE_INFINITY;
+    for (const { due } of this.#timers) next = Math.min(next, due + this.#lostMs);
+    for (const { at } of this.#mail) next = Math.min(next, at);
+    return next;
   }
 
   /** Runs one iteration of the event loop. */
@@ -104,7 +106,7 @@ export class VirtualProcess implements Clock {
       await settle();
     }
     const arrived = this.#mail.filter((mail) => mail.at <= this.#time());
-    this.#mail = this.#mail.filter((mail) => !arrived.includes(mail));
+    this.#mail = this.#mail.filter((mail) => mail.at > this.#time());
     for (const mail of arrived.toSorted((a, b) => a.at - b.at)) {
       mail.run();
       await settle();
@@ -159,7 +161,7 @@ export class World {
       turns = at > this.now ? 0 : turns + 1;
       if (turns > 1_000) throw new Error(`virtual time is stuck in a busy loop at ${this.now} ms`);
       this.now = Math.max(this.now, at);
-      for (const host of this.hosts) await host.turn();
+      for (const host of this.hosts) if (host.nextAt() <= this.now) await host.turn();
     }
     return true;
   }
