@@ -1,8 +1,25 @@
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
-import { expect, test, vi } from 'vitest';
-import { PATIENCE_MS } from '../../support/patience.js';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { fakeTimers } from '../../support/fake-timers.js';
 import { cleanups, rejection } from '../../support/transports/http.js';
+
+beforeEach(() => fakeTimers());
+
+/** Advances the fake timers until `find` returns a truthy value, and returns that value. */
+async function until<T>(find: () => T): Promise<NonNullable<T>> {
+  for (let elapsed = 0; elapsed < 30_000; elapsed += 10) {
+    const found = find();
+    if (found) return found;
+    await vi.advanceTimersByTimeAsync(10);
+  }
+  throw new Error(`not within 30 s: ${find}`);
+}
+
+async function stop(node: RaftNode | undefined): Promise<void> {
+  let isStopped = false;
+  await Promise.all([node?.stop().then(() => (isStopped = true)), until(() => isStopped)]);
+}
 
 /**
  * Starts a cluster whose nodes all call `follow`. A test sets `source.peers` to change the result of their
@@ -20,7 +37,7 @@ async function cluster(seeds: readonly string[], removeAfterMs?: number) {
     await node.start();
     const followed = follow(node, discovery, removeAfterMs === undefined ? {} : { removeAfterMs });
     cleanups.push(async () => {
-      await node.stop();
+      await stop(node);
       await followed;
       discovery.close();
     });
@@ -41,7 +58,7 @@ test('follow() adds discovered peers to the cluster as voters, unless they are m
   await start('d', []);
   await start('e', []);
   source.peers = ['a', 'b', 'c', 'd', { ip: 'e', address: 'e', observer: true }, 'nobody'];
-  await vi.waitUntil(() => voters('e') === 'a,b,c,d', PATIENCE_MS);
+  await until(() => voters('e') === 'a,b,c,d');
   expect(nodes.get('a')?.members.map(({ ip }) => ip)).not.toContain('nobody');
 });
 
@@ -49,21 +66,21 @@ test('follow() can promote an observer to a voter even after the observer has lo
   const { nodes, source, start, voters } = await cluster(['a']);
   await start('b', []);
   source.peers = ['a', { ip: 'b', address: 'b', observer: true }];
-  await vi.waitUntil(() => nodes.get('b')?.members.length === 2, PATIENCE_MS);
-  await nodes.get('b')?.stop();
+  await until(() => nodes.get('b')?.members.length === 2);
+  await stop(nodes.get('b'));
   await start('b', []);
-  await vi.waitUntil(() => nodes.get('b')?.members.length === 2, PATIENCE_MS);
+  await until(() => nodes.get('b')?.members.length === 2);
   source.peers = ['a', 'b'];
-  await vi.waitUntil(() => voters('b') === 'a,b', PATIENCE_MS);
+  await until(() => voters('b') === 'a,b');
   expect(voters('a')).toBe('a,b');
 });
 
 test('follow() removes a follower that has been missing from lookups for `removeAfterMs`', async () => {
   const { nodes, source, voters } = await cluster(['a', 'b', 'c', 'd'], 300);
-  const leader = await vi.waitUntil(() => [...nodes.values()].find((node) => node.isLeader()), PATIENCE_MS);
+  const leader = await until(() => [...nodes.values()].find((node) => node.isLeader()));
   const away = [...nodes.keys()].find((ip) => ip !== leader.ip) as string;
   source.peers = source.peers.filter((ip) => ip !== away && ip !== leader.ip);
-  await vi.waitUntil(() => !voters(leader.ip).split(',').includes(away), PATIENCE_MS);
+  await until(() => !voters(leader.ip).split(',').includes(away));
   expect(voters(leader.ip).split(',')).toContain(leader.ip);
 });
 
@@ -71,17 +88,17 @@ test('follow() removes no members by default', async () => {
   const { nodes, source, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
   source.peers = ['d'];
-  await vi.waitUntil(() => voters('d') === 'a,b,c,d', PATIENCE_MS);
+  await until(() => voters('d') === 'a,b,c,d');
   expect(nodes.get('a')?.members).toHaveLength(4);
 });
 
 test("when the leader's Discovery is closed, follow() rejects with NOT_RUNNING", async () => {
   const node = new RaftNode({ ip: 'a', registry: true });
   const discovery = new Discovery({ find: async () => ['a'], refreshMs: 20 });
-  cleanups.push(() => node.stop());
+  cleanups.push(() => stop(node));
   await node.start();
   const followed = rejection(follow(node, discovery));
-  await vi.waitUntil(() => node.isLeader(), PATIENCE_MS);
+  await until(() => node.isLeader());
   discovery.close();
   expect((await followed).code).toBe('NOT_RUNNING');
 });

@@ -1,6 +1,7 @@
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
+import { PatientClock } from '../../support/patient-clock.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { withLateMember } from '../../support/virtual/late-member.js';
 import type { NodeCluster } from '../../support/virtual/node-cluster.js';
@@ -50,17 +51,24 @@ test('a learner becomes a voter after removePeer(), addPeer() and promote(), as 
 });
 
 test('a node that joins through addPeer() does not emit the LEARNING warning', async () => {
+  const clock = new PatientClock();
   const network = new MemoryNetwork();
   const [leader, joiner] = ['a', 'd'].map(
     (ip) =>
-      new RaftNode({ ip, members: ip === 'a' ? ['a'] : [], transport: network.transport(), registry: true }),
+      new RaftNode({
+        ip,
+        clock,
+        members: ip === 'a' ? ['a'] : [],
+        transport: network.transport(),
+        registry: true,
+      }),
   ) as [RaftNode, RaftNode];
   const codes: string[] = [];
   joiner.on('warning', ({ code }) => codes.push(code));
   await Promise.all([leader.start(), joiner.start()]);
-  await leader.waitForLeader();
-  await leader.addPeer('d');
-  await expect.poll(() => joiner.members.length).toBe(2);
+  await clock.during(leader.waitForLeader());
+  await clock.during(leader.addPeer('d'));
+  await clock.until(() => joiner.members.length === 2);
   expect(codes).toEqual([]);
-  await Promise.all([leader.stop(), joiner.stop()]);
+  await clock.during(Promise.all([leader.stop(), joiner.stop()]));
 });

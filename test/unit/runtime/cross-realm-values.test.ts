@@ -49,7 +49,7 @@ test("a node reports a listener's rejection even if the promise comes from anoth
   const { raft, errors } = await singleNode();
   raft.listen('k', () => runInNewContext("Promise.reject(new Error('boom'))"));
   await raft.publish('k', 1);
-  await expect.poll(() => errors, { timeout: 5_000 }).toEqual([expect.stringContaining('boom')]);
+  await expect.poll(() => errors).toEqual([expect.stringContaining('boom')]);
 });
 
 test('runNow() rejects a Date as the options argument, even a Date from another `vm` context', async () => {

@@ -1,13 +1,15 @@
-import { setTimeout as delay } from 'node:timers/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { type BusListener, BusTransport } from '../../../src/transports/shared/bus.js';
+import { fakeTimers } from '../../support/fake-timers.js';
 import { heapBytes } from '../../support/heap.js';
+import { settle } from '../../support/promises.js';
 import { answerPeer, cleanups, PEER } from '../../support/transports/http.js';
 
 /** Long enough for the transport to run its periodic check for silent peers twice. */
 const EVICTION_WAIT_MS = 600;
 
 test('BusTransport forgets idle senders, so that messages from many different ids do not leak memory', async () => {
+  fakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   let listener: BusListener | null = null;
   let answers = 0;
   const transport = new BusTransport({
@@ -24,7 +26,8 @@ test('BusTransport forgets idle senders, so that messages from many different id
   const publishRaw = async (count: number): Promise<void> => {
     for (let at = 0; at < count; at++)
       listener?.onMessage({ from: `nobody ${at}`, process: '1', to: null, frame: { q: 1, m: PEER } });
-    await delay(EVICTION_WAIT_MS);
+    await settle();
+    vi.advanceTimersByTime(EVICTION_WAIT_MS);
   };
   await publishRaw(100);
   const before = heapBytes();

@@ -9,7 +9,7 @@ const raft = new RaftNode({
   members: members.split(','),
   transport: new ClusterTransport(),
   releaseOnDisconnect: true,
-  leaderTimeoutMs: 5_000,
+  leaderTimeoutMs: 1_000,
 });
 raft.on('makeLeader', ({ leader }) => process.send?.({ knows: leader.ip }));
 endWithParent();

@@ -5,6 +5,7 @@ import { syncBuiltinESMExports } from 'node:module';
 import { connect, createServer, type Socket } from 'node:net';
 import { describe, expect, test, vi } from 'vitest';
 import type { Transport } from '../../../src/runtime/transport.js';
+import { PATIENCE_MS } from '../../support/patience.js';
 import {
   answerPeer,
   ask,
@@ -32,6 +33,9 @@ function slowLookups() {
     dns.promises.lookup = it as typeof lookup;
     syncBuiltinESMExports();
   };
+  // A slow lookup falls back to a direct query, which must not leave this process.
+  for (const method of ['resolve4', 'resolve6'] as const)
+    vi.spyOn(dns.promises.Resolver.prototype, method).mockRejectedValue(new Error('no DNS server'));
   install(asked);
   cleanups.push(() => install(lookup));
   const answer = (): void => {
@@ -59,7 +63,7 @@ describe.each([
     const { asked, answer } = slowLookups();
     const { to, from } = await start();
     for (let request = 0; request < 20; request++)
-      await givenUp(from, to, () => vi.waitFor(() => expect(asked).toHaveBeenCalled()));
+      await givenUp(from, to, () => vi.waitFor(() => expect(asked).toHaveBeenCalled(), PATIENCE_MS));
     const last = ask(from, to);
     answer();
     expect(await last).toEqual(SNAPSHOT);

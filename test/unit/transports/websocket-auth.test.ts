@@ -120,7 +120,7 @@ describe('When WebSocketTransport has a secret', () => {
     };
     // This test restarts node `b` and then replays a handshake that node `a` sent before the restart. Set the
     // clock ahead while `a` signs the handshake, so that its timestamp is later than the restart.
-    vi.spyOn(Date, 'now').mockReturnValueOnce(Date.now() + 5_000);
+    vi.spyOn(Date, 'now').mockReturnValueOnce(Date.now() + 25_000);
     await a.ask(b.ip);
     await b.transport.stop();
     await b.transport.start(b.ip, answerPeer);

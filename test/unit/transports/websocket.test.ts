@@ -4,11 +4,12 @@ import { connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { describe, expect, test, vi } from 'vitest';
-import { WebSocketServer } from 'ws';
+import { WebSocket, WebSocketServer } from 'ws';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
+import { fakeTimers } from '../../support/fake-timers.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
 import {
@@ -122,30 +123,45 @@ describe('A WebSocket request', () => {
   });
 
   test('fails when the connection stays open but the peer stops answering pings', async () => {
+    fakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const { a, proxy } = await peerViaProxy(b.ip, { pingMs: 10 });
     const asked = rejection(a.ask(b.ip));
     await first();
     proxy.isHeld = true;
+    vi.advanceTimersByTime(30);
     expect((await asked).code).toBe('UNREACHABLE');
   });
 
   test('stays pending while the peer answers pings', async () => {
+    fakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+    const ping = vi.spyOn(WebSocket.prototype, 'ping');
     const { receive, first } = silent();
     const b = await peer({}, receive);
     const a = await peer({ pingMs: 10 });
-    const asked = rejection(a.ask(b.ip, PEER, AbortSignal.timeout(300)));
+    const abort = new AbortController();
+    const asked = rejection(a.ask(b.ip, PEER, abort.signal));
     await first();
+    for (let pings = 1; pings <= 5; pings++) {
+      vi.advanceTimersByTime(20);
+      await turn();
+      expect(ping).toHaveBeenCalledTimes(pings);
+      await once(ping.mock.contexts[0] as WebSocket, 'pong');
+    }
+    abort.abort();
     expect((await asked).code).toBe('ABORTED');
   });
 
   test('to an unreachable peer fails, and the transport backs off between connection attempts', async () => {
+    fakeTimers({ toFake: ['performance'] });
     const target = await freeAddress();
     const proxy = await proxyTo(target);
     const a = await peer({ listen: false, address: () => proxy.ip });
-    for (let asked = 0; asked < 200; asked++)
+    for (let asked = 0; asked < 200; asked++) {
       expect((await rejection(a.ask(target))).code).toBe('UNREACHABLE');
+      vi.advanceTimersByTime(1);
+    }
     expect(proxy.connections).toBeLessThan(100);
   });
 
@@ -237,6 +253,8 @@ test('During shutdown, a node still sends pending replies over its outbound WebS
   await a.ask(b.ip);
   const asked = b.ask(a.ip);
   await vi.waitUntil(() => answers.length > 0, PATIENCE_MS);
+  // The grace period must not end, however slow the machine is.
+  fakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   const stopped = a.transport.stop();
   await turn();
   answers[0]?.(SNAPSHOT);
