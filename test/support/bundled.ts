@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build, type Plugin } from 'esbuild';
 
@@ -48,7 +48,7 @@ function patching(patches: readonly Patch[], applied: Set<Patch>): Plugin {
       onLoad({ filter: /\.ts$/ }, async ({ path }) => {
         let contents = await readFile(path, 'utf8');
         for (const patch of patches) {
-          if (path !== `${SOURCE}${patch.file}`) continue;
+          if (path !== join(SOURCE, patch.file)) continue;
           const parts = contents.split(patch.find);
           if (parts.length !== 2)
             throw new Error(`expected one match in ${patch.file}, found ${parts.length - 1}: ${patch.find}`);

@@ -143,21 +143,25 @@ test('discovery with byFile() rereads the peer file as soon as the file is modif
   expect(await discovery.members(3)).toEqual(['a:1', 'b:1', 'c:1']);
 });
 
-test('discovery with byFile() rereads the peer file as soon as Kubernetes updates the mounted volume', async () => {
-  const directory = newDirectory();
-  const put = (version: string, text: string): void => {
-    mkdirSync(join(directory, version));
-    writeFileSync(join(directory, version, 'peers.json'), text);
-    symlinkSync(version, join(directory, '..new'));
-    renameSync(join(directory, '..new'), join(directory, '..data'));
-  };
-  put('..1', '["a:1"]');
-  symlinkSync('..data/peers.json', join(directory, 'peers.json'));
-  const discovery = withHourlyRefresh(byFile(join(directory, 'peers.json')));
-  expect(await discovery.members(1)).toEqual(['a:1']);
-  put('..2', '["a:1", "b:1"]');
-  expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
-});
+// On Windows, creating a symbolic link needs a privilege, and a rename cannot replace a link to a directory.
+test.skipIf(process.platform === 'win32')(
+  'discovery with byFile() rereads the peer file as soon as Kubernetes updates the mounted volume',
+  async () => {
+    const directory = newDirectory();
+    const put = (version: string, text: string): void => {
+      mkdirSync(join(directory, version));
+      writeFileSync(join(directory, version, 'peers.json'), text);
+      symlinkSync(version, join(directory, '..new'));
+      renameSync(join(directory, '..new'), join(directory, '..data'));
+    };
+    put('..1', '["a:1"]');
+    symlinkSync('..data/peers.json', join(directory, 'peers.json'));
+    const discovery = withHourlyRefresh(byFile(join(directory, 'peers.json')));
+    expect(await discovery.members(1)).toEqual(['a:1']);
+    put('..2', '["a:1", "b:1"]');
+    expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
+  },
+);
 
 test('when the peer source changes during a lookup, Discovery repeats the lookup', async () => {
   let lookups = 0;
