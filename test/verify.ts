@@ -72,7 +72,8 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('integration/processes')],
   },
   sweeps: {
-    about: 'every case of the seed loops and exhaustive sweeps that npm test only samples',
+    about:
+      'the seed loops and exhaustive sweeps that npm test only samples, and the slow tests that it skips',
     minutes: 2,
     env: { SWEEPS: 'all' },
     commands: [
@@ -91,8 +92,9 @@ const PARTS: Readonly<Record<string, Part>> = {
     commands: [tests('compat/windows')],
   },
   coverage: {
-    about: 'code coverage of npm test',
-    minutes: 2,
+    about: 'code coverage of npm test, with all sweeps',
+    minutes: 3,
+    env: { SWEEPS: 'all' },
     commands: ['vitest run --config test/vitest.config.ts --project "quick*" --coverage'],
   },
   examples: {

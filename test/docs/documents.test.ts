@@ -1,9 +1,11 @@
 // Programs that keep running or need a server are tested in test/integration/docs.
+
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { compiled } from '../support/compiled.js';
+import { RUNS_ALL, sweep } from '../support/sweeps.js';
 import { anchorsOf, DOCUMENTS, linksOf, ROOT, readDocument, SNIPPETS, snippetsOfKind } from './documents.js';
 import { Workspace } from './workspace.js';
 
@@ -11,7 +13,7 @@ const readme = readDocument('README.md');
 const steady = pathToFileURL(await compiled(new URL('steady-clock.ts', import.meta.url))).href;
 const { scripts, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 
-test('every program in the documentation type-checks against the built package', async () => {
+test.runIf(RUNS_ALL)('every program in the documentation type-checks against the built package', async () => {
   await using workspace = await Workspace.create();
   for (const { name, code, language, kind } of SNIPPETS)
     workspace.write(`${name}.${kind === 'commonjs' ? 'cjs' : language}`, code);
@@ -29,7 +31,7 @@ test('every program in the documentation type-checks against the built package',
   expect(await tsc.ends(), tsc.output).toBe(0);
 });
 
-test.concurrent.for(snippetsOfKind('script', 'commonjs'))(
+test.concurrent.for(sweep(snippetsOfKind('script', 'commonjs')))(
   'the program $name runs to completion',
   async (snippet, { expect }) => {
     await using workspace = await Workspace.create();

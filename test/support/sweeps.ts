@@ -1,7 +1,8 @@
 // Seed loops and exhaustive sweeps are too slow for `npm test`, which runs one case of each. The `sweeps` part
 // of `npm run verify` sets `SWEEPS=all`, and runs every test file that imports this module, even indirectly.
 
-const RUNS_ALL = process.env['SWEEPS'] === 'all';
+/** Whether this is the `sweeps` part. A slow test that has no cheap case uses `test.runIf(RUNS_ALL)`. */
+export const RUNS_ALL: boolean = process.env['SWEEPS'] === 'all';
 
 /**
  * Returns `all` in the `sweeps` part, and `sample` in `npm test`. Use it for a number of runs, or to choose the

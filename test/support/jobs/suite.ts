@@ -3,6 +3,7 @@ import { type LeaderContext, outsideJob, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { L } from '../constants.js';
 import { gate, outcome, settle } from '../promises.js';
+import { sweepOr } from '../sweeps.js';
 import {
   type CreateCluster,
   HANDOVER_MS,
@@ -317,16 +318,16 @@ export function jobSuite(name: string, create: CreateCluster): void {
       return { ...cluster, leader, others, healthy, seen, register };
     }
 
-    test.each([0, 25])(
+    test.each(sweepOr([0, 25], [25]))(
       'there are no further failovers (job run time: %i election timeouts)',
       async (timeouts) => {
         const { world, leader, seen } = await failEverywhere(timeouts * L);
-        await world.advance(220 * L);
+        await world.advance(sweepOr(220, 70) * L);
         expect([seen.leaderships, leader.raft.isLeader()]).toEqual([4, true]);
       },
     );
 
-    test.each([0, 1])(
+    test.each(sweepOr([0, 1], [1]))(
       'the job moves to a node that is fixed and restarted (follower index: %i)',
       async (index) => {
         const { world, others, healthy, seen, register, until } = await failEverywhere();
@@ -341,7 +342,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       },
     );
 
-    test.each([0, 1])(
+    test.each(sweepOr([0, 1], [1]))(
       'if the job recovers on the leader and later fails again, the other nodes retry it (follower index: %i)',
       async (index) => {
         const { world, leader, others, healthy, seen, until } = await failEverywhere();

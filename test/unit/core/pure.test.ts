@@ -1,18 +1,20 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname, join, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { RaftCore, RaftPeerSet } from 'raftbeat';
-import ts from 'typescript';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/core/cluster.js';
 import { candidate, leaderOf } from '../../support/core/helpers.js';
+import { RUNS_ALL } from '../../support/sweeps.js';
 
 const source = fileURLToPath(new URL('../../../src/', import.meta.url));
 
 /** Returns the compiler errors for each of `texts`, compiled as part of src/core. */
-function coreErrors(texts: readonly string[]): readonly (readonly string[])[] {
-  const folder = `${source}core`;
+async function coreErrors(texts: readonly string[]): Promise<readonly (readonly string[])[]> {
+  const { default: ts } = await import('typescript');
+  // The compiler uses forward slashes, even on Windows.
+  const folder = `${source}core`.replaceAll(sep, '/');
   const config = ts.readConfigFile(`${folder}/tsconfig.json`, ts.sys.readFile).config;
   const { options } = ts.parseJsonConfigFileContent(config, ts.sys, folder);
   const files = new Map(texts.map((text, at) => [`${folder}/text-${at}.ts`, text]));
@@ -43,11 +45,14 @@ const IMPURE = [
 ];
 
 describe('purity', () => {
-  test("the core's tsconfig rejects timers, clocks, networking and Node modules, but accepts pure code", () => {
-    const pure = "import { RaftCore } from './core.js';\nexport const core: typeof RaftCore = RaftCore;";
-    const errors = coreErrors([...IMPURE.map((statement) => `${statement}\nexport {};`), pure]);
-    expect(errors.map(({ length }) => length)).toEqual([...IMPURE.map(() => 1), 0]);
-  });
+  test.runIf(RUNS_ALL)(
+    "the core's tsconfig rejects timers, clocks, networking and Node modules, but accepts pure code",
+    async () => {
+      const pure = "import { RaftCore } from './core.js';\nexport const core: typeof RaftCore = RaftCore;";
+      const errors = await coreErrors([...IMPURE.map((statement) => `${statement}\nexport {};`), pure]);
+      expect(errors.map(({ length }) => length)).toEqual([...IMPURE.map(() => 1), 0]);
+    },
+  );
 
   test('the core source does not use Date, Math.random, async functions or globalThis', () => {
     for (const file of readdirSync(`${source}core`, { recursive: true, encoding: 'utf8' }).filter((name) =>
@@ -56,9 +61,10 @@ describe('purity', () => {
       const text = readFileSync(`${source}core/${file}`, 'utf8').replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*/g, '');
       expect(text, file).not.toMatch(/\b(Date|Math\.random|await\b|async|globalThis|import\()/);
       for (const [, from] of text.matchAll(/from '([^']*)'/g))
-        expect(from?.startsWith('.') ? join('core', dirname(file), from) : from, file).toMatch(
-          /^(core\/.*\.js|eventemitter3|debug)$/,
-        );
+        expect(
+          from?.startsWith('.') ? join('core', dirname(file), from).replaceAll(sep, '/') : from,
+          file,
+        ).toMatch(/^(core\/.*\.js|eventemitter3|debug)$/);
     }
   });
 

@@ -4,6 +4,7 @@ import { SharedLease } from '../../../src/core/shared-lease.js';
 import { A, B, C, D, L, LEASE } from '../../support/core/cluster.js';
 import { ack, winner } from '../../support/core/helpers.js';
 import { SEED } from '../../support/messages.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 const ELECTED = 2 * L;
 const OBSERVER = 'o:1';
@@ -46,7 +47,7 @@ test('a lease has the same expiry whether it is extended from a shared lease or 
       expect(core.leaseLeftMs(now)).toBe(eager.leaseLeftMs(now));
       outcomes.add(core.isLeader(now));
     }),
-    { seed: SEED, numRuns: 200 },
+    { seed: SEED, numRuns: sweepOr(200, 40) },
   );
   expect(outcomes.size).toBe(2);
 });

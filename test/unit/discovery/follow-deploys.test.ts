@@ -11,15 +11,20 @@ beforeEach(() => {
   cleanups.push(() => vi.useRealTimers());
 });
 
-/** Starts nodes that all call `follow`. Lookups find the running nodes and those in `alsoFound`. */
-async function cluster(seeds = ['a', 'b', 'c'], wrap = (discovery: Discovery) => discovery) {
+/**
+ * Starts nodes that all call `follow`. Lookups find the running nodes and those in `alsoFound`. `slowdown`
+ * multiplies the intervals, which makes long waits cheaper.
+ */
+async function cluster(seeds = ['a', 'b', 'c'], wrap = (discovery: Discovery) => discovery, slowdown = 1) {
   const world = new World();
   const network = new Network(world);
+  const stepMs = 100 * slowdown;
+  const timing = { ...TIMING, leaderTimeoutMs: L * slowdown, heartbeatMs: 2 * stepMs };
   // `follow` and `Discovery` run on the faked global timers, and the nodes on the world's.
   const advance = async (ms: number) => {
-    for (let elapsed = 0; elapsed < ms; elapsed += 100) {
-      await world.advance(100);
-      await vi.advanceTimersByTimeAsync(100);
+    for (let elapsed = 0; elapsed < ms; elapsed += stepMs) {
+      await world.advance(stepMs);
+      await vi.advanceTimersByTimeAsync(stepMs);
     }
   };
   const running = new Map<string, RaftNode>();
@@ -32,14 +37,14 @@ async function cluster(seeds = ['a', 'b', 'c'], wrap = (discovery: Discovery) =>
     const store = stores.get(ip) ?? new MemoryStore();
     const members = seeds.includes(ip) ? seeds : [];
     const transport = new TestTransport(network, clock);
-    const node = new RaftNode({ ...TIMING, ip, members, clock, store, transport, registry: true });
+    const node = new RaftNode({ ...timing, ip, members, clock, store, transport, registry: true });
     node.on('warning', ({ code, message }) => {
       if (code === 'DISCOVERY_STALLED' || code === 'SLOW_JOB') warnings.push(message);
     });
     stores.set(ip, store);
     running.set(ip, node);
     await node.start();
-    const discovery = new Discovery({ find, refreshMs: 200 });
+    const discovery = new Discovery({ find, refreshMs: 2 * stepMs });
     cleanups.push(() => discovery.close());
     void follow(node, wrap(discovery));
   };
@@ -51,7 +56,7 @@ async function cluster(seeds = ['a', 'b', 'c'], wrap = (discovery: Discovery) =>
   const leader = () => [...running.values()].find((node) => node.isLeader()) as RaftNode;
   const followers = () => [...running.keys()].filter((ip) => ip !== leader().ip);
   for (const ip of seeds) await start(ip);
-  await advance(5 * L);
+  await advance(5 * timing.leaderTimeoutMs);
   return { advance, start, stop, leader, followers, alsoFound, warnings };
 }
 
@@ -123,7 +128,11 @@ describe('follow() warns about dead voters', () => {
   });
 
   test('after five minutes, and quotes ids for the shell', async () => {
-    const { advance, stop, followers, warnings } = await cluster(['[::1]:1', '[::1]:2', '[::1]:3']);
+    const { advance, stop, followers, warnings } = await cluster(
+      ['[::1]:1', '[::1]:2', '[::1]:3'],
+      undefined,
+      5,
+    );
     const [ip = ''] = followers();
     await stop(ip);
     await advance(299_000);

@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { BeatsReply } from '../../../src/wire/replies.js';
 import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
 import { settle } from '../../support/promises.js';
+import { RUNS_ALL } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { beats, peer } from '../../support/virtual/requests.js';
@@ -88,23 +89,26 @@ describe('when one heartbeat covers many groups', () => {
   });
 });
 
-test('a restarted host learns every leader even if the list of groups spans several messages', async () => {
-  const followers = [B, C].map((ip) => ({ ip, priority: 0 }));
-  const hosts = new HostCluster([A, ...followers], { groups: 0 });
-  for (const name of namesOf(1_500).map((each) => `${each}${'\u7d44'.repeat(250)}`))
-    for (const { raft, store } of hosts.sites) {
-      raft.group(name);
-      store.states.set(name, IN_USE);
-    }
-  const isTooLong = (request: RaftRequest): boolean => Buffer.byteLength(JSON.stringify(request)) > 2 ** 20;
-  hosts.network.treat((_from, _to, request) => (isTooLong(request) ? LOSE : null));
-  await hosts.elect();
-  const back = hosts.site(B);
-  await hosts.stop(back);
-  await back.raft.start();
-  await hosts.until(() => hosts.isLed(), L);
-  expect(back.raft.groups.map(({ leader }) => leader?.ip)).toEqual(Array(1_500).fill(A));
-});
+test.runIf(RUNS_ALL)(
+  'a restarted host learns every leader even if the list of groups spans several messages',
+  async () => {
+    const followers = [B, C].map((ip) => ({ ip, priority: 0 }));
+    const hosts = new HostCluster([A, ...followers], { groups: 0 });
+    for (const name of namesOf(1_500).map((each) => `${each}${'\u7d44'.repeat(250)}`))
+      for (const { raft, store } of hosts.sites) {
+        raft.group(name);
+        store.states.set(name, IN_USE);
+      }
+    const isTooLong = (request: RaftRequest): boolean => Buffer.byteLength(JSON.stringify(request)) > 2 ** 20;
+    hosts.network.treat((_from, _to, request) => (isTooLong(request) ? LOSE : null));
+    await hosts.elect();
+    const back = hosts.site(B);
+    await hosts.stop(back);
+    await back.raft.start();
+    await hosts.until(() => hosts.isLed(), L);
+    expect(back.raft.groups.map(({ leader }) => leader?.ip)).toEqual(Array(1_500).fill(A));
+  },
+);
 
 test('when a heartbeat reply shows a higher term for one group, the leader steps down in that group only', async () => {
   const hosts = new HostCluster();

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { A, B, C, CoreNode, IN_USE, L, peer } from '../../support/core/cluster.js';
 import { beat, candidate, leaderOf } from '../../support/core/helpers.js';
 import { SEED } from '../../support/messages.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 /**
  * Checks the property that CoalescedHeartbeats relies on. A host may defer the heartbeats and replies for a
@@ -273,9 +274,9 @@ describe('when a host delivers only the latest message to a group', () => {
         for (const step of all) pair.step(step);
         skipped += pair.skipped;
       }),
-      { seed: SEED, numRuns: 500 },
+      { seed: SEED, numRuns: sweepOr(500, 100) },
     );
-    expect(skipped).toBeGreaterThan(100);
+    expect(skipped).toBeGreaterThan(sweepOr(100, 20));
   });
 
   test('the leader behaves as if it had received every heartbeat reply', () => {
@@ -289,8 +290,8 @@ describe('when a host delivers only the latest message to a group', () => {
         }
         skipped += pair.skipped;
       }),
-      { seed: SEED, numRuns: 500 },
+      { seed: SEED, numRuns: sweepOr(500, 100) },
     );
-    expect(skipped).toBeGreaterThan(100);
+    expect(skipped).toBeGreaterThan(sweepOr(100, 20));
   });
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DeadlineHeap, type HeapItem } from '../../../src/host/deadline-heap.js';
 import { SEED } from '../../support/messages.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 type Step =
   | { readonly does: 'set'; readonly item: number; readonly due: number }
@@ -51,7 +52,7 @@ describe('DeadlineHeap', () => {
           expect(items.filter(({ heapIndex }) => heapIndex >= 0).length).toBe(known.size);
         }
       }),
-      { seed: SEED },
+      { seed: SEED, numRuns: sweepOr(100, 10) },
     );
   });
 

@@ -3,6 +3,7 @@ import { voterExcuses, voterProblems } from '../../../src/cli/voters.js';
 import { MAX_LEADERLESS } from '../../../src/wire/group-report.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
 import { A, B, C, L } from '../../support/constants.js';
+import { RUNS_ALL, sweep, sweepOr } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, namesOf } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -56,8 +57,8 @@ describe('the deploy gate passes after each restart', () => {
     ['hosts with bootstrap', [A, B, C], { bootstrap: true }],
   ] as const;
 
-  describe.each(clusters)('of %s', (_, members, options) => {
-    test.each(releases)('when a release %s', async (_, names, changed) => {
+  describe.each(sweep(clusters))('of %s', (_, members, options) => {
+    test.each(releases.slice(sweepOr(0, -1)))('when a release %s', async (_, names, changed) => {
       const cluster = await elected(members, options);
       for (const ip of members) {
         await deploy(cluster, ip, names);
@@ -70,21 +71,24 @@ describe('the deploy gate passes after each restart', () => {
     });
   });
 
-  test.each(releases)('when a release %s and upgrades older hosts', async (_, names, changed) => {
-    const cluster = await elected();
-    for (const [ip, ...older] of [
-      [A, B, C],
-      [B, C],
-    ] as const) {
-      await deploy(cluster, ip, names);
-      await cluster.advance(6 * L);
-      const { problems, excused } = await gate(cluster, { older, areOlderHostsSettled: true });
-      expect(problems).toEqual([]);
-      expect(excused.map(({ name }) => name).sort()).toEqual(changed);
-    }
-  });
+  test.each(releases.slice(sweepOr(0, -1)))(
+    'when a release %s and upgrades older hosts',
+    async (_, names, changed) => {
+      const cluster = await elected();
+      for (const [ip, ...older] of [
+        [A, B, C],
+        [B, C],
+      ] as const) {
+        await deploy(cluster, ip, names);
+        await cluster.advance(6 * L);
+        const { problems, excused } = await gate(cluster, { older, areOlderHostsSettled: true });
+        expect(problems).toEqual([]);
+        expect(excused.map(({ name }) => name).sort()).toEqual(changed);
+      }
+    },
+  );
 
-  test('when a release adds more groups than a host names', async () => {
+  test.runIf(RUNS_ALL)('when a release adds more groups than a host names', async () => {
     const cluster = await elected();
     await deploy(cluster, A, namesOf(MAX_LEADERLESS + 10));
     await cluster.advance(3 * L);

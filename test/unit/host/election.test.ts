@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { outcome } from '../../support/promises.js';
+import { sweep, sweepOr } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { beats } from '../../support/virtual/requests.js';
@@ -34,7 +35,7 @@ describe('newly started hosts', () => {
 });
 
 test('a host sends one heartbeat per peer per interval, regardless of the number of groups', async () => {
-  for (const groups of [3, 300]) {
+  for (const groups of [3, sweepOr(300, 30)]) {
     const hosts = new HostCluster([A, B, C], { groups });
     await hosts.spread();
     const from = hosts.network.sent.length;
@@ -125,13 +126,15 @@ describe('groups that start simultaneously', () => {
     return peaks;
   }
 
-  test.each<readonly [string, readonly (string | Member)[]]>([
-    ['three hosts', [A, B, C]],
-    [
-      'three hosts and two observers',
-      [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
-    ],
-  ])('hold their elections in batches to limit the requests in flight (cluster: %s)', async (_, members) => {
+  test.each<readonly [string, readonly (string | Member)[]]>(
+    sweep([
+      ['three hosts', [A, B, C]],
+      [
+        'three hosts and two observers',
+        [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
+      ],
+    ]),
+  )('hold their elections in batches to limit the requests in flight (cluster: %s)', async (_, members) => {
     const hosts = new HostCluster(members, { groups: GROUPS });
     const peaks = watch(hosts);
     await hosts.start();

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, H, L, LATENCY, LEASE } from '../../support/constants.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -69,7 +70,7 @@ describe('a host', () => {
   });
 
   test('stops leading all groups when partitioned, so no group ever has two leaders', async () => {
-    const { hosts, site } = await balancedHosts(20);
+    const { hosts, site } = await balancedHosts(sweepOr(20, 6));
     hosts.network.isolate(B);
     for (let time = 0; time < 3 * L; time += 7) {
       await hosts.advance(7);

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
 import { outcome, settle } from '../../support/promises.js';
+import { RUNS_ALL } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { vote } from '../../support/virtual/requests.js';
@@ -132,24 +133,27 @@ describe('with leadership balancing', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test('a restarted host regains its share of groups even if many other groups lack a quorum', async () => {
-    const hosts = new HostCluster([A, B, C], { groups: 40 });
-    for (const { ip, raft, store } of hosts.sites) {
-      for (let at = 0; at < 300; at++) {
-        store.states.set(`only ${ip} ${at}`, IN_USE);
-        raft.group(`only ${ip} ${at}`);
+  test.runIf(RUNS_ALL)(
+    'a restarted host regains its share of groups even if many other groups lack a quorum',
+    async () => {
+      const hosts = new HostCluster([A, B, C], { groups: 40 });
+      for (const { ip, raft, store } of hosts.sites) {
+        for (let at = 0; at < 300; at++) {
+          store.states.set(`only ${ip} ${at}`, IN_USE);
+          raft.group(`only ${ip} ${at}`);
+        }
       }
-    }
-    await hosts.start();
-    const site = hosts.site(A);
-    await hosts.until(() => hosts.isEven(), 20 * L);
-    await hosts.stop(site);
-    await hosts.until(() => hosts.isEven(others(hosts, site)), 20 * L);
-    await site.raft.start();
-    const from = hosts.now;
-    await hosts.until(() => hosts.isEven(), 20 * L);
-    expect(hosts.now - from).toBeLessThan(8 * L);
-  });
+      await hosts.start();
+      const site = hosts.site(A);
+      await hosts.until(() => hosts.isEven(), 20 * L);
+      await hosts.stop(site);
+      await hosts.until(() => hosts.isEven(others(hosts, site)), 20 * L);
+      await site.raft.start();
+      const from = hosts.now;
+      await hosts.until(() => hosts.isEven(), 20 * L);
+      expect(hosts.now - from).toBeLessThan(8 * L);
+    },
+  );
 
   test('transfers stop once the groups are evenly spread', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });

@@ -18,6 +18,7 @@ import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../../src/
 import { A, B, C, H, IN_USE, L, TIMING } from '../../support/constants.js';
 import { arbitraryRequest, SEED } from '../../support/messages.js';
 import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 import { beat, peer } from '../../support/virtual/requests.js';
 
@@ -377,7 +378,7 @@ describe('when a node receives arbitrary input', () => {
             if (output.type === 'save') core.saved(output.state, 2 * L);
         }
       }),
-      { seed: SEED, numRuns: 1_000 },
+      { seed: SEED, numRuns: sweepOr(1_000, 300) },
     );
     expect([...seen]).toEqual(
       expect.arrayContaining(['BAD_REQUEST', 'UNKNOWN_PEER', 'vote', 'beat', 'peer', 'state']),
@@ -404,7 +405,7 @@ describe('when a node receives arbitrary input', () => {
             .filter((code) => code !== 'DUPLICATE_PEER' && code !== 'CONFLICTING_LEADER'),
         ).toEqual([]);
       }),
-      { seed: SEED, numRuns: 50 },
+      { seed: SEED, numRuns: sweepOr(50, 5) },
     );
   });
 });

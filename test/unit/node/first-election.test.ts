@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { seeds } from '../../support/sweeps.js';
+import { seeds, sweep, sweepOr } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -64,7 +64,7 @@ describe.each([
     expect(THREE).toContain(await firstLeader(cluster));
   });
 
-  test.each([0, 0.03, 0.5, 2])(
+  test.each(sweepOr([0, 0.03, 0.5, 2], [0.5]))(
     'elects the node with the highest priority even if one node starts %f election timeouts late',
     async (delay) => {
       for (const late of THREE) {
@@ -105,10 +105,12 @@ describe.each([
     expect(THREE).toContain(await firstLeader(cluster));
   });
 
-  test.each([
-    ['refuses connections', false],
-    ['drops packets', true],
-  ])('warns about a missing node whose address %s', async (_name, isSilent) => {
+  test.each(
+    sweep([
+      ['refuses connections', false],
+      ['drops packets', true],
+    ]),
+  )('warns about a missing node whose address %s', async (_name, isSilent) => {
     const cluster = deployment();
     cluster.network.treat((_, to) => (isSilent && to === C ? LOSE : null));
     await cluster.start([A, B]);
@@ -158,7 +160,7 @@ describe.each([
       expect(THREE).toContain(await cluster.leader());
     });
 
-    test.each([0.5, 1.2, 4])(
+    test.each(sweepOr([0.5, 1.2, 4], [1.2]))(
       'survives the crash of its first leader, even if only one node sets `bootstrap` and another node starts late (delay: %f election timeouts)',
       async (delay) => {
         for (const first of THREE) {

@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { sweep } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 
 forbidUnhandledRejections();
@@ -95,7 +96,7 @@ class Operations {
   }
 }
 
-test.each([1, 2, 3, 9, 10, 45, 99, 218, 274, 610])(
+test.each(sweep([1, 2, 3, 9, 10, 45, 99, 218, 274, 610]))(
   'while every store is intact, health never suggests that one was lost, and a leader is elected (seed %i)',
   async (seed) => {
     const operations = new Operations(seed);

@@ -2,6 +2,7 @@ import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { HOLD, TestTransport } from '../../support/virtual/network.js';
 
@@ -62,10 +63,10 @@ test.each<[string, Partial<RaftNodeOptions>]>([
   },
 );
 
-test('ten rolling restarts with wiped stores keep every acknowledged write, provided that each restart waits for health.ok', async () => {
+test('rolling restarts with wiped stores keep every acknowledged write, provided that each restart waits for health.ok', async () => {
   const cluster = await running();
   const keys = ['key'];
-  for (let deploy = 0; deploy < 10; deploy++) {
+  for (let deploy = 0; deploy < sweepOr(10, 2); deploy++) {
     for (const ip of [A, B, C]) {
       await cluster.start([ip]);
       const leader = cluster.node(await cluster.leader());

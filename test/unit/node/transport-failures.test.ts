@@ -2,6 +2,7 @@ import type { ErrorReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { B, DEADLINE, H, L, LATENCY } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome } from '../../support/promises.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { LOSE, type Treatment } from '../../support/virtual/network.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
@@ -59,7 +60,7 @@ describe.each([...TIMEOUTS, ...IMMEDIATE_FAILURES])("when the leader's transport
     const cluster = new NodeCluster();
     const { leader, followers } = await cluster.elect();
     cluster.network.treat((from, to) => (from === leader.ip && to === followers[0].ip ? treatment : null));
-    await cluster.advance(10 * L);
+    await cluster.advance(sweepOr(10, 2) * L);
     expect(cluster.leaders).toEqual([leader.ip]);
     expect(leader.node.term).toBe(1);
     expect(leader.errors).toEqual([]);

@@ -2,6 +2,7 @@ import type { ErrorReply, PeerSnapshot } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, DEADLINE, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { CARRY, LOSE, type Treatment } from '../../support/virtual/network.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 import { beat } from '../../support/virtual/requests.js';
@@ -191,7 +192,7 @@ test('a cluster on a lossy network has at most one leader and never sends unsave
   expect(cluster.peers.flatMap(({ errors }) => errors)).toEqual([]);
 });
 
-test.each([150, 250, 350, 450])(
+test.each(sweepOr([150, 250, 350, 450], [450]))(
   'a cluster elects a stable leader when replies take %i ms instead of the expected 100 ms',
   async (replyMs) => {
     let draw = 1;

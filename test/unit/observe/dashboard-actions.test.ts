@@ -3,8 +3,9 @@ import type { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { A } from '../../support/constants.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, KINDS, type Kind } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, type Kind } from '../../support/schedules/service.js';
 
 const OPEN = { authorize: () => true, controls: true };
 
@@ -31,7 +32,7 @@ async function afterFailure(kind: Kind) {
   return { service, follower, jobs, name, post };
 }
 
-describe.each(KINDS)('on %s, the dashboard of a follower', (kind) => {
+describe.each(kindsOr('groups'))('on %s, the dashboard of a follower', (kind) => {
   test('shows the instance and the error of a failed run', async () => {
     const { service, follower, jobs, name } = await afterFailure(kind);
     const { status, body } = await call(jobs, 'json');

@@ -1,8 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { addPoller } from '../../support/schedules/poller.js';
 import { fail } from '../../support/schedules/schedule-cluster.js';
-import { elected, type Job, KINDS, type Kind, Service } from '../../support/schedules/service.js';
+import { elected, type Job, type Kind, Service } from '../../support/schedules/service.js';
 
 forbidUnhandledRejections();
 
@@ -22,7 +23,7 @@ async function brokenFrom(kind: Kind, seconds: number, options = {}) {
   return { service, first, stays: (until: number) => service.runTo(until).then(() => first.raft.isLeader()) };
 }
 
-describe.each(KINDS)('on %s, a job with retry that fails during a scheduled run', (kind) => {
+describe.each(kindsOr('groups'))('on %s, a job with retry that fails during a scheduled run', (kind) => {
   test('backs off on the same leader, so that the run completes', async () => {
     const service = await elected(kind);
     const first = service.leader;

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import {
   DAY,
   EVERY_SECOND,
@@ -9,12 +10,12 @@ import {
   START,
   wallMs,
 } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, FAILOVER_MS, fault, KINDS } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, FAILOVER_MS, fault } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('a new schedule', () => {
     test('is reported as overdue if only the followers have registered the schedule', async () => {
       const service = await elected(kind);

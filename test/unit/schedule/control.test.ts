@@ -3,13 +3,14 @@ import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { type Job, KINDS, Service } from '../../support/schedules/service.js';
+import { type Job, Service } from '../../support/schedules/service.js';
 import { singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   /**
    * Starts a service whose schedule runs every ten seconds, and returns it with the controls of one follower.
    */

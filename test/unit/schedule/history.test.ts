@@ -9,6 +9,7 @@ import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import {
   delay,
   EVERY_SECOND,
@@ -18,14 +19,14 @@ import {
   ScheduleCluster,
   wallMs,
 } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, type Job, KINDS } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, fault, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
 const results = (attempts: readonly ScheduleAttempt[]) => attempts.map(({ result }) => result);
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   test('a new instance shows where, when and why a run failed, until it is run again', async () => {
     const service = await elected(kind);
     const { leader: first } = service;

@@ -1,13 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { hang, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, KINDS } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, fault } from '../../support/schedules/service.js';
 import { singleNode } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('an attempt that does not end', () => {
     test('is reported as hung after its timeout, and causes a warning every minute', async () => {
       const service = await elected(kind);

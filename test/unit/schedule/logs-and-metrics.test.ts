@@ -4,8 +4,9 @@ import { describe, expect, test } from 'vitest';
 import { type LogFields, LogWriter } from '../../../src/runtime/health/logger.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, EVERY_SECOND, fail, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS } from '../../support/schedules/service.js';
+import { elected } from '../../support/schedules/service.js';
 
 forbidUnhandledRejections();
 
@@ -16,7 +17,7 @@ function recordingLogger() {
   return { entries, logger: { info: write('info'), warn: write('warn'), error: write('error') } };
 }
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('groups'))('for schedules on %s,', (kind) => {
   test('each start and end is logged, with its fields repeated in the text', async () => {
     const { entries, logger } = recordingLogger();
     const service = await elected(kind, { logger });

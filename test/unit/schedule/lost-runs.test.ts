@@ -1,13 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import type { Run } from '../../../src/schedule/state.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, KINDS, Service } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, fault, Service } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   describe('a run that fails', () => {
     test('stays in the health report of every node until a later run succeeds', async () => {
       const service = await elected(kind);

@@ -1,6 +1,7 @@
 import { controlSchedule, type ScheduleTarget, schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
-import { elected, KINDS } from '../../support/schedules/service.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
+import { elected } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
 
 function read(target: object, key: PropertyKey, wrap = (method: () => unknown) => method): unknown {
@@ -27,7 +28,7 @@ const PROXIES: Record<string, (raft: object) => object> = {
     new Proxy(raft, { get: (_, key) => read(raft, key, asynchronous) }),
 };
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(kindsOr('groups'))('on %s,', (kind) => {
   test.each(Object.entries(PROXIES))('a schedule works through a proxy that %s', async (_, wrap) => {
     const service = await elected(kind);
     const raft = wrap(service.leader.raft) as ScheduleTarget;

@@ -1,10 +1,11 @@
 import { test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { FaultyRun } from '../../support/schedules/faulty-run.js';
+import { seeds } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
-test.each([1, 2])(
+test.each(seeds(2))(
   'under random failures, a schedule neither loses a run nor repeats a run recorded as successful (seed %d)',
   (seed) => new FaultyRun(seed).check(),
 );

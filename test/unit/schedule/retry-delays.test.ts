@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, fail, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS, Service } from '../../support/schedules/service.js';
+import { elected, Service } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
@@ -10,7 +11,7 @@ forbidUnhandledRejections();
 const DAILY = { cron: '30 13 22 * * *' };
 const seconds = (starts: readonly { at: number }[]) => starts.map(({ at }) => Math.round(at / 1_000));
 
-test.each(KINDS)('on %s, the delays hold across a deploy', async (kind) => {
+test.each(kindsOr('groups'))('on %s, the delays hold across a deploy', async (kind) => {
   const service = await elected(kind);
   const options = { ...DAILY, retryDelaysMs: [6_000, 30_000] };
   await service.add(options, fail).runTo(20);

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import {
   hang,
   iso,
@@ -8,12 +9,12 @@ import {
   untilAborted,
   wallMs,
 } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, type Job, KINDS } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('during a rolling deploy,', () => {
     /** Replaces the leader `count` times, four seconds apart, while a ten-second run is in progress. */
     async function deploy(count: number, options = {}, obeysSignal = true, serviceOptions = {}) {

@@ -1,20 +1,20 @@
 import { describe, expect, test } from 'vitest';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
 import {
   EVERY_MINUTE,
   elected,
   type Instance,
   type Job,
-  KINDS,
   type Service,
 } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   describe('when the state is deleted,', () => {
     test('no run is repeated or lost as long as the leader stays up', async () => {
       const service = await elected(kind);

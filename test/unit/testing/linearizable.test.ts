@@ -1,6 +1,7 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
+import { seeds, sweepOr } from '../../support/sweeps.js';
 import { hasOrder } from './brute-force.js';
 import { corrupted, randomHistory } from './histories.js';
 
@@ -174,7 +175,7 @@ describe('checkLinearizable accepts', () => {
   ])(
     'random histories of 2,000 operations (fraction with an unknown outcome: %f, keys: %i)',
     (unknown, keys) => {
-      for (let seed = 1; seed <= 10; seed++) {
+      for (const seed of seeds(10)) {
         const history = randomHistory({ seed, count: 2_000, keys, clients: 10, unknown });
         expect(checkLinearizable(history)).toEqual({ ok: true });
       }
@@ -182,7 +183,7 @@ describe('checkLinearizable accepts', () => {
   );
 
   test('histories with many repeated values', () => {
-    for (let seed = 1; seed <= 20; seed++) {
+    for (const seed of seeds(20)) {
       const history = randomHistory({ seed, count: 300, keys: 1, clients: 10, unknown: 0.3, values: 3 });
       expect(checkLinearizable(history)).toEqual({ ok: true });
     }
@@ -192,13 +193,13 @@ describe('checkLinearizable accepts', () => {
 describe('on random histories, checkLinearizable', () => {
   test('agrees with a brute-force search', () => {
     const verdicts = { true: 0, false: 0 };
-    for (let seed = 1; seed <= 4_000; seed++) {
+    for (let seed = 1; seed <= sweepOr(4_000, 400); seed++) {
       const history = smallHistory(seed);
       const expected = hasOrder(history);
       verdicts[`${expected}`]++;
       expect(checkLinearizable(history).ok, `seed ${seed}`).toBe(expected);
     }
-    expect(Math.min(verdicts.true, verdicts.false)).toBeGreaterThan(1_000);
+    expect(Math.min(verdicts.true, verdicts.false)).toBeGreaterThan(sweepOr(1_000, 100));
   });
 
   test('almost always detects one corrupted result', () => {

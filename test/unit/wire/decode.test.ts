@@ -13,6 +13,7 @@ import {
 } from '../../../src/wire/decode.js';
 import { MAX_DATUMS } from '../../../src/wire/nacos.js';
 import { arbitraryPeer, arbitraryRequest, SEED } from '../../support/messages.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 type Decode = (raw: unknown) => unknown;
 
@@ -582,7 +583,7 @@ describe('any message', () => {
         const error = refusal(decode, value);
         expect(error.code).toBe(code);
       }),
-      { seed: SEED, numRuns: 2_000 },
+      { seed: SEED, numRuns: sweepOr(2_000, 200) },
     );
   });
 });

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 /**
  * Padding for short inputs, which is needed because the parser limits the number of arrays relative to the
@@ -33,7 +34,10 @@ function outcome(parse: () => unknown): unknown {
 }
 
 describe('with any chunk size, readLongJson', () => {
-  const lengths = Array.from({ length: 80 }, (_, at) => at);
+  const lengths = sweepOr(
+    Array.from({ length: 80 }, (_, at) => at),
+    [0, 1, 2, 3, 5, 8, 13, 79],
+  );
 
   test.each([
     '1',

@@ -1,23 +1,27 @@
+import { isDeepStrictEqual } from 'node:util';
 import { describe, expect, test } from 'vitest';
 import { parseJson, parseJsonIncrementally } from '../../../src/wire/parse-json.js';
 import { long, nameOf } from '../../stress/security/long.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 const LENGTH = 1_000_000;
 
 describe('parseJson accepts large input that consists of', () => {
+  const length = sweepOr(LENGTH, LENGTH / 10);
+
   test.each([
-    ['keys with their timestamps', long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`)],
-    ['batches without writes', long(LENGTH, (at) => `{"revision":{"term":1,"seq":${at}},"ops":[]}`)],
-    ['names of groups', long(LENGTH, (at) => `"${at}"`)],
-    ['pairs of numbers', long(LENGTH, () => '[0,1]')],
-    ['short strings', long(LENGTH, (at) => `"${nameOf(at)}"`)],
-    ['fields with short names', long(4 * LENGTH, (at) => `{"a":${at},"b":0}`)],
-    ['one long string', JSON.stringify('x'.repeat(LENGTH))],
-    ['a string that is JSON itself', JSON.stringify(long(LENGTH, (at) => `{"${nameOf(at)}":[[]]}`))],
-    ['a string of quotes and backslashes', JSON.stringify('\\"{[:'.repeat(LENGTH / 5))],
-    ['a string that ends in a backslash', JSON.stringify(['x'.repeat(LENGTH), '\\', '[[', '\\\\'])],
+    ['keys with their timestamps', long(length, (at) => `{"key":"${at}","timestamp":${at}}`)],
+    ['batches without writes', long(length, (at) => `{"revision":{"term":1,"seq":${at}},"ops":[]}`)],
+    ['names of groups', long(length, (at) => `"${at}"`)],
+    ['pairs of numbers', long(length, () => '[0,1]')],
+    ['short strings', long(length, (at) => `"${nameOf(at)}"`)],
+    ['fields with short names', long(4 * length, (at) => `{"a":${at},"b":0}`)],
+    ['one long string', JSON.stringify('x'.repeat(length))],
+    ['a string that is JSON itself', JSON.stringify(long(length, (at) => `{"${nameOf(at)}":[[]]}`))],
+    ['a string of quotes and backslashes', JSON.stringify('\\"{[:'.repeat(length / 5))],
+    ['a string that ends in a backslash', JSON.stringify(['x'.repeat(length), '\\', '[[', '\\\\'])],
   ])('%s', (_, text) => {
-    expect(parseJson(text)).toEqual(JSON.parse(text));
+    expect(isDeepStrictEqual(parseJson(text), JSON.parse(text))).toBe(true);
   });
 });
 
@@ -25,7 +29,7 @@ test('parseJsonIncrementally yields repeatedly while parsing large input', async
   const text = long(LENGTH, (at) => `{"key":"${at}","timestamp":${at}}`);
   let turns = 0;
   const value = await parseJsonIncrementally(text, async () => turns++);
-  expect(value).toEqual(JSON.parse(text));
+  expect(isDeepStrictEqual(value, JSON.parse(text))).toBe(true);
   expect(turns).toBe(Math.floor(LENGTH / 65_536));
 });
 

@@ -1,13 +1,14 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, D, E } from '../../../support/core/cluster.js';
+import { sweepOr } from '../../../support/sweeps.js';
 import { Chaos } from './chaos.js';
 
 /**
  * For a longer search, set the environment variable `SEEDS` to the number of seeds, and `SEED` to the first
  * seed.
  */
-const SEEDS = Number(process.env['SEEDS'] ?? 6);
+const SEEDS = Number(process.env['SEEDS'] ?? sweepOr(6, 1));
 const FIRST = Number(process.env['SEED'] ?? 1);
 
 describe.each([

@@ -1,0 +1,10 @@
+import { sweepOr } from '../sweeps.js';
+import { KINDS, type Kind } from './service.js';
+
+/**
+ * Returns every kind in the `sweeps` part, and only `sample` in `npm test`. Vary the sample between files, so
+ * that `npm test` covers all kinds.
+ */
+export function kindsOr(...sample: readonly Kind[]): readonly Kind[] {
+  return sweepOr<readonly Kind[]>(KINDS, sample);
+}
