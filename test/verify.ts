@@ -1,6 +1,7 @@
 // Runs the checks that are too slow for `npm test` or need more than Node: npm run verify -- PART...
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { availableParallelism } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
 
 interface Part {
@@ -36,10 +37,13 @@ interface PartResult extends Outcome {
 const LOW_PRIORITY = process.platform === 'win32' ? '' : 'nice ';
 
 /** A test that runs at low priority can take several times as long as it does alone. */
-const LONG_TIMEOUT = '--testTimeout 900000';
+const LONG_TIMEOUT = '--testTimeout 1800000';
+
+/** More workers than cores, because many tests wait for timers and sockets. */
+const WORKERS = `--maxWorkers ${availableParallelism() + 2}`;
 
 const tests = (...folders: readonly string[]): string =>
-  `vitest run --config test/vitest.config.ts --project slow ${folders.map((folder) => `test/${folder}`).join(' ')}`;
+  `vitest run --config test/vitest.config.ts ${WORKERS} --project slow ${folders.map((folder) => `test/${folder}`).join(' ')}`;
 
 const PARTS: Readonly<Record<string, Part>> = {
   package: {
@@ -77,7 +81,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 2,
     env: { SWEEPS: 'all' },
     commands: [
-      'vitest related test/support/sweeps.ts --run --passWithNoTests=false --config test/vitest.config.ts --project "quick*"',
+      'vitest related test/support/sweeps.ts --run --passWithNoTests=false --config test/vitest.config.ts --maxWorkers 100% --project "quick*"',
     ],
   },
   darwin: {
@@ -95,7 +99,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'code coverage of npm test, with all sweeps',
     minutes: 3,
     env: { SWEEPS: 'all' },
-    commands: ['vitest run --config test/vitest.config.ts --project "quick*" --coverage'],
+    commands: ['vitest run --config test/vitest.config.ts --maxWorkers 100% --project "quick*" --coverage'],
   },
   examples: {
     about: 'the example programs',

@@ -1,5 +1,4 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
@@ -38,9 +37,7 @@ export default defineConfig({
     root: fileURLToPath(new URL('..', import.meta.url)),
     silent: 'passed-only',
     setupFiles: ['test/support/setup.ts'],
-    // One extra worker fills the waits for timers and sockets. Each further worker would compile the library
-    // again, for no gain.
-    maxWorkers: availableParallelism() + 1,
+    // The commands set `--maxWorkers`. A value here would be inherited by the projects, and override the flag.
     maxConcurrency: 4,
     expect: { requireAssertions: true, poll: { timeout: 120_000 } },
     // The timeouts are generous, so that only a hang times out, even on a slow machine.
