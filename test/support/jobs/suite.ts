@@ -3,7 +3,7 @@ import { type LeaderContext, outsideJob, RaftError } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { L } from '../constants.js';
 import { gate, outcome, settle } from '../promises.js';
-import { sweepOr } from '../sweeps.js';
+import { RUNS_ALL, sweepOr } from '../sweeps.js';
 import {
   type CreateCluster,
   HANDOVER_MS,
@@ -289,7 +289,8 @@ export function jobSuite(name: string, create: CreateCluster): void {
     );
   });
 
-  describe(`${name}: after a job has failed on every node`, () => {
+  // These tests simulate minutes, so `npm test` runs them for only one implementation.
+  describe.runIf(RUNS_ALL || name === 'RaftNode')(`${name}: after a job has failed on every node`, () => {
     /**
      * Runs a job until it has failed on every node. Each run fails after `failsAfterMs`. The test can then
      * add a member to the returned set `healthy`, so that the job works on that member.

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { outcome } from '../../support/promises.js';
-import { sweep, sweepOr } from '../../support/sweeps.js';
+import { RUNS_ALL, sweepOr } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { beats } from '../../support/virtual/requests.js';
@@ -126,15 +126,13 @@ describe('groups that start simultaneously', () => {
     return peaks;
   }
 
-  test.each<readonly [string, readonly (string | Member)[]]>(
-    sweep([
-      ['three hosts', [A, B, C]],
-      [
-        'three hosts and two observers',
-        [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
-      ],
-    ]),
-  )('hold their elections in batches to limit the requests in flight (cluster: %s)', async (_, members) => {
+  test.runIf(RUNS_ALL).each<readonly [string, readonly (string | Member)[]]>([
+    ['three hosts', [A, B, C]],
+    [
+      'three hosts and two observers',
+      [A, B, C, { ip: 'd:1', observer: true }, { ip: 'e:1', observer: true }],
+    ],
+  ])('hold their elections in batches to limit the requests in flight (cluster: %s)', async (_, members) => {
     const hosts = new HostCluster(members, { groups: GROUPS });
     const peaks = watch(hosts);
     await hosts.start();

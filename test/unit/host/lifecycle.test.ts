@@ -92,18 +92,21 @@ describe('RaftHost.stop()', () => {
     expect(hosts.now - from).toBeLessThanOrEqual(L);
   });
 
-  test('finishes within one election timeout even if groups keep sending requests to a stopped host', async () => {
-    const hosts = new HostCluster();
-    await hosts.spread();
-    const [site, gone] = [hosts.site(A), hosts.site(C)];
-    await hosts.stop(gone);
-    for (let at = 0; at < 2_000; at++) site.raft.group(`only here ${at}`);
-    await hosts.advance(2 * L);
-    expect(leads(site.raft)).not.toEqual([]);
-    const from = hosts.now;
-    await hosts.stop(site);
-    expect(hosts.now - from).toBeLessThanOrEqual(L);
-  });
+  test.runIf(RUNS_ALL)(
+    'finishes within one election timeout even if groups keep sending requests to a stopped host',
+    async () => {
+      const hosts = new HostCluster();
+      await hosts.spread();
+      const [site, gone] = [hosts.site(A), hosts.site(C)];
+      await hosts.stop(gone);
+      for (let at = 0; at < 2_000; at++) site.raft.group(`only here ${at}`);
+      await hosts.advance(2 * L);
+      expect(leads(site.raft)).not.toEqual([]);
+      const from = hosts.now;
+      await hosts.stop(site);
+      expect(hosts.now - from).toBeLessThanOrEqual(L);
+    },
+  );
 
   test('is idempotent, is safe before start(), and allows a restart', async () => {
     const hosts = new HostCluster();

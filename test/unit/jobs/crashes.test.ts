@@ -13,6 +13,7 @@ import {
   type Kind,
   type Service,
 } from '../../support/schedules/service.js';
+import { RUNS_ALL } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -170,7 +171,7 @@ describe.each(KINDS)('after a crash, one of three %s', (kind) => {
     expect(stopMs).toBeGreaterThanOrEqual(600);
   });
 
-  test('counts the interrupted attempt of a scheduled run', async () => {
+  test.runIf(RUNS_ALL || kind === 'nodes')('counts the interrupted attempt of a scheduled run', async () => {
     const job = ({ signal }: { signal: AbortSignal }, instance: Instance) => instance.work(60_000, signal);
     const service = (await elected(kind)).add(EVERY_MINUTE, job);
     for (const seconds of [44, 52, 60]) {

@@ -180,7 +180,7 @@ describe.each([
       const cluster = deployment();
       await cluster.start([A], { bootstrap: true });
       await cluster.start([B]);
-      await cluster.world.advance(30 * L);
+      await cluster.world.advance(sweepOr(30, 8) * L);
       for (const ip of [A, B]) {
         expect(cluster.health(ip).text).toMatch(`${ip} is waiting for ${C}.`);
         expect(cluster.messages(ip, 'NO_LEADER').join()).not.toContain('recover');

@@ -21,7 +21,8 @@ async function call(jobs: Dashboard, query: string, method = 'GET') {
 
 /** A service whose run at 40 s has failed for good, with a dashboard on a follower. */
 async function afterFailure(kind: Kind) {
-  const service = await elected(kind);
+  // A longer timeout means fewer heartbeats to simulate.
+  const service = await elected(kind, { leaderTimeoutMs: 4_000 });
   const job = vi.fn<() => unknown>().mockImplementationOnce(fail);
   service.add({ ...EVERY_MINUTE, maxAttempts: 1 }, job);
   await service.runTo(45);

@@ -1,9 +1,11 @@
 // These tests use a fake `pg` driver. The tests against a real server are in `integration/replicas`.
+
 import type { RaftWarning } from 'raftbeat';
 import { type DedicatedRecord, inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { cleanups } from '../../support/cleanups.js';
+import { seeds } from '../../support/sweeps.js';
 import { FakePool, failing, never } from './fake-pg.js';
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms));
@@ -177,7 +179,7 @@ describe("a lease's database connection", () => {
     expect(pool.open).toHaveLength(3);
   });
 
-  test.each(Array.from({ length: 20 }, (_, at) => at + 1))(
+  test.each(seeds(20))(
     'recovers from random failures without leaking connections or having more than two open at once (seed %d)',
     async (seed) => {
       const random = new SimRandom(seed, 'connections');

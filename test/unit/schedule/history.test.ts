@@ -21,6 +21,7 @@ import {
 } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, fault, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -126,9 +127,10 @@ describe('the history', () => {
   test('keeps five successes and five other attempts, and successes push out no failure', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND, maxAttempts: 1 }, () => cluster.attempts.length <= 7 && fail());
-    await cluster.runTo(507);
+    const end = sweepOr(507, 27);
+    await cluster.runTo(end);
     const seconds = cluster.history.map(({ scheduledAtMs }) => (scheduledAtMs - wallMs(0)) / 1_000);
-    expect(seconds).toEqual([3, 4, 5, 6, 7, 503, 504, 505, 506, 507]);
+    expect(seconds).toEqual([3, 4, 5, 6, 7, end - 4, end - 3, end - 2, end - 1, end]);
   });
 
   test('still shows that a retry completed a run after that success is gone', async () => {

@@ -5,6 +5,7 @@ import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, fault, Service } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { sweep } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -27,7 +28,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   });
 });
 
-describe.each(['groups', 'replicas'] as const)('for schedules on %s with a record,', (kind) => {
+describe.each(sweep(['groups', 'replicas'] as const))('for schedules on %s with a record,', (kind) => {
   test('a schedule that is registered during a database outage catches up on missed runs after the outage', async () => {
     const service = new Service(kind);
     service.isRecordDown = true;

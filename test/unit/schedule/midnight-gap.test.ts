@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Calendar } from '../../../src/schedule/calendar.js';
 import { DAY } from '../../support/schedules/schedule-cluster.js';
+import { sweep } from '../../support/sweeps.js';
 
 describe('when daylight saving time skips the hour before midnight,', () => {
   test.each([
@@ -18,14 +19,13 @@ describe('when daylight saving time skips the hour before midnight,', () => {
     expect([...calendar.backwards(from, until)]).toEqual(expected.toReversed());
   });
 
-  test.each(['America/Nuuk', 'America/Santiago', 'Atlantic/Azores', 'Africa/Cairo', 'Australia/Lord_Howe'])(
-    'a daily schedule still runs 365 times a year in %s',
-    (timeZone) => {
-      const from = Date.parse('2025-01-01T06:00Z');
-      const calendar = new Calendar('30 23 * * *', timeZone);
-      expect(calendar.upcoming(from, 370).filter((tick) => tick <= from + 365 * DAY)).toHaveLength(365);
-    },
-  );
+  test.each(
+    sweep(['America/Nuuk', 'America/Santiago', 'Atlantic/Azores', 'Africa/Cairo', 'Australia/Lord_Howe']),
+  )('a daily schedule still runs 365 times a year in %s', (timeZone) => {
+    const from = Date.parse('2025-01-01T06:00Z');
+    const calendar = new Calendar('30 23 * * *', timeZone);
+    expect(calendar.upcoming(from, 370).filter((tick) => tick <= from + 365 * DAY)).toHaveLength(365);
+  });
 
   test('a yearly run in the skipped hour is found even if the search starts in the previous summer', () => {
     expect(new Calendar('30 23 29 3 *', 'America/Nuuk').next(Date.parse('2024-07-01'))).toBe(

@@ -11,6 +11,7 @@ import {
 } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { sweep } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -51,7 +52,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       },
     );
 
-    test.each([0, 1])(
+    test.each(sweep([0, 1]))(
       'a handover does not count as a failed attempt, even with handoverMs: %d',
       async (handoverMs) => {
         expect((await deploy(5, {}, true, { handoverMs })).attempts).toEqual([1, 2, 3, 4, 5, 6]);

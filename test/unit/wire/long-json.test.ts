@@ -117,10 +117,7 @@ test('readLongJson treats __proto__ as an ordinary property', () => {
   expect(fields(read(text, 1)[0])).toEqual(fields(JSON.parse(text)));
 });
 
-const texts = (count: number, length: number): string =>
-  Array(count)
-    .fill(`"${'x'.repeat(length)}"`)
-    .join();
+const texts = (count: number, length: number): string => `,"${'x'.repeat(length)}"`.repeat(count).slice(1);
 const named = (length: number): string => `{"${'n'.repeat(length)}":0}`;
 
 test.each([
