@@ -3,8 +3,9 @@ import type { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { A } from '../../support/constants.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, KINDS, type Kind } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, type Kind } from '../../support/schedules/service.js';
 
 const OPEN = { authorize: () => true, controls: true };
 
@@ -20,7 +21,8 @@ async function call(jobs: Dashboard, query: string, method = 'GET') {
 
 /** A service whose run at 40 s has failed for good, with a dashboard on a follower. */
 async function afterFailure(kind: Kind) {
-  const service = await elected(kind);
+  // A longer timeout means fewer heartbeats to simulate.
+  const service = await elected(kind, { leaderTimeoutMs: 4_000 });
   const job = vi.fn<() => unknown>().mockImplementationOnce(fail);
   service.add({ ...EVERY_MINUTE, maxAttempts: 1 }, job);
   await service.runTo(45);
@@ -31,7 +33,7 @@ async function afterFailure(kind: Kind) {
   return { service, follower, jobs, name, post };
 }
 
-describe.each(KINDS)('on %s, the dashboard of a follower', (kind) => {
+describe.each(kindsOr('groups'))('on %s, the dashboard of a follower', (kind) => {
   test('shows the instance and the error of a failed run', async () => {
     const { service, follower, jobs, name } = await afterFailure(kind);
     const { status, body } = await call(jobs, 'json');

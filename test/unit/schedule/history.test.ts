@@ -9,6 +9,7 @@ import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import {
   delay,
   EVERY_SECOND,
@@ -18,14 +19,15 @@ import {
   ScheduleCluster,
   wallMs,
 } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, type Job, KINDS } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, fault, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
 const results = (attempts: readonly ScheduleAttempt[]) => attempts.map(({ result }) => result);
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   test('a new instance shows where, when and why a run failed, until it is run again', async () => {
     const service = await elected(kind);
     const { leader: first } = service;
@@ -125,9 +127,10 @@ describe('the history', () => {
   test('keeps five successes and five other attempts, and successes push out no failure', async () => {
     const cluster = new ScheduleCluster();
     void cluster.add({ cron: EVERY_SECOND, maxAttempts: 1 }, () => cluster.attempts.length <= 7 && fail());
-    await cluster.runTo(507);
+    const end = sweepOr(507, 27);
+    await cluster.runTo(end);
     const seconds = cluster.history.map(({ scheduledAtMs }) => (scheduledAtMs - wallMs(0)) / 1_000);
-    expect(seconds).toEqual([3, 4, 5, 6, 7, 503, 504, 505, 506, 507]);
+    expect(seconds).toEqual([3, 4, 5, 6, 7, end - 4, end - 3, end - 2, end - 1, end]);
   });
 
   test('still shows that a retry completed a run after that success is gone', async () => {
