@@ -1,16 +1,8 @@
 import type { StoredMember } from '../registry/members.js';
-
-/** A node that is listed as a voter, but whose replies say that it is a learner. */
-interface Applicant {
-  readonly store: number;
-  /** When the leader first heard from this store, on the clock that the lease uses. */
-  since: number;
-}
+import type { Applicant } from '../registry/progress.js';
 
 /** A leader's decisions about restoring the vote of a node that lost its store (section 4, readmission). */
 export class Readmission {
-  /** @internal */
-  readonly applicants: Map<string, Applicant> = new Map();
   readonly #waitMs: number;
 
   constructor(waitMs: number) {
@@ -18,18 +10,8 @@ export class Readmission {
   }
 
   /**
-   * Records a heartbeat reply from a voter. If the voter replied as a learner, `learner` is the voter's store
-   * id.
-   */
-  onReply(ip: string, learner: number | undefined, now: number): void {
-    if (learner === undefined) this.applicants.delete(ip);
-    else if (this.applicants.get(ip)?.store !== learner)
-      this.applicants.set(ip, { store: learner, since: now });
-  }
-
-  /**
-   * Returns the id of the new store with which the node `ip` may be readmitted as a voter. A store qualifies
-   * once the replies from `ip` have carried only that store's id for a whole election timeout.
+   * Returns the id of the new store with which a node may be readmitted as a voter. A store qualifies
+   * once the node's replies have carried only that store's id for a whole election timeout.
    *
    * Counterexample without this wait: a node is started briefly without its volume. The leader readmits the
    * node with its empty store, so the intact store on the volume may no longer vote. A two-node cluster would
@@ -37,8 +19,7 @@ export class Readmission {
    *
    * @param sentAt the send time of the heartbeat that the learner has just acknowledged
    */
-  eligibleStore(ip: string, sentAt: number): number | undefined {
-    const applicant = this.applicants.get(ip);
+  eligibleStore(applicant: Applicant | undefined, sentAt: number): number | undefined {
     return applicant !== undefined && sentAt - applicant.since >= this.#waitMs ? applicant.store : undefined;
   }
 

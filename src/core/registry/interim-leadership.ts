@@ -3,8 +3,8 @@ import type { BeatReply, VoteReply } from '../messages.js';
 import type { RaftPeerSet } from '../peer-set.js';
 import type { Timing } from '../timing.js';
 import type { Datums } from './datums.js';
-import { isRejection } from './follower-status.js';
 import { canLead } from './members.js';
+import { isRejection } from './progress.js';
 import type { Replication } from './replication.js';
 
 /** For how many election timeouts a successor counts as running after its last response. */
@@ -79,7 +79,7 @@ export class InterimLeadership {
     const { peers, datums, replication } = this.#host;
     if (!peers.isInterimLeader) return false;
     this.#onResponse(from, learner, now);
-    const isUpToDate = !replication.isLearner(from) && replication.match(from) >= datums.last.seq;
+    const isUpToDate = !replication.isExcluded(from) && replication.match(from) >= datums.last.seq;
     return isUpToDate && this.#isSuccessor(from);
   }
 

@@ -4,7 +4,6 @@ import type { StoreBinding } from '../joining/store-binding.js';
 import { findMember } from '../node-id.js';
 import type { RaftPeerSet } from '../peer-set.js';
 import type { Datums } from './datums.js';
-import type { FollowerStatus } from './follower-status.js';
 import { canLead, changeMembers, type MemberChange, type StoredMember } from './members.js';
 import type { Replication } from './replication.js';
 
@@ -15,7 +14,6 @@ const MAX_LAG = 100;
 interface LeaderView {
   readonly datums: Datums;
   readonly binding: StoreBinding;
-  readonly followers: FollowerStatus;
   readonly readmission: Readmission | null;
   readonly isCurrent: boolean;
   readonly requireElectable: boolean;
@@ -87,12 +85,11 @@ export class MemberChangePlanner {
    * @throws RaftError in the same cases as `listAfter`
    */
   obstacleTo(change: MemberChange, since: number, isLastChance: boolean): RaftError | null {
-    const { followers } = this.#registry;
     const { action, ip } = change;
     const members = this.listAfter(change);
     if (action === 'promote') {
-      const mayBeLearner = !isLastChance && !followers.isResponsive(ip, since);
-      if (mayBeLearner || this.#replication.isLearner(ip) || followers.rejecting.has(ip))
+      const mayBeLearner = !isLastChance && !this.#replication.isResponsive(ip, since);
+      if (mayBeLearner || this.#replication.isExcluded(ip) || this.#replication.get(ip)?.isRejecting)
         return stillCatchingUp(ip);
     }
     const voters = members.filter(({ observer }) => !observer);
@@ -110,11 +107,10 @@ export class MemberChangePlanner {
   }
 
   #whyAbsent(ip: string, since: number): string | null {
-    const { followers } = this.#registry;
     if (ip === this.#peers.self.ip) return null;
-    if (followers.rejecting.has(ip)) return `${ip} rejects heartbeats`;
-    if (!followers.isResponsive(ip, since)) return `${ip} is not responding`;
-    return this.#replication.isLearner(ip) ? `${ip} lost its data and has not been readmitted` : null;
+    if (this.#replication.get(ip)?.isRejecting) return `${ip} rejects heartbeats`;
+    if (!this.#replication.isResponsive(ip, since)) return `${ip} is not responding`;
+    return this.#replication.isExcluded(ip) ? `${ip} lost its data and has not been readmitted` : null;
   }
 
   /**
@@ -122,11 +118,13 @@ export class MemberChangePlanner {
    * heartbeats carry data even with `sendBeatOnly`.
    */
   get needsData(): boolean {
-    const { datums, followers, readmission } = this.#registry;
+    const { datums, readmission } = this.#registry;
     const isBehind = (ip: string): boolean =>
-      followers.acknowledged.has(ip) && !this.#hasCaughtUp(ip, datums.membersRevision.seq);
-    const isReadmitting = readmission !== null && readmission.applicants.size > 0;
-    return isReadmitting || this.#peers.others.some((ip) => followers.rejecting.has(ip) || isBehind(ip));
+      this.#replication.get(ip)?.sentAt !== undefined && !this.#hasCaughtUp(ip, datums.membersRevision.seq);
+    const isReadmitting = readmission !== null && this.#replication.hasApplicants;
+    return (
+      isReadmitting || this.#peers.others.some((ip) => this.#replication.get(ip)?.isRejecting || isBehind(ip))
+    );
   }
 
   /**
@@ -151,7 +149,7 @@ export class MemberChangePlanner {
     // If a member is already suspended, finish its readmission without waiting for a reply from that member.
     // Otherwise a member that died during its readmission would block the readmission of others.
     if (binding.suspended !== undefined) return readmission.bind(binding.suspended);
-    const store = readmission.eligibleStore(ip, sentAt);
+    const store = readmission.eligibleStore(this.#replication.get(ip)?.applicant, sentAt);
     if (store === undefined || !this.#hasCaughtUp(ip, datums.membersRevision.seq)) return undefined;
     const member = findMember(datums.memberList, ip);
     return member && readmission.suspend(member, store);
@@ -163,7 +161,9 @@ export class MemberChangePlanner {
    */
   #hasOtherStore(ip: string): boolean {
     const bound = findMember(this.#registry.datums.memberList, ip)?.learner;
-    return this.#replication.isLearner(ip) && (bound === undefined || bound !== this.#replication.store(ip));
+    return (
+      this.#replication.isExcluded(ip) && (bound === undefined || bound !== this.#replication.get(ip)?.store)
+    );
   }
 
   #hasCaughtUp(ip: string, minSeq: number): boolean {

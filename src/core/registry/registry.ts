@@ -13,7 +13,6 @@ import { CatchUp } from './catch-up.js';
 import { ChangeQueue, type ChangeWait } from './change-queue.js';
 import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.js';
 import { Datums, sizeOfOp } from './datums.js';
-import { FollowerStatus } from './follower-status.js';
 import { Forwards } from './forwards.js';
 import { InterimLeadership } from './interim-leadership.js';
 import { REGISTRY_LIMITS, type RegistryLimits, validateWrite } from './limits.js';
@@ -68,8 +67,6 @@ export class Registry {
   readonly binding: StoreBinding;
   /** @internal */
   readonly founder: SoleFounder;
-  /** @internal */
-  readonly followers: FollowerStatus;
   /** @internal Null if readmission is turned off. */
   readonly readmission: Readmission | null;
   /** @internal */
@@ -123,18 +120,12 @@ export class Registry {
       ({ id, result }) => this.#read(id, () => result),
     );
     const { state, datums } = this;
-    this.#replication = new Replication(
-      datums,
-      state.progress,
-      limits.maxMessageSize,
-      timing.requestTimeoutMs,
-    );
+    this.#replication = new Replication(datums, state.progress, limits.maxMessageSize, timing);
     this.#pinned = new PinnedBase(datums, state, limits.maxMessageSize, 2 * timing.leaderTimeoutMs);
     this.#lastSentAt = lastSentAt;
     this.binding = new StoreBinding(datums, peers.self.ip);
     this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
     this.requireElectable = requireElectable;
-    this.followers = new FollowerStatus(2 * timing.heartbeatMs);
     this.memberChanges = new MemberChangePlanner(this, this.#replication, peers);
     this.changeQueue = new ChangeQueue(this.memberChanges, {
       append: (write, members, term) => this.#appendChange(write, members, term),
@@ -179,7 +170,6 @@ export class Registry {
   lead(term: number, members: readonly StoredMember[], random?: () => number): void {
     this.state.catchUp = null;
     this.#replication.begin();
-    this.followers.clear();
     this.#forwards.begin(term);
     // Set `savedSeq` to the end of the log, because a node that wins an election has already saved its entire
     // log. The previous value cannot be kept, because it may refer to batches that have since been truncated.
@@ -222,7 +212,7 @@ export class Registry {
 
   #appendChange({ id, change }: MembersWrite, members: readonly StoredMember[], term: number): void {
     this.#writes.take([{ id, key: MEMBERS_KEY, value: encodeMembers(members) }], term);
-    this.readmission?.applicants.delete(change.ip);
+    this.#replication.dropApplicant(change.ip);
   }
 
   #rejectChange({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
@@ -261,7 +251,6 @@ export class Registry {
     this.state.ownSince = Infinity;
     this.#pinned.drop();
     this.#writes.lost();
-    this.readmission?.applicants.clear();
     const queued = this.changeQueue.take();
     this.memberChanges.automaticSeq = 0;
     if (queued !== null) this.#forwards.answered({ type: 'answer', id: queued.write.id, result: noLeader() });
@@ -302,21 +291,24 @@ export class Registry {
   onHeartbeatReply(ip: string, reply: BeatReply, counts: boolean, now: number): void {
     const { sentAt, data, learner, store } = reply;
     this.answered(ip, data, !counts, learner ?? store);
-    if (sentAt !== undefined) this.followers.onReply(ip, sentAt);
-    this.readmission?.onReply(ip, this.#peers.isVoter(ip) ? learner : undefined, now);
+    if (sentAt !== undefined) this.#replication.acknowledged(ip, sentAt);
+    if (learner !== undefined && this.#peers.isVoter(ip)) this.#replication.noteApplicant(ip, learner, now);
+    else this.#replication.dropApplicant(ip);
   }
 
-  /** Records a follower's replication progress in the current term. */
-  answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
-    this.#replication.answered(ip, reply, isLearner, store);
+  /**
+   * Records a follower's replication progress in the current term.
+   *
+   * @param isExcluded whether the reply does not count toward a quorum
+   */
+  answered(ip: string, reply: BeatDataReply | undefined, isExcluded: boolean, store?: number): void {
+    this.#replication.answered(ip, reply, isExcluded, store);
   }
 
   /** Reports that `ip` rejected `request` or did not reply. */
   failed(ip: string, request: RaftRequest, error: RaftError): void {
-    if (request.type === 'beat') {
-      this.#replication.failed(ip);
-      this.followers.onFailure(ip, error.code);
-    } else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
+    if (request.type === 'beat') this.#replication.failed(ip, error.code);
+    else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
   }
 
   /** Returns the highest sequence number known to be replicated on `ip`. */
@@ -329,9 +321,9 @@ export class Registry {
     return { seq: this.match(ip), isLearner: this.isLearner(ip) };
   }
 
-  /** Whether `ip` last replied as a learner. */
+  /** Whether `ip` last replied as a learner, or from any other store that does not count toward a quorum. */
   isLearner(ip: string): boolean {
-    return this.#replication.isLearner(ip);
+    return this.#replication.isExcluded(ip);
   }
 
   /**

@@ -1,22 +1,11 @@
+import type { RaftErrorCode } from '../errors.js';
 import { NO_REVISION, type Revision } from '../revision.js';
+import type { Timing } from '../timing.js';
 import type { Datums } from './datums.js';
 import type { BeatData, BeatDataReply } from './messages.js';
+import { isRejection, type Progress } from './progress.js';
 
-export interface Progress {
-  /**
-   * The highest sequence number known to match the leader's log. It decreases only if the follower loses its
-   * store.
-   */
-  match: number;
-  /** Replication resumes after this sequence number. */
-  from: number;
-  /** Until this time, the last batches sent are considered in flight. */
-  busyUntil: number;
-  /** A learner does not count toward a quorum. */
-  isLearner: boolean;
-  /** The id of the store that `match` describes, if the follower reported a store id. */
-  store?: number | undefined;
-}
+type ReplicationTiming = Pick<Timing, 'heartbeatMs' | 'requestTimeoutMs'>;
 
 /** A message, and the nodes to send it to. */
 export interface Addressed {
@@ -31,19 +20,23 @@ export interface Addressed {
 export class Replication {
   readonly #datums: Datums;
   readonly #maxMessageSize: number;
-  readonly #roundTripMs: number;
+  readonly #timing: ReplicationTiming;
   readonly #progress: Map<string, Progress>;
 
   /**
    * @param progress replication progress by node id
    * @param maxMessageSize the maximum size of the batches in a message, in characters
-   * @param roundTripMs how long to wait for a reply before retransmitting
    */
-  constructor(datums: Datums, progress: Map<string, Progress>, maxMessageSize: number, roundTripMs: number) {
+  constructor(
+    datums: Datums,
+    progress: Map<string, Progress>,
+    maxMessageSize: number,
+    timing: ReplicationTiming,
+  ) {
     this.#datums = datums;
     this.#progress = progress;
     this.#maxMessageSize = maxMessageSize;
-    this.#roundTripMs = roundTripMs;
+    this.#timing = timing;
   }
 
   /** Resets all progress for a new term. */
@@ -65,22 +58,22 @@ export class Replication {
       const group = groups.get(key);
       if (group === undefined) groups.set(key, { to: [ip], data: this.#data(progress, hasBatches) });
       else group.to.push(ip);
-      if (hasBatches && this.#isInHistory(progress)) progress.busyUntil = now + this.#roundTripMs;
+      if (hasBatches && this.#isInHistory(progress)) progress.busyUntil = now + this.#timing.requestTimeoutMs;
     }
     return [...groups.values()];
   }
 
   /** Records a follower's reply in the current term. */
-  answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
+  answered(ip: string, reply: BeatDataReply | undefined, isExcluded: boolean, store?: number): void {
     const progress = this.#of(ip);
-    // If the follower's store id or learner status has changed, the follower may have a new store. Reset its
+    // If the follower's store id or `isExcluded` has changed, the follower may have a new store. Reset its
     // progress, because a new store does not hold the batches that the previous store acknowledged.
-    if (progress.isLearner !== isLearner || progress.store !== store) {
+    if (progress.isExcluded !== isExcluded || progress.store !== store) {
       progress.match = 0;
       progress.from = Math.min(progress.from, Math.max(0, this.#datums.last.seq - 1));
     }
     progress.store = store;
-    progress.isLearner = isLearner;
+    progress.isExcluded = isExcluded;
     // The store check above must come first: with `sendBeatOnly`, a reply without data may be the only sign
     // that the follower lost its store.
     if (reply === undefined) return;
@@ -99,9 +92,50 @@ export class Replication {
     }
   }
 
-  /** Allows immediate retransmission to `ip` after a failed request. */
-  failed(ip: string): void {
-    this.#of(ip).busyUntil = IDLE;
+  /** Records the send time of the heartbeat that `ip` has just acknowledged. */
+  acknowledged(ip: string, sentAt: number): void {
+    const progress = this.#of(ip);
+    progress.sentAt = sentAt;
+    progress.isRejecting = false;
+  }
+
+  /** Records that the voter `ip` replied as a learner. Its wait for readmission restarts if `store` is new. */
+  noteApplicant(ip: string, store: number, now: number): void {
+    const progress = this.#of(ip);
+    if (progress.applicant?.store !== store) progress.applicant = { store, since: now };
+  }
+
+  dropApplicant(ip: string): void {
+    const progress = this.#progress.get(ip);
+    if (progress !== undefined) progress.applicant = undefined;
+  }
+
+  /** Records a failed heartbeat, and allows immediate retransmission to `ip`. */
+  failed(ip: string, code: RaftErrorCode): void {
+    const progress = this.#of(ip);
+    progress.busyUntil = IDLE;
+    progress.sentAt = undefined;
+    progress.isRejecting = isRejection(code);
+  }
+
+  /** Returns the record of `ip`, or undefined if this leader has none yet. */
+  get(ip: string): Readonly<Progress> | undefined {
+    return this.#progress.get(ip);
+  }
+
+  /** Whether any voter awaits readmission. */
+  get hasApplicants(): boolean {
+    return [...this.#progress.values()].some(({ applicant }) => applicant !== undefined);
+  }
+
+  /**
+   * Whether `ip` has acknowledged a heartbeat sent at or after `since`, and at most two heartbeat intervals
+   * before the newest heartbeat that any follower acknowledged.
+   */
+  isResponsive(ip: string, since: number): boolean {
+    const sentAt = this.#progress.get(ip)?.sentAt;
+    const newest = Math.max(...[...this.#progress.values()].map((each) => each.sentAt ?? -Infinity));
+    return sentAt !== undefined && sentAt >= Math.max(since, newest - 2 * this.#timing.heartbeatMs);
   }
 
   /** Returns the highest sequence number known to be replicated on `ip`. */
@@ -109,13 +143,8 @@ export class Replication {
     return this.#progress.get(ip)?.match ?? 0;
   }
 
-  /** Returns the id of the store from which `ip` last replied. */
-  store(ip: string): number | undefined {
-    return this.#progress.get(ip)?.store;
-  }
-
-  isLearner(ip: string): boolean {
-    return this.#progress.get(ip)?.isLearner === true;
+  isExcluded(ip: string): boolean {
+    return this.#progress.get(ip)?.isExcluded === true;
   }
 
   /**
@@ -129,7 +158,7 @@ export class Replication {
 
   #counted(ip: string): number {
     const progress = this.#progress.get(ip);
-    return progress === undefined || progress.isLearner ? 0 : progress.match;
+    return progress === undefined || progress.isExcluded ? 0 : progress.match;
   }
 
   #of(ip: string): Progress {
@@ -139,7 +168,7 @@ export class Replication {
         match: 0,
         from: Math.max(0, this.#datums.last.seq - 1),
         busyUntil: IDLE,
-        isLearner: false,
+        isExcluded: false,
       };
       this.#progress.set(ip, progress);
     }

@@ -1,7 +1,7 @@
 import type { AnswerOutput } from '../outputs.js';
 import type { CatchUp } from './catch-up.js';
 import type { StoredDatum } from './datum.js';
-import type { Progress } from './replication.js';
+import type { Progress } from './progress.js';
 import type { Snapshot } from './snapshot.js';
 import type { Waiting } from './writes.js';
 
