@@ -122,8 +122,8 @@ export type {
 export { RaftPeer } from './core/peer.js';
 export { RaftPeerSet, type RaftPeerSetOptions } from './core/peer-set.js';
 export type { Dues } from './core/peer-table.js';
-export type { ChangeWait } from './core/registry/change-queue.js';
 export type { DatumChange, Datums } from './core/registry/datums.js';
+export type { ChangeWait } from './core/registry/member-changes.js';
 export type { MemberChange, StoredMember } from './core/registry/members.js';
 export { Registry, type RegistryHost, type RegistryOptions } from './core/registry/registry.js';
 export type { Addressed } from './core/registry/replication.js';

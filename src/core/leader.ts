@@ -65,7 +65,7 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   leadOnceLeased(core);
   if (
     isLeader(core, core.state.now) &&
-    core.registry?.advanceMembers(from, sentAt ?? -Infinity, core.self.term)
+    core.registry?.memberChanges.advance(from, sentAt ?? -Infinity, core.self.term)
   )
     activateMembers(core);
   if (data !== undefined) sendData(core, false);
@@ -79,7 +79,7 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
  */
 export function tickLeader(core: Core): void {
   if (core.state.now >= core.state.heartbeatDue) beat(core);
-  if (core.state.now >= changeDue(core) && core.registry?.changeQueue.retry(core.self.term, true))
+  if (core.state.now >= changeDue(core) && core.registry?.memberChanges.retry(core.self.term, true))
     activateMembers(core);
   if (core.registry?.interim.mustStepDown(core.state.now)) stepDown(core);
 }
@@ -88,7 +88,7 @@ export function tickLeader(core: Core): void {
  * Returns the deadline of the queued membership change, at which the leader must append or reject the change.
  */
 export function changeDue(core: Core): number {
-  return core.registry?.changeQueue.queued?.until ?? Infinity;
+  return core.registry?.memberChanges.queued?.until ?? Infinity;
 }
 
 /**
@@ -99,7 +99,7 @@ export function requestChange(core: Core, registry: Registry, write: MembersWrit
   const { lease, now } = core.state;
   const wait = { since: lease.timeOf(now), until: now + core.timing.leaderTimeoutMs };
   registry.changeMembers(write, write.term, wait);
-  if (registry.changeQueue.queued?.write === write) beat(core);
+  if (registry.memberChanges.queued?.write === write) beat(core);
   else activateMembers(core);
   startReadRound(core);
 }

@@ -4,42 +4,97 @@ import type { StoreBinding } from '../joining/store-binding.js';
 import { findMember } from '../node-id.js';
 import type { RaftPeerSet } from '../peer-set.js';
 import type { Datums } from './datums.js';
-import { canLead, changeMembers, type MemberChange, type StoredMember } from './members.js';
+import type { Forwards } from './forwards.js';
+import {
+  canLead,
+  changeMembers,
+  encodeMembers,
+  MEMBERS_KEY,
+  type MemberChange,
+  type StoredMember,
+} from './members.js';
 import type { Replication } from './replication.js';
+import { type MembersWrite, noLeader, type Writes } from './writes.js';
 
 /** How many batches a node may lag behind the leader and still be promoted or readmitted as a voter. */
 const MAX_LAG = 100;
 
-/** The part of the registry that membership changes depend on. */
-interface LeaderView {
+/** The time window in which a quorum must respond before a manual membership change is appended. */
+export interface ChangeWait {
+  /**
+   * The start of the wait for a quorum, on the clock that the lease uses. An acknowledgement counts only if
+   * its heartbeat was sent at or after this time. A follower that acknowledged an earlier heartbeat may have
+   * crashed since.
+   */
+  readonly since: number;
+  /** The time at which the leader gives up, on the core's clock. */
+  readonly until: number;
+}
+
+export interface QueuedChange extends ChangeWait {
+  readonly write: MembersWrite;
+}
+
+/** The parts of the registry that membership changes depend on. */
+interface MemberChangesHost {
+  readonly peers: RaftPeerSet;
   readonly datums: Datums;
   readonly binding: StoreBinding;
+  readonly replication: Replication;
+  readonly writes: Writes;
+  readonly forwards: Forwards;
+  /** Null if readmission is turned off. */
   readonly readmission: Readmission | null;
-  readonly isCurrent: boolean;
   readonly requireElectable: boolean;
+  /** See `Registry.isCurrent`. */
+  readonly isCurrent: () => boolean;
+  /** Rejects a request after a quorum has confirmed this leader. Set only with `releaseOnDisconnect`. */
+  readonly rejectOnceConfirmed: ((id: number, error: RaftError) => void) | undefined;
 }
 
 /**
- * Decides which membership change, manual or automatic, a leader may append next (section 4, members;
+ * Appends a leader's membership changes, manual and automatic, one at a time (section 4, members;
  * readmission).
  */
-export class MemberChangePlanner {
+export class MemberChanges {
+  /** The manual change that is waiting until it can commit or times out. */
+  queued: QueuedChange | null = null;
   /** The sequence number of this leader's latest readmission step. */
-  automaticSeq = 0;
-  readonly #registry: LeaderView;
+  #readmissionSeq = 0;
+  readonly #host: MemberChangesHost;
   readonly #replication: Replication;
   readonly #peers: RaftPeerSet;
 
-  constructor(registry: LeaderView, replication: Replication, peers: RaftPeerSet) {
-    this.#registry = registry;
-    this.#replication = replication;
-    this.#peers = peers;
+  constructor(host: MemberChangesHost) {
+    this.#host = host;
+    this.#replication = host.replication;
+    this.#peers = host.peers;
+  }
+
+  /** Rejects the queued change and forgets the latest readmission step, after this node loses leadership. */
+  reset(): void {
+    const { queued } = this;
+    this.queued = null;
+    this.#readmissionSeq = 0;
+    if (queued !== null)
+      this.#host.forwards.answered({ type: 'answer', id: queued.write.id, result: noLeader() });
+  }
+
+  /**
+   * Appends the queued membership change, or else the next readmission step. Call this method after `ip` has
+   * acknowledged the heartbeat sent at `sentAt`.
+   *
+   * @returns whether the member list may have changed
+   */
+  advance(ip: string, sentAt: number, term: number): boolean {
+    if (!this.isIdle) return false;
+    return this.retry(term, false) || this.#readmit(ip, sentAt, term);
   }
 
   /** Whether a change can be appended now. */
   get isIdle(): boolean {
-    const { datums, isCurrent } = this.#registry;
-    return isCurrent && !datums.isChangingMembers && datums.members !== null;
+    const { datums, isCurrent } = this.#host;
+    return isCurrent() && !datums.isChangingMembers && datums.members !== null;
   }
 
   /**
@@ -47,8 +102,109 @@ export class MemberChangePlanner {
    * because the caller cannot know that an automatic readmission is in progress.
    */
   get isReadmitting(): boolean {
-    return this.automaticSeq > this.#registry.datums.base.seq;
+    return this.#readmissionSeq > this.#host.datums.base.seq;
   }
+
+  /**
+   * Whether a running follower needs data before it can follow this leader or become a voter. If so,
+   * heartbeats carry data even with `sendBeatOnly`.
+   */
+  get needsData(): boolean {
+    const { datums, readmission } = this.#host;
+    const isBehind = (ip: string): boolean =>
+      this.#replication.get(ip)?.sentAt !== undefined && !this.#hasCaughtUp(ip, datums.membersRevision.seq);
+    const isReadmitting = readmission !== null && this.#replication.hasApplicants;
+    return (
+      isReadmitting || this.#peers.others.some((ip) => this.#replication.get(ip)?.isRejecting || isBehind(ip))
+    );
+  }
+
+  // ---- Manual changes
+
+  /** Appends a change, queues it or rejects it. */
+  submit(change: QueuedChange, term: number): void {
+    const { id, forward, isDryRun } = change.write;
+    if (forward !== undefined && isDryRun !== true) this.#host.forwards.note(id, forward);
+    this.#rejectOnError(change.write, true, () => {
+      if (!this.#isAvailable) throw changeInProgress();
+      if (this.isReadmitting || !this.#tryAppend(change, term, false)) this.queued = change;
+    });
+  }
+
+  /** Whether `change` would be accepted, judging by the latest replies. */
+  wouldAccept(change: MemberChange): boolean {
+    try {
+      return this.#isAvailable && this.obstacleTo(change, -Infinity, false) === null;
+    } catch {
+      return false;
+    }
+  }
+
+  /**
+   * Tries the queued change again, and returns whether it left the queue.
+   *
+   * @param isLastChance whether the wait is over, in which case the change is rejected unless it can be
+   *   appended now
+   */
+  retry(term: number, isLastChance: boolean): boolean {
+    const change = this.queued;
+    if (change === null) return false;
+    this.queued = null;
+    this.#rejectOnError(change.write, false, () => {
+      if (!this.isIdle) throw changeInProgress();
+      if (!this.#tryAppend(change, term, isLastChance)) this.queued = change;
+    });
+    return this.queued === null;
+  }
+
+  get #isAvailable(): boolean {
+    return this.queued === null && (this.isIdle || this.isReadmitting);
+  }
+
+  /**
+   * Appends a change if the change can commit now. Returns false if the change must keep waiting.
+   * @throws RaftError if the change is invalid, or if it still cannot be appended on the last attempt
+   *   (`isLastChance`)
+   */
+  #tryAppend({ write, since }: QueuedChange, term: number, isLastChance: boolean): boolean {
+    const obstacle = this.obstacleTo(write.change, since, isLastChance);
+    if (obstacle !== null && isLastChance) throw obstacle;
+    if (obstacle !== null) return false;
+    const { datums, writes, forwards } = this.#host;
+    const { id, change, isDryRun } = write;
+    if (isDryRun === true)
+      forwards.answered({ type: 'answer', id, result: { timestamp: null, revision: datums.base } });
+    else {
+      writes.take([{ id, key: MEMBERS_KEY, value: encodeMembers(this.listAfter(change)) }], term);
+      this.#replication.dropApplicant(change.ip);
+    }
+    return true;
+  }
+
+  #rejectOnError(write: MembersWrite, mayThrow: boolean, act: () => void): void {
+    try {
+      act();
+    } catch (error) {
+      if (!(error instanceof RaftError) || error.code === 'INTERNAL') throw error;
+      this.#reject(write, error, mayThrow);
+    }
+  }
+
+  #reject({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
+    const { forwards, rejectOnceConfirmed } = this.#host;
+    // A leader that is asked to remove itself may first try the change as a dry run. If the dry run of a
+    // forwarded request fails, record the failure as the request's outcome. Otherwise a duplicate of the
+    // rejected request could be applied later.
+    if (forward !== undefined && isDryRun === true) forwards.note(id, forward);
+    // A newer leader could have a different member list, so confirm leadership before rejecting.
+    if (error.code === 'BAD_TARGET' && rejectOnceConfirmed !== undefined) rejectOnceConfirmed(id, error);
+    // Throw only for a local request. A forwarded request may be delivered twice, so its error goes through
+    // `forwards`, which gives both copies the same answer.
+    else if (mayThrow && forward === undefined) throw error;
+    else forwards.answered({ type: 'answer', id, result: error });
+  }
+
+  // ---- Whether a manual change is valid and can commit
 
   /**
    * Returns the member list after a manual change.
@@ -62,8 +218,8 @@ export class MemberChangePlanner {
         'BAD_TARGET',
         `${ip} started with an empty store after it was listed; remove it and add it again`,
       );
-    const members = changeMembers(this.#registry.datums.memberList, change);
-    if (this.#registry.requireElectable && !members.some(canLead))
+    const members = changeMembers(this.#host.datums.memberList, change);
+    if (this.#host.requireElectable && !members.some(canLead))
       throw new RaftError(
         'BAD_TARGET',
         `cannot ${action} ${ip}: it is the last voter with a priority above 0`,
@@ -113,38 +269,26 @@ export class MemberChangePlanner {
     return this.#replication.isExcluded(ip) ? `${ip} lost its data and has not been readmitted` : null;
   }
 
-  /**
-   * Whether a running follower needs data before it can follow this leader or become a voter. If so,
-   * heartbeats carry data even with `sendBeatOnly`.
-   */
-  get needsData(): boolean {
-    const { datums, readmission } = this.#registry;
-    const isBehind = (ip: string): boolean =>
-      this.#replication.get(ip)?.sentAt !== undefined && !this.#hasCaughtUp(ip, datums.membersRevision.seq);
-    const isReadmitting = readmission !== null && this.#replication.hasApplicants;
-    return (
-      isReadmitting || this.#peers.others.some((ip) => this.#replication.get(ip)?.isRejecting || isBehind(ip))
-    );
-  }
+  // ---- Readmission
 
   /**
    * Appends the next readmission step if one is due. Call it when `ip` has acknowledged the heartbeat sent at
    * `sentAt`.
    */
-  readmit(ip: string, sentAt: number, term: number): boolean {
+  #readmit(ip: string, sentAt: number, term: number): boolean {
     const entry = this.#nextEntry(ip, sentAt);
     if (entry === undefined) return false;
-    const { datums } = this.#registry;
+    const { datums } = this.#host;
     datums.appendMembers(
       datums.memberList.map((member) => (member.ip === entry.ip ? entry : member)),
       term,
     );
-    this.automaticSeq = datums.last.seq;
+    this.#readmissionSeq = datums.last.seq;
     return true;
   }
 
   #nextEntry(ip: string, sentAt: number): StoredMember | undefined {
-    const { datums, binding, readmission } = this.#registry;
+    const { datums, binding, readmission } = this.#host;
     if (readmission === null) return undefined;
     // If a member is already suspended, finish its readmission without waiting for a reply from that member.
     // Otherwise a member that died during its readmission would block the readmission of others.
@@ -155,20 +299,26 @@ export class MemberChangePlanner {
     return member && readmission.suspend(member, store);
   }
 
+  // ---- Helpers
+
   /**
    * Whether `ip` is a learner whose store is not the store that the member list names for `ip`. A learner
    * with the named store is excluded, because it is a learner only until it receives that member list.
    */
   #hasOtherStore(ip: string): boolean {
-    const bound = findMember(this.#registry.datums.memberList, ip)?.learner;
+    const bound = findMember(this.#host.datums.memberList, ip)?.learner;
     return (
       this.#replication.isExcluded(ip) && (bound === undefined || bound !== this.#replication.get(ip)?.store)
     );
   }
 
   #hasCaughtUp(ip: string, minSeq: number): boolean {
-    return this.#replication.match(ip) >= Math.max(minSeq, this.#registry.datums.last.seq - MAX_LAG);
+    return this.#replication.match(ip) >= Math.max(minSeq, this.#host.datums.last.seq - MAX_LAG);
   }
+}
+
+function changeInProgress(): RaftError {
+  return new RaftError('BUSY', 'a membership change or leader change is in progress; retry later');
 }
 
 function stillCatchingUp(ip: string): RaftError {

@@ -10,14 +10,13 @@ import type { Revision } from '../revision.js';
 import type { Timing } from '../timing.js';
 import { accept } from './acceptance.js';
 import { CatchUp } from './catch-up.js';
-import { ChangeQueue, type ChangeWait } from './change-queue.js';
 import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.js';
 import { Datums, sizeOfOp } from './datums.js';
 import { Forwards } from './forwards.js';
 import { InterimLeadership } from './interim-leadership.js';
 import { REGISTRY_LIMITS, type RegistryLimits, validateWrite } from './limits.js';
-import { MemberChangePlanner } from './member-changes.js';
-import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember, withFounder } from './members.js';
+import { type ChangeWait, MemberChanges } from './member-changes.js';
+import { type MemberChange, type StoredMember, withFounder } from './members.js';
 import type { BeatData, BeatDataReply, DatumsReply, KeysReply, ListedKey } from './messages.js';
 import { PinnedBase } from './pinned-base.js';
 import { type Addressed, Replication } from './replication.js';
@@ -67,14 +66,8 @@ export class Registry {
   readonly binding: StoreBinding;
   /** @internal */
   readonly founder: SoleFounder;
-  /** @internal Null if readmission is turned off. */
-  readonly readmission: Readmission | null;
   /** @internal */
-  readonly requireElectable: boolean;
-  /** @internal */
-  readonly memberChanges: MemberChangePlanner;
-  /** @internal */
-  readonly changeQueue: ChangeQueue;
+  readonly memberChanges: MemberChanges;
   /** @internal */
   readonly interim: InterimLeadership;
   /**
@@ -124,14 +117,17 @@ export class Registry {
     this.#pinned = new PinnedBase(datums, state, limits.maxMessageSize, 2 * timing.leaderTimeoutMs);
     this.#lastSentAt = lastSentAt;
     this.binding = new StoreBinding(datums, peers.self.ip);
-    this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
-    this.requireElectable = requireElectable;
-    this.memberChanges = new MemberChangePlanner(this, this.#replication, peers);
-    this.changeQueue = new ChangeQueue(this.memberChanges, {
-      append: (write, members, term) => this.#appendChange(write, members, term),
-      confirm: ({ id }) =>
-        this.#afterSave.push({ type: 'answer', id, result: { timestamp: null, revision: datums.base } }),
-      reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
+    this.memberChanges = new MemberChanges({
+      peers,
+      datums,
+      binding: this.binding,
+      replication: this.#replication,
+      writes: this.#writes,
+      forwards: this.#forwards,
+      readmission: readmit ? new Readmission(timing.leaderTimeoutMs) : null,
+      requireElectable,
+      isCurrent: () => this.isCurrent,
+      rejectOnceConfirmed: lastSentAt && ((id, error) => this.#read(id, () => error)),
     });
     this.interim = new InterimLeadership({ peers, timing, datums, replication: this.#replication, readmit });
     this.founder = new SoleFounder(datums, peers.self.ip);
@@ -194,43 +190,12 @@ export class Registry {
     term: number,
     wait: ChangeWait = { since: -Infinity, until: Infinity },
   ): void {
-    if (write.forward !== undefined && write.isDryRun !== true) this.#forwards.note(write.id, write.forward);
-    this.changeQueue.submit({ ...wait, write }, term);
-  }
-
-  /**
-   * Appends the queued membership change, or else the next readmission step. Call this method after `ip` has
-   * acknowledged the heartbeat sent at `sentAt`.
-   *
-   * @returns whether the member list may have changed
-   * @internal
-   */
-  advanceMembers(ip: string, sentAt: number, term: number): boolean {
-    if (!this.memberChanges.isIdle) return false;
-    return this.changeQueue.retry(term, false) || this.memberChanges.readmit(ip, sentAt, term);
-  }
-
-  #appendChange({ id, change }: MembersWrite, members: readonly StoredMember[], term: number): void {
-    this.#writes.take([{ id, key: MEMBERS_KEY, value: encodeMembers(members) }], term);
-    this.#replication.dropApplicant(change.ip);
-  }
-
-  #rejectChange({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
-    // A leader that is asked to remove itself may first try the change as a dry run. If the dry run of a
-    // forwarded request fails, record the failure as the request's outcome. Otherwise a duplicate of the
-    // rejected request could be applied later.
-    if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
-    // A newer leader could have a different member list, so confirm leadership before rejecting.
-    if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
-    // Throw only for a local request. A forwarded request may be delivered twice, so its error goes through
-    // `#forwards`, which gives both copies the same answer.
-    else if (mayThrow && forward === undefined) throw error;
-    else this.#forwards.answered({ type: 'answer', id, result: error });
+    this.memberChanges.submit({ ...wait, write }, term);
   }
 
   /** Whether the leader would accept `change`, judging by the latest replies. */
   mayChangeMembers(change: MemberChange): boolean {
-    return this.changeQueue.wouldAccept(change);
+    return this.memberChanges.wouldAccept(change);
   }
 
   /**
@@ -251,9 +216,7 @@ export class Registry {
     this.state.ownSince = Infinity;
     this.#pinned.drop();
     this.#writes.lost();
-    const queued = this.changeQueue.take();
-    this.memberChanges.automaticSeq = 0;
-    if (queued !== null) this.#forwards.answered({ type: 'answer', id: queued.write.id, result: noLeader() });
+    this.memberChanges.reset();
     for (const { id } of this.state.reads.splice(0))
       this.#forwards.answered({ type: 'answer', id, result: noLeader() });
   }
