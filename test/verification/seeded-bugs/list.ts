@@ -7,10 +7,9 @@ import { RaftPeerSet } from '../../../src/core/peer-set.js';
 import { ElectionTimeouts } from '../../../src/core/ranking.js';
 import { CatchUp } from '../../../src/core/registry/catch-up.js';
 import { Datums } from '../../../src/core/registry/datums.js';
-import { FollowerStatus } from '../../../src/core/registry/follower-status.js';
 import { Forwards } from '../../../src/core/registry/forwards.js';
 import { InterimLeadership } from '../../../src/core/registry/interim-leadership.js';
-import { MemberChangePlanner } from '../../../src/core/registry/member-changes.js';
+import { MemberChanges } from '../../../src/core/registry/member-changes.js';
 import { MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import { Registry } from '../../../src/core/registry/registry.js';
 import { Replication } from '../../../src/core/registry/replication.js';
@@ -462,19 +461,19 @@ export const DEFECTS: readonly Defect[] = [
   defect(
     'a membership change waits for a quorum of the new members to respond',
     simulator(1, { registry: true, peers: 3, faults: ['abandon'] }),
-    wrong(FollowerStatus, 'isResponsive', () => true),
+    wrong(Replication, 'isResponsive', () => true),
   ),
   defect(
     'the quorum for a membership change excludes a wiped voter that awaits readmission',
     simulator(46, { registry: true, peers: 3, faults: ['wipe'] }),
-    wrong(MemberChangePlanner, 'obstacleTo', (right, change, since, isLastChance) =>
+    wrong(MemberChanges, 'obstacleTo', (right, change, since, isLastChance) =>
       change.action === 'remove' ? null : right(change, since, isLastChance),
     ),
   ),
   defect(
     'promote() does not turn a member into a voter while the member is still a learner',
     simulator(1, { registry: true, peers: 1, faults: ['weather'] }),
-    wrong(MemberChangePlanner, 'obstacleTo', function (right, change, since, isLastChance) {
+    wrong(MemberChanges, 'obstacleTo', function (right, change, since, isLastChance) {
       if (change.action !== 'promote') return right(change, since, isLastChance);
       this.listAfter(change);
       return null;
@@ -488,7 +487,7 @@ export const DEFECTS: readonly Defect[] = [
   defect(
     'even with `sendBeatOnly`, the leader sends data to a follower that rejects heartbeats',
     simulator(37, { registry: true, peers: 1, faults: ['wipe'] }),
-    wrong(MemberChangePlanner, 'needsData', () => false),
+    wrong(MemberChanges, 'needsData', () => false),
   ),
   defect(
     'a voter with priority 0 passes its data on if no other voter can win an election',

@@ -1,6 +1,7 @@
 import type { RaftCore } from '../../../../src/core/core.js';
 import { isFoundingRecord } from '../../../../src/core/joining/rejoin.js';
 import type { MemberChange } from '../../../../src/core/registry/members.js';
+import { applicantsOf, changeQueueOf, isExcluded, sentAtOf } from './leader-fields.js';
 import { NODES, NOW } from './setting.js';
 
 // These functions extract the volatile state of a core that affects its later behavior. Released versions
@@ -22,16 +23,24 @@ export function leaderState(core: RaftCore): unknown {
   if (self.state !== 'LEADER' || registry === null) return null;
   const change = queuedChange(core);
   return [
-    [...registry.state.progress].map(([ip, each]) => [ip, each.match, each.from, each.isLearner, each.store]),
-    [...(registry.readmission?.applicants ?? [])].map(([ip, { store }]) => [ip, store]).sort(),
+    [...registry.state.progress].map(([ip, each]) => [
+      ip,
+      each.match,
+      each.from,
+      isExcluded(each),
+      each.store,
+    ]),
+    applicantsOf(registry)
+      .map(([ip, { store }]) => [ip, store])
+      .sort(),
     registry.memberChanges?.isReadmitting,
-    change && [change, NODES.filter((ip) => registry.followers.acknowledged.get(ip) === NOW)],
+    change && [change, NODES.filter((ip) => sentAtOf(registry, ip) === NOW)],
   ];
 }
 
 /** Returns the membership change that this leader has accepted but not yet appended. */
 export function queuedChange({ registry }: RaftCore): MemberChange | null {
-  return registry?.changeQueue?.queued?.write?.change ?? null;
+  return changeQueueOf(registry)?.queued?.write?.change ?? null;
 }
 
 /** Returns the voters that a node must wait for before its first campaign in a new cluster. */

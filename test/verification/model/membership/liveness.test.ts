@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { Founding } from '../../../../src/core/joining/founding.js';
 import { Rejoin } from '../../../../src/core/joining/rejoin.js';
-import { FollowerStatus } from '../../../../src/core/registry/follower-status.js';
 import { InterimLeadership } from '../../../../src/core/registry/interim-leadership.js';
-import { MemberChangePlanner } from '../../../../src/core/registry/member-changes.js';
+import { MemberChanges } from '../../../../src/core/registry/member-changes.js';
 import type { MemberChange } from '../../../../src/core/registry/members.js';
 import { Registry } from '../../../../src/core/registry/registry.js';
+import { Replication } from '../../../../src/core/registry/replication.js';
 import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.js';
 import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.js';
 import { exploreMembership, type MembershipOutcome } from './space.js';
@@ -91,7 +91,7 @@ describe('the model checker finds that a leader can always be elected', () => {
  * can commit.
  */
 function unchecked(action: MemberChange['action']): Plant {
-  return wrong(MemberChangePlanner, 'obstacleTo', function (right, change, ...rest) {
+  return wrong(MemberChanges, 'obstacleTo', function (right, change, ...rest) {
     if (change.action !== action) return right(change, ...rest);
     this.listAfter(change);
     return null;
@@ -111,7 +111,7 @@ describe('the model checker reports a liveness violation', () => {
 
   const isHasty = wrong(Founding, 'isComplete', () => true);
   const staysPassive = wrong(InterimLeadership, 'isPossible', () => false);
-  const ignoresAge = wrong(FollowerStatus, 'isResponsive', (right, ip) => right(ip, -Infinity));
+  const ignoresAge = wrong(Replication, 'isResponsive', (right, ip) => right(ip, -Infinity));
 
   test.each<[string, Plant, Bounds, RegExp]>([
     [

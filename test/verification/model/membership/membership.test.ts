@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { Readmission } from '../../../../src/core/joining/readmission.js';
 import { Rejoin } from '../../../../src/core/joining/rejoin.js';
 import { StoreBinding } from '../../../../src/core/joining/store-binding.js';
-import { MemberChangePlanner } from '../../../../src/core/registry/member-changes.js';
+import { MemberChanges } from '../../../../src/core/registry/member-changes.js';
 import { type Plant, planted, wrong } from '../../seeded-bugs/wrong.js';
 import { type MembershipBounds, SMALL_MEMBERSHIP } from './bounds.js';
 import { exploreMembership, type MembershipOutcome } from './space.js';
@@ -56,7 +56,7 @@ describe('the model checker reports a safety violation', () => {
     ],
     [
       "if the leader readmits a wiped voter before the voter's suspension is committed",
-      wrong(MemberChangePlanner, 'isIdle', () => true),
+      wrong(MemberChanges, 'isIdle', () => true),
       {},
       /deposed leader/,
     ],

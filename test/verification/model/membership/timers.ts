@@ -1,5 +1,6 @@
 import type { RaftCore } from '../../../../src/core/core.js';
 import { queuedChange } from './fingerprint.js';
+import { applicantsOf, backdateAcknowledgements, changeQueueOf } from './leader-fields.js';
 import { NOW } from './setting.js';
 
 // The clock never advances during the search, so these functions simulate the passage of time by moving
@@ -20,11 +21,11 @@ export function expireTimers(core: RaftCore): void {
   if (self.state !== 'LEADER') return;
   state.lease.state.sentAt.fill(NOW - 1);
   Object.assign(state.lease.state, { isGained: true, end: NOW + 1, majoritySentAt: NOW - 1 });
-  for (const applicant of registry?.readmission?.applicants.values() ?? []) applicant.since = 0;
+  if (registry === null) return;
+  for (const [, applicant] of applicantsOf(registry)) applicant.since = 0;
   // The quorum check for a membership change counts only acknowledgements that arrive after the change was
   // requested. While no change is queued, move all acknowledgement times into the past.
-  const acknowledged = queuedChange(core) === null ? registry?.followers?.acknowledged : undefined;
-  for (const ip of acknowledged?.keys() ?? []) acknowledged?.set(ip, NOW - 1);
+  if (queuedChange(core) === null) backdateAcknowledgements(registry, NOW - 1);
 }
 
 /**
@@ -34,7 +35,7 @@ export function expireTimers(core: RaftCore): void {
  */
 export function stopWaiting(core: RaftCore): void {
   const { state, registry } = core;
-  const changes = registry?.changeQueue;
+  const changes = changeQueueOf(registry);
   if (changes?.queued) changes.queued = { ...changes.queued, until: NOW };
   else if (core.isBootstrap && state.rejoin !== null) state.rejoin.state.askDue = NOW;
   else if (core.isBootstrap && state.founding !== null && core.awaitedVoters.length > 0)

@@ -162,7 +162,7 @@ export class RegistryNodes {
         state.progress.set(this.#name(at), {
           ...known,
           busyUntil: Number.NEGATIVE_INFINITY,
-          isLearner: false,
+          isExcluded: false,
         });
     for (const { seq, id, result: kept, isBatched } of leads.waiting) {
       const result = typeof kept === 'string' ? new RaftError(kept as 'CONFLICT', kept) : kept;
