@@ -17,7 +17,8 @@ describe('when the leader tracks replication progress', () => {
     const datums = holding('1/1 1/2 1/3 1/4 1/5', maxHistorySize);
     datums.fold(3);
     datums.trim(Number.POSITIVE_INFINITY);
-    return { datums, replication: new Replication(datums, new Map(), LIMITS.maxMessageSize, 100) };
+    const timing = { heartbeatMs: 100, requestTimeoutMs: 100 };
+    return { datums, replication: new Replication(datums, new Map(), LIMITS.maxMessageSize, timing) };
   }
 
   /**
@@ -35,7 +36,7 @@ describe('when the leader tracks replication progress', () => {
 
   test('a follower has no progress until it replies', () => {
     const { replication } = leader();
-    expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
+    expect([replication.match('b'), replication.isExcluded('b')]).toEqual([0, false]);
     expect(replication.majorityMatch(['a', 'b', 'c'], 'a', 5)).toBe(0);
   });
 
@@ -52,7 +53,7 @@ describe('when the leader tracks replication progress', () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), true);
     replication.begin();
-    expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
+    expect([replication.match('b'), replication.isExcluded('b')]).toEqual([0, false]);
   });
 
   test('an acknowledgement counts even if its batch has been trimmed from the log', () => {
@@ -67,10 +68,10 @@ describe('when the leader tracks replication progress', () => {
     const { replication } = leader();
     replication.answered('b', answer('1/5'), false);
     replication.answered('b', answer('1/1'), true);
-    expect([replication.match('b'), replication.isLearner('b')]).toEqual([1, true]);
+    expect([replication.match('b'), replication.isExcluded('b')]).toEqual([1, true]);
     replication.answered('b', answer('1/2'), true);
     replication.answered('b', answer('0/0'), false);
-    expect([replication.match('b'), replication.isLearner('b')]).toEqual([0, false]);
+    expect([replication.match('b'), replication.isExcluded('b')]).toEqual([0, false]);
   });
 
   test('it resends a batch only if a round-trip time has passed, the request failed, or the follower rejected the batch', () => {
@@ -79,7 +80,7 @@ describe('when the leader tracks replication progress', () => {
     expect(sent(sender, ['b'], false, 99)).toEqual([]);
     expect(sent(sender, ['b'], true, 99)).toEqual(['b 0/0: ']);
     expect(sent(sender, ['b'], false, 100)).toEqual(['b 1/4: 5']);
-    sender.replication.failed('b');
+    sender.replication.failed('b', 'TIMEOUT');
     expect(sent(sender, ['b'], false, 101)).toEqual(['b 1/4: 5']);
     sender.replication.answered('b', answer('0/0', { ok: false, last: rev('1/3') }), false);
     expect(sent(sender, ['b'], false, 102)).toEqual(['b 1/3: 4,5']);
