@@ -107,11 +107,11 @@ export function checkSingleLeader(core: Core, { ip, term }: PeerSnapshot): void 
 }
 
 export function checkTransfer(core: Core, peer: PeerSnapshot): void {
-  const { term, state } = core.self;
+  const { term } = core.self;
   const leader = core.peers.lastLeader;
   const isFromLeader = leader === null || leader.term !== term || leader.ip === peer.ip;
   const isEligible = core.state.now >= core.state.ineligibleUntil && mayLead(core);
-  if (peer.term === term && state !== 'LEADER' && isFromLeader && isEligible) return;
+  if (peer.term === term && !core.peers.isProtocolLeader && isFromLeader && isEligible) return;
   const message = `${core.self.ip} rejected a leadership transfer from ${peer.ip} in term ${peer.term}`;
   throw refusal(core, 'REFUSED_TRANSFER', message);
 }

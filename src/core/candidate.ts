@@ -73,7 +73,7 @@ export function campaign(core: Core, transfer: boolean): void {
 }
 
 export function decide(core: Core, reply: PeerSnapshot): void {
-  const wasLeader = core.self.state === 'LEADER';
+  const wasLeader = core.peers.isProtocolLeader;
   core.peers.decideLeader(reply);
-  if (!wasLeader && core.self.state === 'LEADER') elected(core);
+  if (!wasLeader && core.peers.isProtocolLeader) elected(core);
 }

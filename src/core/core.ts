@@ -19,7 +19,7 @@ import {
 } from './joining/joining.js';
 import { peerReply } from './joining/peer-reply.js';
 import * as leader from './leader.js';
-import { ageLease, isLeader, leaseLeftMs } from './leadership.js';
+import { ageLease, holdsLease, leaseLeftMs } from './leadership.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
 import type { NacosDatums } from './nacos/datums.js';
 import { checkCoreOptions, newNacosDatums, newRegistry, type RaftCoreOptions } from './options.js';
@@ -138,7 +138,7 @@ export class RaftCore {
    */
   isLeader(now: number): boolean {
     this.#checkQueryTime(now);
-    return isLeader(this, now) && !this.peers.isInterimLeader;
+    return holdsLease(this, now) && !this.peers.isInterimLeader;
   }
 
   /**
@@ -154,7 +154,7 @@ export class RaftCore {
    * null on a follower or without a registry.
    */
   progressOf(ip: string): { readonly seq: number; readonly isLearner: boolean } | null {
-    return this.self.state === 'LEADER' ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
+    return this.peers.isProtocolLeader ? (this.registry?.progressOf(this.peers.spelled(ip)) ?? null) : null;
   }
 
   /**
@@ -290,7 +290,7 @@ export class RaftCore {
    * @internal
    */
   extendLease(shared: SharedLease): void {
-    if (this.self.state === 'LEADER') shared.extend(this.state.lease);
+    if (this.peers.isProtocolLeader) shared.extend(this.state.lease);
   }
 
   /**
@@ -328,7 +328,7 @@ export class RaftCore {
     runInput(this, now, () => {
       markDurable(this, state);
       if (data !== undefined) this.registry?.saved(data);
-      if (this.self.state === 'LEADER') leader.commit(this);
+      if (this.peers.isProtocolLeader) leader.commit(this);
       // A candidate's own vote does not count until the vote is on disk (D4). In any other role, `decide` has
       // no effect.
       if (state.term === this.self.term) candidate.decide(this, this.self);
@@ -344,7 +344,7 @@ export class RaftCore {
     const peer = this.peers.spelled(ip);
     runInput(this, now, () => {
       if (!this.#releases) return;
-      if (this.self.state === 'LEADER') leader.lostFollower(this, peer);
+      if (this.peers.isProtocolLeader) leader.lostFollower(this, peer);
       else if (isPromisedTo(this, peer)) follower.releasePromise(this);
     });
   }
@@ -362,7 +362,7 @@ export class RaftCore {
   write(writes: readonly Write[], now: number): void {
     runInput(this, now, () => {
       const registry = this.#data();
-      if (this.peers.role === 'LEADER') registry.write(writes, this.self.term);
+      if (this.peers.isApplicationLeader) registry.write(writes, this.self.term);
       else registry.refuse(writes);
       leader.sendData(this, false);
       leader.startReadRound(this);
@@ -393,7 +393,9 @@ export class RaftCore {
 
   /** Whether this node is the leader and would accept `change`, judging by the latest replies. */
   mayChangeMembers(change: MemberChange): boolean {
-    return this.peers.role === 'LEADER' && this.registry?.mayChangeMembers(this.#normalized(change)) === true;
+    return (
+      this.peers.isApplicationLeader && this.registry?.mayChangeMembers(this.#normalized(change)) === true
+    );
   }
 
   /**
@@ -503,7 +505,7 @@ export class RaftCore {
    */
   standBack(ms: number, now: number): void {
     runInput(this, now, () => {
-      if (this.self.state === 'LEADER') leader.retire(this);
+      if (this.peers.isProtocolLeader) leader.retire(this);
       becomeIneligible(this, ms);
     });
   }

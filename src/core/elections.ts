@@ -19,12 +19,12 @@ export const RAFTBEAT_ELECTIONS: Elections = {
   },
 
   tick(core: Core): void {
-    if (core.self.state !== 'LEADER') tickFollower(core);
+    if (!core.peers.isProtocolLeader) tickFollower(core);
     else tickLeader(core);
   },
 
   nextDeadline(core: Core): number {
-    if (core.self.state !== 'LEADER') return nextDue(core);
+    if (!core.peers.isProtocolLeader) return nextDue(core);
     return Math.min(core.state.heartbeatDue, core.state.lease.stepDownDue, changeDue(core));
   },
 

@@ -1,6 +1,6 @@
 import { RaftError, shortText } from './errors.js';
 import { checkLease } from './leader.js';
-import { isLeader } from './leadership.js';
+import { holdsLease } from './leadership.js';
 import { assertOwnVoteSaved, save, saveForReply } from './persistence.js';
 import type { Registry } from './registry/registry.js';
 import type { Core } from './state.js';
@@ -53,13 +53,13 @@ export function advance(core: Core, now: number): void {
 function endInput(core: Core): void {
   if (core.registry === null) save(core);
   else saveData(core, core.registry);
-  if (core.self.state === 'LEADER') assertOwnVoteSaved(core);
+  if (core.peers.isProtocolLeader) assertOwnVoteSaved(core);
   core.peers.release();
 }
 
 function saveData(core: Core, registry: Registry): void {
-  if (core.self.state !== 'LEADER') registry.follow();
-  else if (isLeader(core, core.state.now)) registry.answerReads(core.state.lease.majoritySentAt);
+  if (!core.peers.isProtocolLeader) registry.follow();
+  else if (holdsLease(core, core.state.now)) registry.answerReads(core.state.lease.majoritySentAt);
   save(core);
   for (const output of registry.takeAfterSave()) core.peers.output(output);
 }

@@ -1,5 +1,5 @@
 import { backOff, postponeElection, scheduleCampaign } from './election-timer.js';
-import { isLeader } from './leadership.js';
+import { holdsLease } from './leadership.js';
 import { Lease } from './lease.js';
 import type { Beat, BeatReply, DatumKey } from './messages.js';
 import { refusal, send, snapshot } from './outgoing.js';
@@ -45,7 +45,7 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
  * until that save completes.
  */
 export function sendData(core: Core, isBeat: boolean): void {
-  if (core.registry === null || core.self.state !== 'LEADER') return;
+  if (core.registry === null || !core.peers.isProtocolLeader) return;
   for (const { to, data } of core.registry.messages(core.peers.others, isBeat, core.state.now)) {
     send(core, to, { ...newBeat(core), data });
   }
@@ -54,17 +54,17 @@ export function sendData(core: Core, isBeat: boolean): void {
 /** Extends the lease, commits what a quorum now holds, and continues replication and membership changes. */
 export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): void {
   core.peers.update(reportedBy(from, reply));
-  if (core.self.state !== 'LEADER' || reply.requestTerm !== core.self.term) return;
+  if (!core.peers.isProtocolLeader || reply.requestTerm !== core.self.term) return;
   const { sentAt, data } = reply;
   const counts = replyCounts(core, from, reply);
   if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);
   core.registry?.onHeartbeatReply(from, reply, counts, core.state.lease.timeOf(core.state.now));
   if (data !== undefined) commit(core);
   // Stop if this node has stepped down because the commit removed it from the cluster.
-  if (core.self.state !== 'LEADER') return;
+  if (!core.peers.isProtocolLeader) return;
   leadOnceLeased(core);
   if (
-    isLeader(core, core.state.now) &&
+    holdsLease(core, core.state.now) &&
     core.registry?.memberChanges.advance(from, sentAt ?? -Infinity, core.self.term)
   )
     activateMembers(core);
@@ -121,7 +121,7 @@ function activateMembers(core: Core): void {
 export function startReadRound(core: Core): void {
   const { lease, now } = core.state;
   const needs = core.registry?.needsBeat(lease.majoritySentAt, lease.timeOf(now)) === true;
-  if (needs && core.self.state === 'LEADER') beat(core);
+  if (needs && core.peers.isProtocolLeader) beat(core);
 }
 
 export function lostFollower(core: Core, ip: string): void {
@@ -154,7 +154,7 @@ function leadOnceLeased(core: Core): void {
 }
 
 export function checkLease(core: Core): void {
-  if (core.self.state === 'LEADER' && core.state.now >= core.state.lease.stepDownDue) leaseEnded(core);
+  if (core.peers.isProtocolLeader && core.state.now >= core.state.lease.stepDownDue) leaseEnded(core);
 }
 
 /**
@@ -189,7 +189,7 @@ export function handOver(core: Core, target: string): string {
 }
 
 export function checkLeads(core: Core, term: number = core.self.term): void {
-  if (core.peers.role !== 'LEADER' || core.self.term !== term)
+  if (!core.peers.isApplicationLeader || core.self.term !== term)
     throw refusal(core, 'NOT_LEADER', `${core.self.ip} is not the leader`);
 }
 

@@ -7,10 +7,11 @@ export function ageLease(core: Core, ms: number): void {
   if (core.state.lease !== NO_LEASE) core.state.lease.age(ms);
 }
 
-export function isLeader(core: Core, now: number): boolean {
-  return core.self.state === 'LEADER' && core.state.lease.checkValid(Math.max(now, core.state.now));
+/** Unlike `RaftCore.isLeader`, this is also true for an interim leader. */
+export function holdsLease(core: Core, now: number): boolean {
+  return core.peers.isProtocolLeader && core.state.lease.checkValid(Math.max(now, core.state.now));
 }
 
 export function leaseLeftMs(core: Core, now: number): number {
-  return isLeader(core, now) ? core.state.lease.leftMs(Math.max(now, core.state.now)) : 0;
+  return holdsLease(core, now) ? core.state.lease.leftMs(Math.max(now, core.state.now)) : 0;
 }

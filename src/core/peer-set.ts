@@ -124,9 +124,19 @@ export class RaftPeerSet extends OutputBuffer {
     return this.state.lastLeader;
   }
 
+  /** @internal Whether this node is in the leader role, even as an interim leader or without a lease. */
+  get isProtocolLeader(): boolean {
+    return this.self.state === 'LEADER';
+  }
+
+  /** @internal Like `isProtocolLeader`, but false for an interim leader, which serves no application calls. */
+  get isApplicationLeader(): boolean {
+    return this.role === 'LEADER';
+  }
+
   /** @internal Whether this node is an interim leader (section 4, interim leader). */
   get isInterimLeader(): boolean {
-    return this.state.isInterim && this.self.state === 'LEADER';
+    return this.state.isInterim && this.isProtocolLeader;
   }
 
   /** @internal This node's role as the application sees it. An interim leader appears as a candidate. */

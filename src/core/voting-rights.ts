@@ -101,6 +101,6 @@ export function applyMembers(core: Core): void {
   core.state.membersValue = value;
   core.peers.replaceMembers(registry.datums.memberList.map(({ founder: _, ...member }) => member));
   onMembersChanged(core, registry);
-  if (core.self.state === 'LEADER')
+  if (core.peers.isProtocolLeader)
     core.state.lease.changeMembers(core.peers.others, core.peers.otherVoters, requiredAcks(core));
 }

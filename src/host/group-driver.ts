@@ -121,7 +121,7 @@ export class GroupDriver extends Mailbox implements HeapItem {
 
   /** Whether this host holds the group's lease right now. */
   override isLeader(): boolean {
-    if (!this.isRunning || this.core.peers.self.state !== 'LEADER') return false;
+    if (!this.isRunning || !this.core.peers.isProtocolLeader) return false;
     const now = this.#host.now();
     if (!this.isSaving) this.#host.heartbeats.sync(this);
     return this.isRunning && this.core.isLeader(now);

@@ -341,7 +341,7 @@ export class HostDriver implements RunningHost {
 
   /** Schedules the core's next deadline. A group that is saving is rescheduled when the save completes. */
   #schedule(groupDriver: GroupDriver): void {
-    const deadlines = groupDriver.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
+    const deadlines = groupDriver.core.peers.isProtocolLeader ? this.#leases : this.#elections;
     if (groupDriver.deadlines !== deadlines) groupDriver.deadlines?.delete(groupDriver);
     groupDriver.deadlines = deadlines;
     groupDriver.isIdle = false;

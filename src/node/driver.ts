@@ -210,7 +210,7 @@ export class NodeDriver extends Mailbox {
     if (!this.options.releaseOnDisconnect)
       throw new RaftError('UNSUPPORTED', 'releaseOnDisconnect is not enabled on this node');
     if (!peers.contains(request.ip)) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${request.ip}`);
-    if (peers.role !== 'LEADER')
+    if (!peers.isApplicationLeader)
       throw new RaftError('NOT_LEADER', 'only the leader accepts releaseOnDisconnect requests');
     return this.#disconnectWatch.received({ ...request, ip: peers.spelled(request.ip) }, gone);
   }
@@ -340,5 +340,5 @@ export class NodeDriver extends Mailbox {
 const tick = (core: RaftCore, now: number): void => core.tick(now);
 
 function tickIfLeader(core: RaftCore, now: number): void {
-  if (core.peers.self.state === 'LEADER') core.tick(now);
+  if (core.peers.isProtocolLeader) core.tick(now);
 }

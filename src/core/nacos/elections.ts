@@ -30,7 +30,7 @@ function start(core: Core): void {
 
 function tick(core: Core): void {
   if (core.state.now >= core.state.heartbeatDue) {
-    if (core.self.state === 'LEADER') beat(core);
+    if (core.peers.isProtocolLeader) beat(core);
     else core.state.heartbeatDue = core.state.now + core.timing.heartbeatMs;
   }
   if (core.state.now >= core.state.electionDue && mayLead(core)) {
@@ -43,7 +43,7 @@ function tick(core: Core): void {
 
 function nextDeadline(core: Core): number {
   const writesDue = core.nacosDatums?.due ?? Infinity;
-  if (core.self.state === 'LEADER') return Math.min(core.state.heartbeatDue, writesDue);
+  if (core.peers.isProtocolLeader) return Math.min(core.state.heartbeatDue, writesDue);
   return mayLead(core) ? Math.min(core.state.electionDue, writesDue) : writesDue;
 }
 

@@ -118,12 +118,11 @@ export class CoalescedHeartbeats {
 
   /** Records which host now leads the group. It is called after each input to the group's core. */
   changed(groupDriver: GroupDriver): void {
-    const { self } = groupDriver.core.peers;
     if (groupDriver.follows !== null && !isFollowing(groupDriver, groupDriver.follows)) {
       groupDriver.follows.unconfirmed.add(groupDriver.name);
       groupDriver.follows = null;
     }
-    if (groupDriver.ledVersion > 0 && self.state !== 'LEADER') this.removeLed(groupDriver);
+    if (groupDriver.ledVersion > 0 && !groupDriver.core.peers.isProtocolLeader) this.removeLed(groupDriver);
   }
 
   /**
@@ -134,7 +133,7 @@ export class CoalescedHeartbeats {
    * failing or still processing a large heartbeat.
    */
   addLed(groupDriver: GroupDriver): void {
-    if (groupDriver.ledVersion > 0 || groupDriver.core.peers.self.state !== 'LEADER') return;
+    if (groupDriver.ledVersion > 0 || !groupDriver.core.peers.isProtocolLeader) return;
     // A host that leads no group sends no heartbeats, so its failure counts are out of date. Reset them when
     // it wins its first group.
     if (this.led.size === 0) for (const follower of this.followers) follower.failures = 0;

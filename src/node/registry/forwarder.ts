@@ -43,8 +43,8 @@ interface QueuedWrite {
 }
 
 /** Returns the leader to forward to, or null if this node is the leader. @throws RaftError `NO_LEADER` */
-export function otherLeader({ role, leader }: RaftPeerSet): Leader | null {
-  if (role === 'LEADER') return null;
+export function otherLeader({ isApplicationLeader, leader }: RaftPeerSet): Leader | null {
+  if (isApplicationLeader) return null;
   if (leader === null) throw noLeader();
   return leader;
 }
