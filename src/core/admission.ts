@@ -44,7 +44,7 @@ export function checkSender(core: Core, ip: string, membersRevision?: Revision):
  * a newer member list, that list must therefore belong to another cluster.
  */
 function isSoleVoter(core: Core): boolean {
-  return core.peers.isAlone && core.state.learner === undefined;
+  return core.peers.isAlone && joinPhase(core) !== 'learner';
 }
 
 /** Whether the sender's member list may be a newer list of this same cluster. */
@@ -79,7 +79,7 @@ export function checkBeatSender(core: Core, ip: string, membersRevision?: Revisi
  * lost its store (section 4, sole founder).
  */
 export function checkCluster(core: Core, beat: Beat): void {
-  const isLearner = core.state.learner !== undefined;
+  const isLearner = joinPhase(core) === 'learner';
   const isPromised = isBoundToAnother(core, beat.peer.ip);
   if (core.registry?.checkCluster(beat, { isLearner, isPromised })) stepDown(core);
 }
@@ -128,7 +128,7 @@ export function adoptTerm(core: Core, term: number): void {
  * and becomes a follower.
  */
 export function admitReply(core: Core, from: string, reply: { readonly term: number }): boolean {
-  if (!core.peers.contains(from) || core.state.rejoin !== null) return false;
+  if (!core.peers.contains(from) || joinPhase(core) === 'empty') return false;
   if (reply.term > core.self.term && !core.peers.isNacos) adoptTerm(core, reply.term);
   return true;
 }

@@ -130,7 +130,7 @@ export class RaftCore {
 
   /** The state known to be on disk, or null during recovery from an empty store. */
   get stored(): StoredState | null {
-    return this.state.rejoin === null ? this.state.durable : null;
+    return this.rejoining ? null : this.state.durable;
   }
 
   /**

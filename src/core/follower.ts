@@ -1,6 +1,7 @@
 import { adoptTerm, checkSingleLeader } from './admission.js';
 import { openRound } from './candidate.js';
 import { campaignAfter, campaignAfterRelease } from './election-timer.js';
+import { storeIdentity } from './joining/joining.js';
 import type { Beat, BeatReply, Draft } from './messages.js';
 import { toWireMs } from './outgoing.js';
 import { save } from './persistence.js';
@@ -8,7 +9,7 @@ import { endPromise, makePromise, promisedForMs, promiseMs } from './promise.js'
 import type { BeatDataReply } from './registry/messages.js';
 import type { Core } from './state.js';
 import { castUnusedVote } from './term.js';
-import { applyMembers, mayLead, mayLeadInterim, storeIdentity } from './voting-rights.js';
+import { applyMembers, mayLead, mayLeadInterim } from './voting-rights.js';
 
 // A follower accepts heartbeats (AppendEntries in the Raft paper), and campaigns when they stop. With each
 // heartbeat, it promises not to elect another node for a limited time.
@@ -69,7 +70,7 @@ export function resetTimers(core: Core, beat: Beat): void {
 export function syncData(core: Core, beat: Beat): BeatDataReply | undefined {
   core.nacosDatums?.reconcile(beat);
   if (core.registry === null || beat.data === undefined) return undefined;
-  if (core.registry.founder.secondFounder === beat.peer.ip) return undefined;
+  if (core.registry.soleFounder.secondFounder === beat.peer.ip) return undefined;
   const progress = core.registry.accept(beat.data, beat.peer.ip, beat.peer.term);
   applyMembers(core);
   return progress;

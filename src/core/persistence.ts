@@ -10,13 +10,13 @@ import type { Core } from './state.js';
  */
 export function save(core: Core, promisedMs: number = core.state.saving.promisedMs): void {
   const { term, voteFor } = core.self;
-  const { saving: last, learner } = core.state;
+  const { saving: last, learnerId } = core.state;
   const data = core.registry === null ? null : core.registry.takeChanges();
   const isSame =
     term === last.term &&
     voteFor === last.voteFor &&
     promisedMs <= last.promisedMs &&
-    learner === last.learner;
+    learnerId === last.learner;
   if (isSame && data === null) return;
   assert(term >= last.term, `a term never decreases: ${last.term}, ${term}`);
   assert(
@@ -24,7 +24,7 @@ export function save(core: Core, promisedMs: number = core.state.saving.promised
     'a vote never changes within its term',
   );
   const state = { term, voteFor, promisedMs: Math.max(promisedMs, last.promisedMs) };
-  core.state.saving = learner === undefined ? state : { ...state, learner };
+  core.state.saving = learnerId === undefined ? state : { ...state, learner: learnerId };
   queueSave(core, data);
 }
 

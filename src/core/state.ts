@@ -28,9 +28,9 @@ export interface CoreState {
   openSaves: number;
   /**
    * A random store id, set while this node is a learner. The node generates the id when it starts with an
-   * empty store in a cluster that holds data.
+   * empty store in a cluster that holds data. It is saved and sent as `learner`.
    */
-  learner: number | undefined;
+  learnerId: number | undefined;
 
   // ---- Volatile
 
@@ -94,7 +94,7 @@ export function newCoreState(
     saving: durable,
     durable,
     openSaves: 0,
-    learner: durable.learner,
+    learnerId: durable.learner,
     now: -Infinity,
     promise: { holder: null, until: -Infinity },
     electionDue: 0,

@@ -1,6 +1,6 @@
 import { adoptTerm } from './admission.js';
 import { postponeElection } from './election-timer.js';
-import { foundingDelayMs } from './joining/joining.js';
+import { foundingDelayMs, storeIdentity } from './joining/joining.js';
 import type { Draft, Vote, VoteReply } from './messages.js';
 import { lastRevision, snapshot } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
@@ -8,7 +8,7 @@ import { promisedForMs } from './promise.js';
 import { compareRevisions, NO_REVISION } from './revision.js';
 import type { Core } from './state.js';
 import { castVote } from './term.js';
-import { mayLead, mayVote, storeIdentity } from './voting-rights.js';
+import { mayLead, mayVote } from './voting-rights.js';
 
 // Handles vote requests. `input.ts` saves a vote before its reply is sent.
 

@@ -17,11 +17,6 @@ export function votes(core: Core): boolean {
   return phase !== 'learner' && phase !== 'superseded' && core.peers.isVoter(core.self.ip);
 }
 
-/** Returns the fields that identify this node's store in a reply; undefined without a registry. */
-export function storeIdentity(core: Core): StoreIdentity | undefined {
-  return core.registry?.binding.identity(core.state.learner);
-}
-
 /** Whether a reply comes from the store that is entitled to vote as `ip` (section 4, readmission). */
 export function replyCounts(core: Core, ip: string, reply: StoreIdentity): boolean {
   return core.registry?.binding.counts(ip, reply) ?? reply.learner === undefined;
@@ -47,7 +42,7 @@ export function pendingMemberEntries(core: Core, ip: string): readonly StoredMem
  * However, its own vote does not count toward the quorum.
  */
 function formerVoterEntry(core: Core): StoredMember | undefined {
-  if (core.state.learner !== undefined) return undefined;
+  if (joinPhase(core) === 'learner') return undefined;
   return pendingMemberEntries(core, core.self.ip).find(({ observer }) => !observer);
 }
 
@@ -57,7 +52,7 @@ function formerVoterEntry(core: Core): StoredMember | undefined {
  * quorum.
  */
 export function mayVote(core: Core, { membersRevision }: Vote): boolean {
-  if (core.state.learner !== undefined) return false;
+  if (joinPhase(core) === 'learner') return false;
   return votes(core) || isNewerMemberList(core, membersRevision) || formerVoterEntry(core) !== undefined;
 }
 

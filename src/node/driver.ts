@@ -132,7 +132,7 @@ export class NodeDriver extends Mailbox {
    * so that a leader of another cluster rejects the call.
    */
   founderField(leader: string): { readonly founder?: Founder } {
-    const founder = this.core.registry?.founder.expectedOf(leader);
+    const founder = this.core.registry?.soleFounder.expectedOf(leader);
     return founder === undefined ? {} : { founder };
   }
 
@@ -142,7 +142,7 @@ export class NodeDriver extends Mailbox {
    *   store
    */
   checkFounder(founder: Founder): void {
-    if (this.core.registry?.founder.isOriginalCluster(founder))
+    if (this.core.registry?.soleFounder.isOriginalCluster(founder))
       throw new RaftError('NOT_LEADER', `${this.options.ip} lost its store and founded a second cluster`);
   }
 

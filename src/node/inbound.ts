@@ -44,7 +44,7 @@ function createWatch({ driver, monitor, counters, warnings, jobs, metrics }: Inb
     },
     metrics: () => redactJobErrors(metrics()),
     isUnknown: (raw, request) => {
-      if (core.registry?.founder.supersededBy === undefined) monitor.checkSender(request, raw);
+      if (core.registry?.soleFounder.supersededBy === undefined) monitor.checkSender(request, raw);
     },
     asked: (id, sender) => {
       monitor.onPeerRequest(id);

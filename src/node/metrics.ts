@@ -90,7 +90,7 @@ function viewOf(
     })),
     leadingMs,
     jobFaults,
-    supersededBy: core.registry?.founder.supersededBy,
+    supersededBy: core.registry?.soleFounder.supersededBy,
     followsWithoutData: core.registry?.followsWithoutData,
     departingLeader: departingLeaderOf(core),
     interimLeader: interimLeaderOf(core),

@@ -125,7 +125,7 @@ export class NodeWarnings {
    * per start, because such a node's data never changes again.
    */
   #checkSuperseded(): void {
-    const leader = this.#node.core()?.registry?.founder.supersededBy;
+    const leader = this.#node.core()?.registry?.soleFounder.supersededBy;
     if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.#options.ip, leader));
   }
 

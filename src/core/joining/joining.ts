@@ -5,6 +5,7 @@ import type { StoredState } from '../outputs.js';
 import type { PeerSnapshot } from '../peer.js';
 import type { RaftPeerSet } from '../peer-set.js';
 import { save } from '../persistence.js';
+import type { StoreIdentity } from '../registry/messages.js';
 import type { Registry } from '../registry/registry.js';
 import type { Core } from '../state.js';
 import { enterTermWithUsedVote } from '../term.js';
@@ -22,9 +23,14 @@ export type JoinPhase = 'empty' | 'founding' | 'learner' | 'member' | 'supersede
 
 export function joinPhase(core: Core): JoinPhase {
   if (core.state.rejoin !== null) return 'empty';
-  if (core.state.learner !== undefined) return 'learner';
-  if (core.registry?.founder.supersededBy !== undefined) return 'superseded';
+  if (core.state.learnerId !== undefined) return 'learner';
+  if (core.registry?.soleFounder.supersededBy !== undefined) return 'superseded';
   return currentFounding(core) === null ? 'member' : 'founding';
+}
+
+/** Returns the fields that identify this node's store in a reply; undefined without a registry. */
+export function storeIdentity(core: Core): StoreIdentity | undefined {
+  return core.registry?.binding.identity(core.state.learnerId);
 }
 
 /**
@@ -56,9 +62,9 @@ export function beginRejoin(core: Core, rules: Omit<RejoinRules, 'timing'>): voi
 
 /** Starts the timers of the phase in which this node begins. */
 export function startJoining(core: Core): void {
-  const { rejoin, learner, durable, now } = core.state;
+  const { rejoin, learnerId, durable, now } = core.state;
   if (rejoin !== null) rejoin.start(now);
-  else if (learner === undefined && isFoundingRecord(durable))
+  else if (learnerId === undefined && isFoundingRecord(durable))
     beginFounding(core, drawProcessId(core.timeouts.random), []);
 }
 
@@ -131,7 +137,7 @@ function query(core: Core, peers: readonly string[], id: number): void {
 function finishRejoin(core: Core, rejoin: Rejoin): void {
   core.state.rejoin = null;
   enterTermWithUsedVote(core.self, rejoin.highestTerm);
-  if (rejoin.mustBecomeLearner) core.state.learner = rejoin.id;
+  if (rejoin.mustBecomeLearner) core.state.learnerId = rejoin.id;
   else {
     core.state.bootstrapPeerIds = rejoin.emptyPeerIds;
     if (rejoin.areAllEmpty) core.state.bootstrapTerm = rejoin.highestTerm;
@@ -163,11 +169,11 @@ function finishFounding(core: Core): void {
  * suspension.
  */
 export function onMembersChanged(core: Core, registry: Registry): void {
-  const learner = registry.binding.onMembersChanged(core.state.learner);
+  const learnerId = registry.binding.onMembersChanged(core.state.learnerId);
   // When this node stops being a learner, save the new member list before clearing the learner id. A store
   // may write its state (which holds the learner id) before its data (which holds the list), so a crash
   // during a combined save could leave the old list and no learner id. The node's new store would then be
   // mistaken for the store that the node lost.
-  if (learner === undefined && core.state.learner !== undefined) save(core);
-  core.state.learner = learner;
+  if (learnerId === undefined && core.state.learnerId !== undefined) save(core);
+  core.state.learnerId = learnerId;
 }

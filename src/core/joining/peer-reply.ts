@@ -1,7 +1,7 @@
 import type { PeerReply } from '../messages.js';
 import { snapshot } from '../outgoing.js';
 import type { Core } from '../state.js';
-import { storeIdentity } from '../voting-rights.js';
+import { storeIdentity } from './joining.js';
 
 /**
  * Builds the reply to a peer that asks for this node's state.
@@ -10,20 +10,21 @@ import { storeIdentity } from '../voting-rights.js';
  * @param sender the requester's node id
  */
 export function peerReply(core: Core, now: number, id?: number, sender?: string): PeerReply {
-  const { rejoin, learner, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
+  const { rejoin, learnerId, bootstrapPeerIds, bootstrapTerm, saving } = core.state;
   const isNew = core.self.term === bootstrapTerm;
   // Check whether the requesting process created the cluster together with this node. Such a process cannot
   // have lost any data, so it need not become a learner, even though its store is empty. After the first
   // election, the check matters only if the cluster has a registry.
-  const isForFounder = (isNew || core.registry !== null) && id !== undefined && bootstrapPeerIds.includes(id);
-  const isBlank = core.registry?.datums.last.seq === 0 && rejoin === null && learner === undefined;
+  const isForCofounder =
+    (isNew || core.registry !== null) && id !== undefined && bootstrapPeerIds.includes(id);
+  const isBlank = core.registry?.datums.last.seq === 0 && rejoin === null && learnerId === undefined;
   // After a restart, this node no longer knows which processes were its co-founders, the processes that
   // created the cluster together with it. While this node is at term 0, no data exists yet, so it can safely
   // report any requester as a co-founder.
-  const vouches = isForFounder || (isBlank && core.self.term === 0 && id !== undefined);
+  const vouches = isForCofounder || (isBlank && core.self.term === 0 && id !== undefined);
   return {
     ...snapshot(core, now),
-    empty: rejoin !== null || (isForFounder && isNew),
+    empty: rejoin !== null || (isForCofounder && isNew),
     promisedMs: Math.max(core.timing.leaderTimeoutMs, saving.promisedMs),
     ...(id === undefined ? {} : { id }),
     ...(rejoin === null ? {} : { rejoinId: rejoin.id, term: rejoin.highestTerm }),

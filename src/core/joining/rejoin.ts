@@ -196,8 +196,8 @@ export class Rejoin {
     // voter's reply is not enough, even if that voter has no data, because data may still exist elsewhere.
     // For example, before this node lost its store, a leader may have committed a write that reached only
     // this node and a third node.
-    const counts = ({ empty, founder }: PeerReply): boolean =>
-      empty === false && (registry === undefined || founder === true);
+    const counts = ({ empty, founder: isCofounder }: PeerReply): boolean =>
+      empty === false && (registry === undefined || isCofounder === true);
     return rejoin !== 'strict' && this.#replies().filter(counts).length >= needed;
   }
 

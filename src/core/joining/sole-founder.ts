@@ -1,6 +1,6 @@
 import { isSameNodeId } from '../node-id.js';
 import type { Datums } from '../registry/datums.js';
-import { decodeMembers, type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
+import { boundStore, decodeMembers, type StoredMember, UNKNOWN_FOUNDING } from '../registry/members.js';
 import type { Founder } from '../registry/messages.js';
 
 /**
@@ -78,7 +78,7 @@ export class SoleFounder {
   mustYieldTo({ ip, id }: Founder): boolean {
     const entry = this.#read();
     if (entry === undefined || entry.supersededBy !== undefined) return false;
-    if (entry.learner !== undefined || entry.readmit !== undefined) return false;
+    if (boundStore(entry) !== undefined || entry.readmit !== undefined) return false;
     const isOwn = isSameNodeId(entry.ip, this.#self) && isSameNodeId(ip, this.#self);
     return isOwn && entry.founder !== UNKNOWN_FOUNDING && entry.founder !== id;
   }

@@ -1,6 +1,6 @@
 import { findMember } from '../node-id.js';
 import type { Datums } from '../registry/datums.js';
-import type { StoredMember } from '../registry/members.js';
+import { boundStore, type StoredMember } from '../registry/members.js';
 import type { StoreIdentity } from '../registry/messages.js';
 
 /**
@@ -32,8 +32,8 @@ export class StoreBinding {
   }
 
   /** Returns the fields that identify this node's store in a reply. */
-  identity(learner: number | undefined): StoreIdentity {
-    if (learner !== undefined) return { learner };
+  identity(learnerId: number | undefined): StoreIdentity {
+    if (learnerId !== undefined) return { learner: learnerId };
     return this.#store === undefined ? {} : { store: this.#store };
   }
 
@@ -47,7 +47,7 @@ export class StoreBinding {
     if (learner !== undefined) return false;
     const entry = findMember(this.#bound, ip);
     if (entry === undefined) return true;
-    return entry.readmit === undefined && (store === undefined || store === entry.learner);
+    return entry.readmit === undefined && (store === undefined || store === boundStore(entry));
   }
 
   /**
@@ -56,12 +56,12 @@ export class StoreBinding {
    *
    * @returns this node's learner id from now on, or undefined if it is not a learner
    */
-  onMembersChanged(learner: number | undefined): number | undefined {
-    const store = learner ?? this.#store;
+  onMembersChanged(learnerId: number | undefined): number | undefined {
+    const store = learnerId ?? this.#store;
     const own = this.#readMembers();
     if (own?.readmit !== undefined) return store ?? ORIGINAL_STORE;
-    if (own?.learner === undefined) return learner;
-    return own.learner === store ? undefined : store;
+    if (boundStore(own) === undefined) return learnerId;
+    return boundStore(own) === store ? undefined : store;
   }
 
   /** Refreshes the fields derived from the member list, and returns the member that represents this node. */
@@ -69,8 +69,10 @@ export class StoreBinding {
     const members = this.#datums.memberList;
     const own = findMember(members, this.#self);
     const isUnlisted = own === undefined && members.length > 0;
-    this.#store = isUnlisted ? undefined : (own?.learner ?? ORIGINAL_STORE);
-    this.#bound = members.filter(({ learner, readmit }) => learner !== undefined || readmit !== undefined);
+    this.#store = isUnlisted ? undefined : (boundStore(own) ?? ORIGINAL_STORE);
+    this.#bound = members.filter(
+      (member) => boundStore(member) !== undefined || member.readmit !== undefined,
+    );
     return own;
   }
 

@@ -6,6 +6,7 @@ import type { RaftPeerSet } from '../peer-set.js';
 import type { Datums } from './datums.js';
 import type { Forwards } from './forwards.js';
 import {
+  boundStore,
   canLead,
   changeMembers,
   encodeMembers,
@@ -306,7 +307,7 @@ export class MemberChanges {
    * with the named store is excluded, because it is a learner only until it receives that member list.
    */
   #hasOtherStore(ip: string): boolean {
-    const bound = findMember(this.#host.datums.memberList, ip)?.learner;
+    const bound = boundStore(findMember(this.#host.datums.memberList, ip));
     return (
       this.#replication.isExcluded(ip) && (bound === undefined || bound !== this.#replication.get(ip)?.store)
     );

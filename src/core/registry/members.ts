@@ -93,6 +93,11 @@ export function changeMembers(
   );
 }
 
+/** Returns the id of the only store that may vote as `member`. The stored format calls this id `learner`. */
+export function boundStore(member: StoredMember | undefined): number | undefined {
+  return member?.learner;
+}
+
 export function canLead({ observer, priority }: Required<Member>): boolean {
   return !observer && priority > 0;
 }
@@ -105,13 +110,13 @@ export function canLead({ observer, priority }: Required<Member>): boolean {
 export const UNKNOWN_FOUNDING = 0;
 
 /**
- * If `members` has exactly one voter, sets that voter's founder id to `founder`. An existing founder id is
+ * If `members` has exactly one voter, sets that voter's founder id to `id`. An existing founder id is
  * kept.
  */
-export function withFounder(members: readonly StoredMember[], founder: number): readonly StoredMember[] {
+export function withFounder(members: readonly StoredMember[], id: number): readonly StoredMember[] {
   const [first, second] = members.filter(({ observer }) => !observer);
   return members.map((member) =>
-    member === first && second === undefined ? { founder, ...member } : member,
+    member === first && second === undefined ? { founder: id, ...member } : member,
   );
 }
 

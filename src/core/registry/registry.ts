@@ -65,7 +65,7 @@ export class Registry {
   /** @internal */
   readonly binding: StoreBinding;
   /** @internal */
-  readonly founder: SoleFounder;
+  readonly soleFounder: SoleFounder;
   /** @internal */
   readonly memberChanges: MemberChanges;
   /** @internal */
@@ -130,11 +130,11 @@ export class Registry {
       rejectOnceConfirmed: lastSentAt && ((id, error) => this.#read(id, () => error)),
     });
     this.interim = new InterimLeadership({ peers, timing, datums, replication: this.#replication, readmit });
-    this.founder = new SoleFounder(datums, peers.self.ip);
+    this.soleFounder = new SoleFounder(datums, peers.self.ip);
     // A node that lost its store may have created a second cluster by mistake, and then stepped down
     // permanently when it found the original cluster. No leader will ever send such a node a commit point.
     // Apply its stored log now, because the log may contain committed batches that are not applied yet.
-    if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
+    if (this.soleFounder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
   /** Returns the changes to save, if any. */
@@ -204,8 +204,8 @@ export class Registry {
    *   no leader will ever send it a commit point.
    */
   checkCluster(beat: Beat, status: ReceiverStatus): boolean {
-    if (!checkFounder(this.founder, this.#peers, beat, status)) return false;
-    this.founder.yieldTo(beat.peer.ip, this.#peers.self.term);
+    if (!checkFounder(this.soleFounder, this.#peers, beat, status)) return false;
+    this.soleFounder.yieldTo(beat.peer.ip, this.#peers.self.term);
     this.#fold(this.datums.last.seq);
     return true;
   }
@@ -223,7 +223,7 @@ export class Registry {
 
   /** @internal The optional heartbeat fields that describe this leader and its cluster. */
   get beatFields(): Pick<Beat, 'founder' | 'interim'> {
-    const founder = this.founder.announced;
+    const founder = this.soleFounder.announced;
     return { ...(founder && { founder }), ...(this.#peers.isInterimLeader && { interim: true }) };
   }
 
@@ -397,7 +397,7 @@ export class Registry {
    *   observer follows the voter, but does not accept the voter's data.
    */
   get followsWithoutData(): string | undefined {
-    const ip = this.founder.secondFounder;
+    const ip = this.soleFounder.secondFounder;
     return ip === this.#peers.leader?.ip ? ip : undefined;
   }
 
