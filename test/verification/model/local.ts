@@ -101,7 +101,7 @@ export const FIELDS: {
     ...([
       'saving',
       'durable',
-      'learner',
+      'learnerId',
       'now',
       'promise',
       'round',
@@ -215,7 +215,7 @@ export class Cores {
   /** Returns the abstract state of `core` at `now`. */
   local(core: RaftCore, owner: number, now: number = NOW): Local {
     const { peers, state: known } = core;
-    if (core.datums !== null || known.learner !== undefined)
+    if (core.datums !== null || known.learnerId !== undefined)
       throw new Error('the election model supports neither registry data nor learners');
     const { self, lastLeader } = peers;
     const state = STATES.indexOf(self.state);

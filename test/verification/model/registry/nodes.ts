@@ -104,7 +104,7 @@ export class RegistryNodes {
     const { peers, state } = core;
     const { self } = peers;
     const { datums, state: kept } = registryOf(core);
-    if (state.saving !== state.durable || state.learner !== undefined)
+    if (state.saving !== state.durable || state.learnerId !== undefined)
       throw new Error('the registry model supports neither pending saves nor learners');
     checkDerived(datums);
     return {
