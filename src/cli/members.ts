@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { RaftError } from '../core/errors.js';
 import { MAX_PRIORITY } from '../core/membership.js';
 import type { MembersRequest } from '../core/messages.js';
-import { unelectableWarning } from '../node/registry/warnings.js';
+import { unelectableWarning } from '../node/registry/registry-warnings.js';
 import type { Fields } from '../wire/fields.js';
 import { decodeVotingStatus } from '../wire/voting-status.js';
 import { type Address, readAddress } from './address.js';

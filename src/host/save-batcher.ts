@@ -3,7 +3,7 @@ import type { StoredState } from '../core/outputs.js';
 import { stored } from '../runtime/errors.js';
 import type { GroupStore } from './group-store.js';
 
-interface Write {
+interface SaveBatch {
   readonly states: Map<string, StoredState>;
   readonly done: Promise<void>;
 }
@@ -14,7 +14,7 @@ interface Write {
  */
 export class SaveBatcher {
   readonly #store: Pick<GroupStore, 'save'>;
-  #next: Write | null = null;
+  #next: SaveBatch | null = null;
   #last: Promise<void> = Promise.resolve();
   #error: RaftError | null = null;
 
@@ -38,7 +38,7 @@ export class SaveBatcher {
     this.#error = error;
   }
 
-  #begin(): Write {
+  #begin(): SaveBatch {
     const states = new Map<string, StoredState>();
     const done = this.#last.then(() => {
       this.#next = null;

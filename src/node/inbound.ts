@@ -8,8 +8,8 @@ import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';
 import { RaftController, type Watch } from './controller.js';
 import type { NodeDriver } from './driver.js';
+import type { NodeWarnings } from './node-warnings.js';
 import type { RegistryClient } from './registry/client.js';
-import type { NodeWarnings } from './warnings.js';
 
 const debug = createDebug('raftbeat:node');
 

@@ -39,9 +39,10 @@ import { type DriverHooks, NodeDriver } from './driver.js';
 import { createReceive } from './inbound.js';
 import { metricsOf } from './metrics.js';
 import { type NacosChange, NacosData } from './nacos/data.js';
+import { NodeWarnings } from './node-warnings.js';
 import { listsOnlyItself, type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry/client.js';
-import { unelectableWarning } from './registry/warnings.js';
+import { unelectableWarning } from './registry/registry-warnings.js';
 import {
   type Datum,
   type DatumListener,
@@ -51,7 +52,6 @@ import {
   Watchers,
 } from './registry/watchers.js';
 import { REPLICA_LABEL } from './replica-label.js';
-import { NodeWarnings } from './warnings.js';
 
 /** The events of a `RaftNode`. See `RaftEvents` for their order. */
 export interface RaftNodeEvents extends RaftEvents {

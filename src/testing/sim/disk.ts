@@ -8,7 +8,7 @@ import type { SimRandom } from './random.js';
 import type { SimRuntime } from './runtime.js';
 import type { Scheduler } from './scheduler.js';
 
-interface Write {
+interface DiskWrite {
   /** Makes the write durable. */
   readonly persist: () => void;
   /** Notifies the process. Resolves after the resulting microtasks have run. */
@@ -35,7 +35,7 @@ export class SimDisk {
   readonly #random: SimRandom;
   readonly #snapshotProbability: number;
   #stalls = 0;
-  #write: Write | null = null;
+  #write: DiskWrite | null = null;
   /** Resolves when the latest write settles. */
   #written: Promise<void> = Promise.resolve();
 
@@ -154,9 +154,9 @@ export class SimDisk {
     this.onDurable(group, former, state, changes);
   }
 
-  #beginWrite(runtime: SimRuntime, persist: Write['persist']): Promise<void> {
+  #beginWrite(runtime: SimRuntime, persist: DiskWrite['persist']): Promise<void> {
     const written = new Promise<void>((resolve, reject) => {
-      const done: Write['done'] = (error) => runtime.post(error === null ? resolve : () => reject(error));
+      const done: DiskWrite['done'] = (error) => runtime.post(error === null ? resolve : () => reject(error));
       this.#write = { persist, done };
       this.onWrite();
       if (this.#stalls === 0) this.#scheduleCompletion(this.#write);
@@ -175,7 +175,7 @@ export class SimDisk {
     data.fold(data.revision.seq + this.#random.below(seq - data.revision.seq + 1));
   }
 
-  #scheduleCompletion(write: Write): void {
+  #scheduleCompletion(write: DiskWrite): void {
     const slow = this.#random.chance(0.05);
     const ms = slow ? this.#random.skewed(1, 30) : this.#random.between(0.05, 1);
     this.#scheduler.after(this.delayMs + ms, () =>
@@ -183,7 +183,7 @@ export class SimDisk {
     );
   }
 
-  #finish(write: Write): Promise<void> | undefined {
+  #finish(write: DiskWrite): Promise<void> | undefined {
     const failure = this.nextWriteFailure;
     this.#write = null;
     this.nextWriteFailure = null;

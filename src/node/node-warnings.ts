@@ -13,7 +13,7 @@ import {
   supersededText,
 } from '../runtime/health/warnings.js';
 import type { ResolvedOptions } from './options.js';
-import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warnings.js';
+import { ignoredMembersWarning, volatileRegistryWarning } from './registry/registry-warnings.js';
 
 /**
  * A registry of this many characters needs over 1 GiB of memory, which deserves a warning regardless of
