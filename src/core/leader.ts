@@ -136,6 +136,7 @@ export function lostFollower(core: Core, ip: string): void {
 export function commit(core: Core): void {
   const voters = core.peers.voters.map(({ ip }) => ip);
   if (core.registry?.commit(voters, core.self.ip) !== true) return;
+  // A leader that removes itself has already drained its jobs, in `NodeDriver.changeMembers`.
   if (isRemoved(core)) retire(core);
   core.state.heartbeatDue = Math.min(
     core.state.heartbeatDue,

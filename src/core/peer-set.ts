@@ -318,6 +318,9 @@ export class RaftPeerSet extends OutputBuffer {
    * former leaders, and updates the last known state of the new leader. These are the steps of
    * `RaftPeerSet.makeLeader` in Nacos.
    *
+   * The core calls this method for a received heartbeat. The winner of an election does not call it, and emits
+   * the same event through `announceLeader` when it gains its first lease.
+   *
    * @throws RaftError `UNKNOWN_PEER`, in which case nothing has changed
    */
   makeLeader(candidate: PeerSnapshot): RaftPeer {
