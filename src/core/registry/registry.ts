@@ -10,15 +10,13 @@ import type { Revision } from '../revision.js';
 import type { Timing } from '../timing.js';
 import { accept } from './acceptance.js';
 import { CatchUp } from './catch-up.js';
-import { ChangeQueue, type ChangeWait } from './change-queue.js';
 import { type Base, type DataChanges, NO_DATA, type StoredData } from './datum.js';
 import { Datums, sizeOfOp } from './datums.js';
-import { FollowerStatus } from './follower-status.js';
 import { Forwards } from './forwards.js';
 import { InterimLeadership } from './interim-leadership.js';
 import { REGISTRY_LIMITS, type RegistryLimits, validateWrite } from './limits.js';
-import { MemberChangePlanner } from './member-changes.js';
-import { encodeMembers, MEMBERS_KEY, type MemberChange, type StoredMember, withFounder } from './members.js';
+import { type ChangeWait, MemberChanges } from './member-changes.js';
+import { type MemberChange, type StoredMember, withFounder } from './members.js';
 import type { BeatData, BeatDataReply, DatumsReply, KeysReply, ListedKey } from './messages.js';
 import { PinnedBase } from './pinned-base.js';
 import { type Addressed, Replication } from './replication.js';
@@ -67,17 +65,9 @@ export class Registry {
   /** @internal */
   readonly binding: StoreBinding;
   /** @internal */
-  readonly founder: SoleFounder;
+  readonly soleFounder: SoleFounder;
   /** @internal */
-  readonly followers: FollowerStatus;
-  /** @internal Null if readmission is turned off. */
-  readonly readmission: Readmission | null;
-  /** @internal */
-  readonly requireElectable: boolean;
-  /** @internal */
-  readonly memberChanges: MemberChangePlanner;
-  /** @internal */
-  readonly changeQueue: ChangeQueue;
+  readonly memberChanges: MemberChanges;
   /** @internal */
   readonly interim: InterimLeadership;
   /**
@@ -123,31 +113,28 @@ export class Registry {
       ({ id, result }) => this.#read(id, () => result),
     );
     const { state, datums } = this;
-    this.#replication = new Replication(
-      datums,
-      state.progress,
-      limits.maxMessageSize,
-      timing.requestTimeoutMs,
-    );
+    this.#replication = new Replication(datums, state.progress, limits.maxMessageSize, timing);
     this.#pinned = new PinnedBase(datums, state, limits.maxMessageSize, 2 * timing.leaderTimeoutMs);
     this.#lastSentAt = lastSentAt;
     this.binding = new StoreBinding(datums, peers.self.ip);
-    this.readmission = readmit ? new Readmission(timing.leaderTimeoutMs) : null;
-    this.requireElectable = requireElectable;
-    this.followers = new FollowerStatus(2 * timing.heartbeatMs);
-    this.memberChanges = new MemberChangePlanner(this, this.#replication, peers);
-    this.changeQueue = new ChangeQueue(this.memberChanges, {
-      append: (write, members, term) => this.#appendChange(write, members, term),
-      confirm: ({ id }) =>
-        this.#afterSave.push({ type: 'answer', id, result: { timestamp: null, revision: datums.base } }),
-      reject: (write, error, mayThrow) => this.#rejectChange(write, error, mayThrow),
+    this.memberChanges = new MemberChanges({
+      peers,
+      datums,
+      binding: this.binding,
+      replication: this.#replication,
+      writes: this.#writes,
+      forwards: this.#forwards,
+      readmission: readmit ? new Readmission(timing.leaderTimeoutMs) : null,
+      requireElectable,
+      isCurrent: () => this.isCurrent,
+      rejectOnceConfirmed: lastSentAt && ((id, error) => this.#read(id, () => error)),
     });
     this.interim = new InterimLeadership({ peers, timing, datums, replication: this.#replication, readmit });
-    this.founder = new SoleFounder(datums, peers.self.ip);
+    this.soleFounder = new SoleFounder(datums, peers.self.ip);
     // A node that lost its store may have created a second cluster by mistake, and then stepped down
     // permanently when it found the original cluster. No leader will ever send such a node a commit point.
     // Apply its stored log now, because the log may contain committed batches that are not applied yet.
-    if (this.founder.supersededBy !== undefined) datums.fold(datums.last.seq);
+    if (this.soleFounder.supersededBy !== undefined) datums.fold(datums.last.seq);
   }
 
   /** Returns the changes to save, if any. */
@@ -179,7 +166,6 @@ export class Registry {
   lead(term: number, members: readonly StoredMember[], random?: () => number): void {
     this.state.catchUp = null;
     this.#replication.begin();
-    this.followers.clear();
     this.#forwards.begin(term);
     // Set `savedSeq` to the end of the log, because a node that wins an election has already saved its entire
     // log. The previous value cannot be kept, because it may refer to batches that have since been truncated.
@@ -204,43 +190,12 @@ export class Registry {
     term: number,
     wait: ChangeWait = { since: -Infinity, until: Infinity },
   ): void {
-    if (write.forward !== undefined && write.isDryRun !== true) this.#forwards.note(write.id, write.forward);
-    this.changeQueue.submit({ ...wait, write }, term);
-  }
-
-  /**
-   * Appends the queued membership change, or else the next readmission step. Call this method after `ip` has
-   * acknowledged the heartbeat sent at `sentAt`.
-   *
-   * @returns whether the member list may have changed
-   * @internal
-   */
-  advanceMembers(ip: string, sentAt: number, term: number): boolean {
-    if (!this.memberChanges.isIdle) return false;
-    return this.changeQueue.retry(term, false) || this.memberChanges.readmit(ip, sentAt, term);
-  }
-
-  #appendChange({ id, change }: MembersWrite, members: readonly StoredMember[], term: number): void {
-    this.#writes.take([{ id, key: MEMBERS_KEY, value: encodeMembers(members) }], term);
-    this.readmission?.applicants.delete(change.ip);
-  }
-
-  #rejectChange({ id, forward, isDryRun }: MembersWrite, error: RaftError, mayThrow: boolean): void {
-    // A leader that is asked to remove itself may first try the change as a dry run. If the dry run of a
-    // forwarded request fails, record the failure as the request's outcome. Otherwise a duplicate of the
-    // rejected request could be applied later.
-    if (forward !== undefined && isDryRun === true) this.#forwards.note(id, forward);
-    // A newer leader could have a different member list, so confirm leadership before rejecting.
-    if (error.code === 'BAD_TARGET' && this.#lastSentAt !== undefined) this.#read(id, () => error);
-    // Throw only for a local request. A forwarded request may be delivered twice, so its error goes through
-    // `#forwards`, which gives both copies the same answer.
-    else if (mayThrow && forward === undefined) throw error;
-    else this.#forwards.answered({ type: 'answer', id, result: error });
+    this.memberChanges.submit({ ...wait, write }, term);
   }
 
   /** Whether the leader would accept `change`, judging by the latest replies. */
   mayChangeMembers(change: MemberChange): boolean {
-    return this.changeQueue.wouldAccept(change);
+    return this.memberChanges.wouldAccept(change);
   }
 
   /**
@@ -249,8 +204,8 @@ export class Registry {
    *   no leader will ever send it a commit point.
    */
   checkCluster(beat: Beat, status: ReceiverStatus): boolean {
-    if (!checkFounder(this.founder, this.#peers, beat, status)) return false;
-    this.founder.yieldTo(beat.peer.ip, this.#peers.self.term);
+    if (!checkFounder(this.soleFounder, this.#peers, beat, status)) return false;
+    this.soleFounder.yieldTo(beat.peer.ip, this.#peers.self.term);
     this.#fold(this.datums.last.seq);
     return true;
   }
@@ -261,17 +216,14 @@ export class Registry {
     this.state.ownSince = Infinity;
     this.#pinned.drop();
     this.#writes.lost();
-    this.readmission?.applicants.clear();
-    const queued = this.changeQueue.take();
-    this.memberChanges.automaticSeq = 0;
-    if (queued !== null) this.#forwards.answered({ type: 'answer', id: queued.write.id, result: noLeader() });
+    this.memberChanges.reset();
     for (const { id } of this.state.reads.splice(0))
       this.#forwards.answered({ type: 'answer', id, result: noLeader() });
   }
 
   /** @internal The optional heartbeat fields that describe this leader and its cluster. */
   get beatFields(): Pick<Beat, 'founder' | 'interim'> {
-    const founder = this.founder.announced;
+    const founder = this.soleFounder.announced;
     return { ...(founder && { founder }), ...(this.#peers.isInterimLeader && { interim: true }) };
   }
 
@@ -302,21 +254,24 @@ export class Registry {
   onHeartbeatReply(ip: string, reply: BeatReply, counts: boolean, now: number): void {
     const { sentAt, data, learner, store } = reply;
     this.answered(ip, data, !counts, learner ?? store);
-    if (sentAt !== undefined) this.followers.onReply(ip, sentAt);
-    this.readmission?.onReply(ip, this.#peers.isVoter(ip) ? learner : undefined, now);
+    if (sentAt !== undefined) this.#replication.acknowledged(ip, sentAt);
+    if (learner !== undefined && this.#peers.isVoter(ip)) this.#replication.noteApplicant(ip, learner, now);
+    else this.#replication.dropApplicant(ip);
   }
 
-  /** Records a follower's replication progress in the current term. */
-  answered(ip: string, reply: BeatDataReply | undefined, isLearner: boolean, store?: number): void {
-    this.#replication.answered(ip, reply, isLearner, store);
+  /**
+   * Records a follower's replication progress in the current term.
+   *
+   * @param isExcluded whether the reply does not count toward a quorum
+   */
+  answered(ip: string, reply: BeatDataReply | undefined, isExcluded: boolean, store?: number): void {
+    this.#replication.answered(ip, reply, isExcluded, store);
   }
 
   /** Reports that `ip` rejected `request` or did not reply. */
   failed(ip: string, request: RaftRequest, error: RaftError): void {
-    if (request.type === 'beat') {
-      this.#replication.failed(ip);
-      this.followers.onFailure(ip, error.code);
-    } else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
+    if (request.type === 'beat') this.#replication.failed(ip, error.code);
+    else if (ip === this.state.catchUp?.leader) this.#catchUpFailed(request, error);
   }
 
   /** Returns the highest sequence number known to be replicated on `ip`. */
@@ -329,9 +284,9 @@ export class Registry {
     return { seq: this.match(ip), isLearner: this.isLearner(ip) };
   }
 
-  /** Whether `ip` last replied as a learner. */
+  /** Whether `ip` last replied as a learner, or from any other store that does not count toward a quorum. */
   isLearner(ip: string): boolean {
-    return this.#replication.isLearner(ip);
+    return this.#replication.isExcluded(ip);
   }
 
   /**
@@ -442,7 +397,7 @@ export class Registry {
    *   observer follows the voter, but does not accept the voter's data.
    */
   get followsWithoutData(): string | undefined {
-    const ip = this.founder.secondFounder;
+    const ip = this.soleFounder.secondFounder;
     return ip === this.#peers.leader?.ip ? ip : undefined;
   }
 

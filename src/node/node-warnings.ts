@@ -13,7 +13,7 @@ import {
   supersededText,
 } from '../runtime/health/warnings.js';
 import type { ResolvedOptions } from './options.js';
-import { ignoredMembersWarning, volatileRegistryWarning } from './registry/warnings.js';
+import { ignoredMembersWarning, volatileRegistryWarning } from './registry/registry-warnings.js';
 
 /**
  * A registry of this many characters needs over 1 GiB of memory, which deserves a warning regardless of
@@ -125,7 +125,7 @@ export class NodeWarnings {
    * per start, because such a node's data never changes again.
    */
   #checkSuperseded(): void {
-    const leader = this.#node.core()?.registry?.founder.supersededBy;
+    const leader = this.#node.core()?.registry?.soleFounder.supersededBy;
     if (leader !== undefined) this.#warn('SECOND_CLUSTER', supersededText(this.#options.ip, leader));
   }
 
