@@ -107,6 +107,11 @@ export class Attempt {
     this.#record({ ...run, result: 'pending', attempt: run.attempt - 1, retryAtMs: run.startedAtMs });
   }
 
+  /** Called when the stored state has the latest update, or has superseded it. */
+  onSaved(): void {
+    this.unsaved = null;
+  }
+
   /** Aborts the signal if leadership has ended. */
   checkLeadership(): void {
     const signal = this.#leader?.signal;
@@ -130,8 +135,7 @@ export class Attempt {
   onStateDeleted(): void {
     const { history, reports } = this.#options.schedule;
     const run = this.unsaved;
-    if (run === null || run.result === 'running' || run.scheduledAtMs !== history.unfinishedMs) return;
-    history.unfinishedMs = null;
+    if (run === null || run.result === 'running' || !history.takeUnfinished(run)) return;
     if (run.retryAtMs !== null)
       reports.attemptEnded(
         { ...run, retryAtMs: null },

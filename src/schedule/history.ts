@@ -79,6 +79,13 @@ export class History {
     return run.attemptId === success.attemptId || isEarlierAttempt ? success : null;
   }
 
+  /** Returns whether `run` was unfinished when the state was lost. If so, the caller now has to report it. */
+  takeUnfinished({ scheduledAtMs }: Run): boolean {
+    if (scheduledAtMs !== this.unfinishedMs) return false;
+    this.unfinishedMs = null;
+    return true;
+  }
+
   /**
    * Records a state that this process has seen, and detects a deletion or a restore from backup.
    * @param hasSeenAll true if this node has been the leader since it last read the state, and therefore knows

@@ -63,7 +63,8 @@ export interface Registration extends ResolvedSchedule {
    * Whether the `schedule` call has been aborted or its node has stopped. The job may still be running in
    * either case.
    */
-  isOver: boolean;
+  isOver(): boolean;
+  end(): void;
 }
 
 /**
@@ -87,13 +88,14 @@ export function register(
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
-  if (previous?.generation === generation() && !previous.isOver && previous.signal?.aborted !== true)
+  if (previous?.generation === generation() && !previous.isOver() && previous.signal?.aborted !== true)
     throw new RaftError('BAD_OPTION', `name: a schedule named ${JSON.stringify(name)} is already registered`);
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options.record);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
   const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
+  let isOver = false;
   const registration: Registration = {
     ...options,
     name,
@@ -109,7 +111,10 @@ export function register(
     history: new History(options.calendar, clock, failoverMs),
     reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error), log }),
     generation: generation(),
-    isOver: false,
+    isOver: () => isOver,
+    end() {
+      isOver = true;
+    },
   };
   shared.registrations.set(name, registration);
   return registration;

@@ -122,7 +122,7 @@ export class Runner implements Task {
   }
 
   close(): void {
-    this.#schedule.isOver = true;
+    this.#schedule.end();
     this.#sleeper.wakeNow();
     this.#attempt?.checkLeadership();
     this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
@@ -159,7 +159,7 @@ export class Runner implements Task {
   }
 
   get #isClosed(): boolean {
-    return this.#schedule.isOver;
+    return this.#schedule.isOver();
   }
 
   get #leader(): LeaderContext | null {
@@ -208,7 +208,17 @@ export class Runner implements Task {
 
   /**
    * Makes one state transition and returns null. If there is nothing to do, returns the wall-clock time to
-   * sleep until.
+   * sleep until. The first of these exits that applies ends the step:
+   *
+   * 1. A follower with nothing to store only watches. This comes before the read, so that it costs no query.
+   * 2. The state was deleted under this leader's attempt: store the attempt again. Exit 3 would otherwise find
+   *    no run to update, and drop its result.
+   * 3. A write in doubt took effect, or the attempt has an update: record it. This comes before exit 4, because
+   *    a former leader must still store its result, or the next leader repeats the run.
+   * 4. A former leader has nothing left to store. The state shows that any write in doubt failed, so forget it.
+   * 5. The job is still running: watch it. The planner would take it for a crashed attempt, and retry it.
+   * 6. Nothing is due: sleep. After a store failure, step once more first, which clears the fault.
+   * 7. Write what the planner chose, unless leadership changed while it was planning.
    */
   async #step(): Promise<number | null> {
     const planner = this.#currentPlanner();
@@ -271,7 +281,7 @@ export class Runner implements Task {
     if (next === null && this.#schedule.history.resetAtMs !== null) attempt?.onStateDeleted();
     if (next !== null) await this.#write({ state: next });
     else if (attempt?.isSettled === true) this.#attempt = null;
-    else if (attempt !== null) attempt.unsaved = null;
+    else attempt?.onSaved();
     return next !== null;
   }
 
