@@ -2,9 +2,9 @@ import { RaftError } from '../core/errors.js';
 import type { Timing } from '../core/timing.js';
 import type { Clock } from '../runtime/clock.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import { abortable } from './abortable.js';
 import { decodeEntry, encodeEntry, type LeaseEntry } from './lease-entry.js';
-import type { DedicatedRecord, RecordCallOptions, SharedRecord } from './record.js';
+import type { DedicatedRecord, SharedRecord } from './record.js';
+import { RecordClient } from './record-client.js';
 
 export interface LeaseOptions {
   readonly record: SharedRecord;
@@ -40,18 +40,27 @@ export class RecordLease {
   readonly #id: string = crypto.randomUUID();
   readonly #options: LeaseOptions;
   readonly #dedicated: DedicatedRecord | undefined;
+  readonly #client: RecordClient;
   #value: string | null = null;
   /** The term of the last lease that a leader wrote. Leases marked `candidate` or `vacant` do not count. */
   #ledTerm: number | null = null;
   #sequence = 0;
   /** The latest term in which another replica asked to take over from this replica. */
   #requestedTerm: number | null = null;
-  #currentCall: AbortController | null = null;
-  #isClosed = false;
 
   constructor(options: LeaseOptions) {
     this.#options = options;
     this.#dedicated = options.record.dedicated?.(options.warn);
+    this.#client = new RecordClient(this.#dedicated ?? options.record, {
+      clock: options.clock,
+      // After a timeout, the leader still has time to reconnect and renew its lease.
+      timeoutMs: options.timing.leaderTimeoutMs / 2,
+      instance: options.label,
+      // Counting such a result as stored would make every replica the leader.
+      onNonBoolean(result) {
+        throw new RaftError('BAD_REPLY', `record.swap() must return a boolean, got ${typeof result}`);
+      },
+    });
   }
 
   get isExpired(): boolean {
@@ -118,8 +127,7 @@ export class RecordLease {
   }
 
   close(): void {
-    this.#isClosed = true;
-    this.#currentCall?.abort();
+    this.#client.close();
     this.#dedicated?.close();
   }
 
@@ -138,7 +146,7 @@ export class RecordLease {
   }
 
   async #read(): Promise<boolean> {
-    const value = await this.#call((record, options) => record.read(options));
+    const value = await this.#client.read();
     if (value !== null) this.#observe(value);
     return value !== null;
   }
@@ -152,11 +160,7 @@ export class RecordLease {
 
   async #store(expected: string | null, entry: LeaseEntry): Promise<boolean> {
     const next = encodeEntry(entry);
-    const isStored = await this.#call((record, options) => record.swap(expected, next, options));
-    // A custom `SharedRecord` might return its driver's result object. Such an object is truthy even when no
-    // row matched, so every replica would become the leader.
-    if (typeof isStored !== 'boolean')
-      throw new RaftError('BAD_REPLY', `record.swap() must return a boolean, got ${typeof isStored}`);
+    const isStored = await this.#client.swap(expected, next);
     if (isStored) this.#observe(next);
     return isStored;
   }
@@ -212,28 +216,5 @@ export class RecordLease {
       code: 'RECORD_ROLLED_BACK',
       message: `the shared record ${change}${when}; check for a database restore or failover, which can cause split brain and reuse fencing tokens`,
     });
-  }
-
-  /**
-   * Runs one read or write of the shared record, with a time limit of half the election timeout. If the call
-   * times out, the leader still has time to reconnect and renew its lease.
-   */
-  async #call<T>(run: (record: SharedRecord, options: RecordCallOptions) => Promise<T>): Promise<T> {
-    const { clock, timing, record } = this.#options;
-    const call = new AbortController();
-    this.#currentCall = call;
-    if (this.#isClosed) call.abort();
-    const limitMs = timing.leaderTimeoutMs / 2;
-    const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `no response within ${limitMs} ms`));
-    // Process pending I/O before timing out: if the event loop was blocked, the response may already be
-    // waiting in the socket.
-    const cancelTimer = clock.setTimer(() => clock.afterMail(timeOut), limitMs);
-    try {
-      const options = { signal: call.signal, timeoutMs: limitMs };
-      return await abortable(call.signal, () => run(this.#dedicated ?? record, options));
-    } finally {
-      cancelTimer();
-      this.#currentCall = null;
-    }
   }
 }

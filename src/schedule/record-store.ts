@@ -1,6 +1,6 @@
 import { RaftError } from '../core/errors.js';
-import { abortable } from '../replicas/abortable.js';
-import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
+import type { SharedRecord } from '../replicas/record.js';
+import { RecordClient } from '../replicas/record-client.js';
 import type { Clock } from '../runtime/clock.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { withEntries } from './recent.js';
@@ -49,6 +49,7 @@ interface Batch {
  */
 export class RecordStore {
   readonly #record: SharedRecord;
+  readonly #client: RecordClient;
   readonly #clock: Clock;
   readonly #pollMs: number;
   readonly #warn: (warning: RaftWarning) => void;
@@ -62,10 +63,18 @@ export class RecordStore {
   #limit = MAX_SCHEDULES;
   #wasSwapRejected = false;
   #cancelPoll: () => void = () => {};
-  #cancelCall: () => void = () => {};
+  #hasWarnedOfResult = false;
 
-  constructor(record: SharedRecord, clock: Clock, pollMs: number, warn: (warning: RaftWarning) => void) {
+  constructor(
+    record: SharedRecord,
+    clock: Clock,
+    pollMs: number,
+    warn: (warning: RaftWarning) => void,
+    instance: string,
+  ) {
     this.#record = record;
+    const onNonBoolean = (result: unknown): void => this.#warnOfResult(result);
+    this.#client = new RecordClient(record, { clock, timeoutMs: CALL_TIMEOUT_MS, instance, onNonBoolean });
     this.#clock = clock;
     this.#pollMs = Math.max(pollMs, MIN_POLL_MS);
     this.#warn = warn;
@@ -74,6 +83,7 @@ export class RecordStore {
   open(name: string): StateStore {
     const user: User = { name };
     this.#users.add(user);
+    this.#client.reopen();
     if (this.#users.size === 1) this.#poll();
     let expected: unknown;
     return {
@@ -93,7 +103,7 @@ export class RecordStore {
       close: () => {
         if (!this.#users.delete(user) || this.#users.size > 0) return;
         this.#cancelPoll();
-        this.#cancelCall();
+        this.#client.close(new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped'));
       },
     };
   }
@@ -161,7 +171,7 @@ export class RecordStore {
   }
 
   async #swap({ text, states }: Document): Promise<boolean> {
-    const isStored = await this.#call((options) => this.#record.swap(this.#text, text, options));
+    const isStored = await this.#client.swap(this.#text, text);
     if (isStored) this.#update(text, states);
     return isStored;
   }
@@ -179,7 +189,7 @@ export class RecordStore {
   }
 
   async #load(): Promise<void> {
-    const text = await this.#call((options) => this.#record.read(options));
+    const text = await this.#client.read();
     if (text !== this.#text) this.#update(text, text === null ? new Map() : decodeDocument(text));
   }
 
@@ -209,26 +219,15 @@ export class RecordStore {
     return result;
   }
 
-  /**
-   * Runs one read or write of the shared record with a timeout, which applies even if the `SharedRecord`
-   * implementation ignores the abort signal.
-   */
-  async #call<T>(call: (options: RecordCallOptions) => Promise<T>): Promise<T> {
-    const closed = (): RaftError =>
-      new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped');
-    if (this.#users.size === 0) throw closed();
-    const controller = new AbortController();
-    const { signal } = controller;
-    this.#cancelCall = () => controller.abort(closed());
-    const cancelTimeout = this.#clock.setTimer(() => {
-      controller.abort(new RaftError('TIMEOUT', `the record did not respond within ${CALL_TIMEOUT_MS} ms`));
-    }, CALL_TIMEOUT_MS);
-    try {
-      return await abortable(signal, () => call({ signal, timeoutMs: CALL_TIMEOUT_MS }));
-    } finally {
-      cancelTimeout();
-      this.#cancelCall = () => {};
-    }
+  /** A row count works as well as a boolean, but an object is always truthy. */
+  #warnOfResult(result: unknown): void {
+    if (typeof result !== 'object' || result === null || this.#hasWarnedOfResult) return;
+    this.#hasWarnedOfResult = true;
+    this.#warn({
+      code: 'RECORD_MISUSED',
+      message:
+        'record.swap() returned an object, which counts as stored even if nothing matched, so runs can repeat. Return a boolean, such as rowCount === 1',
+    });
   }
 }
 

@@ -3,6 +3,7 @@ import type { RaftGroup } from '../host/group.js';
 import type { RaftNode } from '../node/node.js';
 import { CallLimit } from '../replicas/call-limit.js';
 import type { SharedRecord } from '../replicas/record.js';
+import { isSameLocation } from '../replicas/record-location.js';
 import type { Replica } from '../replicas/replica.js';
 import type { Clock } from '../runtime/clock.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
@@ -126,7 +127,7 @@ export function findRegistration(raft: ScheduleTarget, name: string): Registrati
 }
 
 function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
-  const { host, hasRegistry, registry, leaseRecord } = SCHEDULING.of(raft);
+  const { host, hasRegistry, registry, leaseRecord, instance = 'unknown' } = SCHEDULING.of(raft);
   if (record === undefined) {
     // A registry whose size and exposure are unknown gets no history.
     const isHalfFull = registry?.isHalfFull ?? (() => true);
@@ -145,7 +146,13 @@ function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | 
   );
   const { records } = sharedOf(host);
   const { clock, timing } = host.options;
-  const store = records.get(record) ?? new RecordStore(record, clock, timing.leaderTimeoutMs, host.warn);
+  if (!records.has(record) && leaseRecord !== undefined && isSameLocation(record, leaseRecord))
+    host.warn({
+      code: 'RECORD_MISUSED',
+      message: `the record of schedule ${JSON.stringify(name)} has the same name as the replica's lease, and one record cannot hold both. Give the schedules another name, such as "billing-schedules"`,
+    });
+  const store =
+    records.get(record) ?? new RecordStore(record, clock, timing.leaderTimeoutMs, host.warn, instance);
   records.set(record, store);
   return () => store.open(name);
 }

@@ -1,6 +1,7 @@
 import { checkOption, RaftError } from '../../core/errors.js';
 import { checkUnknownOptions } from '../../runtime/unknown-options.js';
 import type { SharedRecord } from '../record.js';
+import { located } from '../record-location.js';
 import { LeaseRecord } from './lease-record.js';
 import { ServiceAccount } from './service-account.js';
 
@@ -52,5 +53,6 @@ export function inKubernetes(name: string, options: KubernetesOptions = {}): Sha
   const namespace = given ?? account.read('namespace');
   const isNamespace = typeof namespace === 'string' && namespace.length <= 63 && DNS_LABEL.test(namespace);
   checkOption('namespace', isNamespace, 'the name of a Kubernetes namespace', namespace);
-  return new LeaseRecord({ host, port: Number(port || 443), account, namespace, name });
+  const record = new LeaseRecord({ host, port: Number(port || 443), account, namespace, name });
+  return located(record, { name, container: () => namespace });
 }

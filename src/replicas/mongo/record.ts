@@ -1,6 +1,7 @@
 import { checkOption, RaftError } from '../../core/errors.js';
 import { hasMethods } from '../../runtime/options.js';
 import type { DedicatedRecord, SharedRecord } from '../record.js';
+import { located } from '../record-location.js';
 import { type Collection, MongoDocument } from './document.js';
 
 /**
@@ -37,7 +38,9 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
     read: (options) => document.read(options),
     swap: (expected, next, options) => document.swap(expected, next, options),
   };
-  return { ...record, dedicated: () => checkingAccess(record) };
+  // Each call of `db.collection()` returns a new object.
+  const container = (): unknown => ('namespace' in collection ? collection.namespace : collection);
+  return located({ ...record, dedicated: () => checkingAccess(record) }, { name, container });
 }
 
 /**

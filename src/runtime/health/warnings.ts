@@ -32,6 +32,8 @@ export interface RaftWarning {
    * - `RECONNECT_FAILED`: a `Replica` cannot open a new database connection, and keeps using its old one.
    * - `RECORD_MISPLACED`: the lease of a `Replica` stays in a schema other than the one that the pool's
    *   `verify` hook selects.
+   * - `RECORD_MISUSED`: a schedule's record has the name of the replica's lease, or its `swap()` returned an
+   *   object instead of a boolean.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
    * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the
    *   database's error.
@@ -77,6 +79,7 @@ export interface RaftWarning {
     | 'OUTDATED_DEPENDENCY'
     | 'RECONNECT_FAILED'
     | 'RECORD_MISPLACED'
+    | 'RECORD_MISUSED'
     | 'RECORD_ROLLED_BACK'
     | 'RECORD_UNAVAILABLE'
     | 'SCHEDULE_AMBIGUOUS'

@@ -20,7 +20,7 @@ describe.each(['the registry', 'a record', 'a record that two processes share'])
     const cluster = new ScheduleCluster();
     const { node, host } = (await cluster.elect()).leader;
     const record = new MemoryRecord();
-    const connect = () => new RecordStore(record, host, L, () => {});
+    const connect = () => new RecordStore(record, host, L, () => {}, A);
     const shared = connect();
     const open = () =>
       place === 'the registry'
@@ -114,7 +114,7 @@ describe.each(['the registry', 'a record'])('with the state in %s,', (place) => 
 test('processes that write different schedules to one shared record do not conflict', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
-  const open = (name: string) => new RecordStore(record, cluster.peer(A).host, L, () => {}).open(name);
+  const open = (name: string) => new RecordStore(record, cluster.peer(A).host, L, () => {}, A).open(name);
   const [first, second] = [open('first'), open('second')];
   await cluster.finish(Promise.all([first.read(), second.read()]));
   for (const state of [writtenBy('earlier'), INITIAL])

@@ -1,0 +1,76 @@
+import { RaftError } from '../core/errors.js';
+import type { Clock } from '../runtime/clock.js';
+import { abortable } from './abortable.js';
+import type { RecordCallOptions, SharedRecord } from './record.js';
+
+export interface RecordClientOptions {
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  /** The replica's label or the node's id. */
+  readonly instance: string;
+  /**
+   * Called if `swap()` returns something other than a boolean. A driver's result object is truthy even when no
+   * row matched. Unless this throws, a truthy result counts as stored.
+   */
+  readonly onNonBoolean: (result: unknown) => void;
+}
+
+/** Keyed by the signal, because a wrapper of a record may copy the options. */
+const callers = new WeakMap<AbortSignal, string>();
+
+/** Returns the instance that makes a call, so that `MemoryRecord` can isolate it. */
+export function callerOf({ signal }: RecordCallOptions): string | undefined {
+  return callers.get(signal);
+}
+
+/** Calls a shared record with a deadline, even if the record ignores its signal. Calls must not overlap. */
+export class RecordClient {
+  readonly #record: Pick<SharedRecord, 'read' | 'swap'>;
+  readonly #options: RecordClientOptions;
+  #current: AbortController | null = null;
+  #closedBy: Error | null = null;
+
+  constructor(record: Pick<SharedRecord, 'read' | 'swap'>, options: RecordClientOptions) {
+    this.#record = record;
+    this.#options = options;
+  }
+
+  read(): Promise<string | null> {
+    return this.#call((options) => this.#record.read(options));
+  }
+
+  async swap(expected: string | null, next: string): Promise<boolean> {
+    const result: unknown = await this.#call((options) => this.#record.swap(expected, next, options));
+    if (typeof result !== 'boolean') this.#options.onNonBoolean(result);
+    return Boolean(result);
+  }
+
+  /** Rejects the current call, and all calls until `reopen`. The default reason is an `AbortError`. */
+  close(reason: Error = AbortSignal.abort().reason): void {
+    this.#closedBy = reason;
+    this.#current?.abort(reason);
+  }
+
+  reopen(): void {
+    this.#closedBy = null;
+  }
+
+  async #call<T>(run: (options: RecordCallOptions) => Promise<T>): Promise<T> {
+    if (this.#closedBy !== null) throw this.#closedBy;
+    const { clock, timeoutMs, instance } = this.#options;
+    const call = new AbortController();
+    const { signal } = call;
+    this.#current = call;
+    callers.set(signal, instance);
+    const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `no response within ${timeoutMs} ms`));
+    // Process pending I/O before timing out: if the event loop was blocked, the response may already be
+    // waiting in the socket.
+    const cancelTimer = clock.setTimer(() => clock.afterMail(timeOut), timeoutMs);
+    try {
+      return await abortable(signal, () => run({ signal, timeoutMs }));
+    } finally {
+      cancelTimer();
+      this.#current = null;
+    }
+  }
+}
