@@ -1,4 +1,6 @@
+import { checkOption } from '../core/errors.js';
 import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
+import { callerOf } from '../replicas/record-client.js';
 
 /**
  * An in-memory `SharedRecord` for tests. Pass the same instance to every replica or schedule that should
@@ -7,16 +9,49 @@ import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
 export class MemoryRecord implements SharedRecord {
   /** The stored value. Assign to it to simulate a deletion or a restore from backup. */
   value: string | null = null;
+  /** @internal A private field would not work through a `Proxy`. */
+  readonly isolatedLabels: Set<string | undefined> = new Set();
 
-  async read({ signal }: RecordCallOptions): Promise<string | null> {
-    signal.throwIfAborted();
+  /**
+   * Cuts off the replica with this `label`, or the node with this id, until `heal` is called. Its calls fail,
+   * including those of its schedules. Give each replica a `label`, because the default is the same for a whole
+   * process.
+   *
+   * @throws RaftError `BAD_OPTION` unless `label` is a string
+   */
+  isolate(label: string): void {
+    this.isolatedLabels.add(checked(label));
+  }
+
+  /**
+   * Reconnects the replica with this `label`, or every isolated replica.
+   * @throws RaftError `BAD_OPTION` unless `label` is a string
+   */
+  heal(label?: string): void {
+    if (label === undefined) this.isolatedLabels.clear();
+    else this.isolatedLabels.delete(checked(label));
+  }
+
+  async read(options: RecordCallOptions): Promise<string | null> {
+    admit(this, options);
     return this.value;
   }
 
-  async swap(expected: string | null, next: string, { signal }: RecordCallOptions): Promise<boolean> {
-    signal.throwIfAborted();
+  async swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean> {
+    admit(this, options);
     if (this.value !== expected) return false;
     this.value = next;
     return true;
   }
+}
+
+function admit({ isolatedLabels }: MemoryRecord, options: RecordCallOptions): void {
+  options.signal.throwIfAborted();
+  const caller = callerOf(options);
+  if (isolatedLabels.has(caller)) throw new Error(`${caller} is isolated from this MemoryRecord`);
+}
+
+function checked(label: string): string {
+  checkOption('label', typeof label === 'string', "a replica's label", label);
+  return label;
 }
