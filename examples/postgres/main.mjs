@@ -1,0 +1,29 @@
+import express from 'express';
+import pg from 'pg';
+import { dashboard } from 'raftbeat/dashboard';
+import { inPostgres, Replica } from 'raftbeat/replicas';
+import { runJobs } from './jobs.mjs';
+
+const { DATABASE_URL, RAFTBEAT_UI_TOKEN: token } = process.env;
+const pool = new pg.Pool({ connectionString: DATABASE_URL });
+pool.on('error', console.error);
+const raft = new Replica({ record: inPostgres(pool, 'billing'), logger: console });
+await raft.start();
+
+const app = express();
+app.use('/jobs', dashboard(raft, { token, controls: true }));
+const server = app.listen(process.argv[2] ?? 3000);
+
+async function shutDown() {
+  await raft.stop();
+  server.close(() => pool.end());
+}
+process.once('SIGTERM', shutDown).once('SIGINT', shutDown);
+
+await runJobs(raft, inPostgres(pool, 'billing-schedules'), {
+  poll: async (fencingToken) => console.log('polling with token', fencingToken),
+  async sendReport({ scheduledAt, signal }) {
+    signal.throwIfAborted();
+    console.log('sending the report for', scheduledAt);
+  },
+});
