@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { freeAddresses } from '../../support/ports.js';
 import { runExample } from '../../support/runs.js';
 
 test('the node in the single-node example becomes the leader, runs its job and stops', async () => {
@@ -18,6 +19,12 @@ test('the custom transport example elects a leader and fails over', async () => 
   expect(second).not.toBe(first);
   expect(run.output).toMatch(new RegExp(`^${first}: elected in term \\d+$`, 'm'));
   expect(run.output).toMatch(new RegExp(`^${second}: elected in term \\d+$`, 'm'));
+});
+
+test('the TCP transport example passes its contract', async () => {
+  await using run = runExample('tcp-transport.ts', [(await freeAddresses(3)).join()]);
+  expect(await run.ends(), run.output).toBe(0);
+  expect(run.stdout).toMatch(/^ok /);
 });
 
 test('in the dashboard example, every replica shows the failed run, which succeeds when it is run again', async () => {
