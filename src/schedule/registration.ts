@@ -3,6 +3,7 @@ import type { RaftGroup } from '../host/group.js';
 import type { RaftNode } from '../node/node.js';
 import { CallLimit } from '../replicas/call-limit.js';
 import type { SharedRecord } from '../replicas/record.js';
+import { isSameLocation } from '../replicas/record-location.js';
 import type { Replica } from '../replicas/replica.js';
 import type { Clock } from '../runtime/clock.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
@@ -63,7 +64,8 @@ export interface Registration extends ResolvedSchedule {
    * Whether the `schedule` call has been aborted or its node has stopped. The job may still be running in
    * either case.
    */
-  isOver: boolean;
+  isOver(): boolean;
+  end(): void;
 }
 
 /**
@@ -87,13 +89,14 @@ export function register(
   const { clock, handoverMs, timing } = host.options;
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
-  if (previous?.generation === generation() && !previous.isOver && previous.signal?.aborted !== true)
+  if (previous?.generation === generation() && !previous.isOver() && previous.signal?.aborted !== true)
     throw new RaftError('BAD_OPTION', `name: a schedule named ${JSON.stringify(name)} is already registered`);
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options.record);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
   const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
+  let isOver = false;
   const registration: Registration = {
     ...options,
     name,
@@ -109,7 +112,10 @@ export function register(
     history: new History(options.calendar, clock, failoverMs),
     reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error), log }),
     generation: generation(),
-    isOver: false,
+    isOver: () => isOver,
+    end() {
+      isOver = true;
+    },
   };
   shared.registrations.set(name, registration);
   return registration;
@@ -121,7 +127,7 @@ export function findRegistration(raft: ScheduleTarget, name: string): Registrati
 }
 
 function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
-  const { host, hasRegistry, registry, leaseRecord } = SCHEDULING.of(raft);
+  const { host, hasRegistry, registry, leaseRecord, instance = 'unknown' } = SCHEDULING.of(raft);
   if (record === undefined) {
     // A registry whose size and exposure are unknown gets no history.
     const isHalfFull = registry?.isHalfFull ?? (() => true);
@@ -140,7 +146,13 @@ function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | 
   );
   const { records } = sharedOf(host);
   const { clock, timing } = host.options;
-  const store = records.get(record) ?? new RecordStore(record, clock, timing.leaderTimeoutMs, host.warn);
+  if (!records.has(record) && leaseRecord !== undefined && isSameLocation(record, leaseRecord))
+    host.warn({
+      code: 'RECORD_MISUSED',
+      message: `the record of schedule ${JSON.stringify(name)} has the same name as the replica's lease, and one record cannot hold both. Give the schedules another name, such as "billing-schedules"`,
+    });
+  const store =
+    records.get(record) ?? new RecordStore(record, clock, timing.leaderTimeoutMs, host.warn, instance);
   records.set(record, store);
   return () => store.open(name);
 }
