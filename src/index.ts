@@ -41,6 +41,11 @@ export type { Timing } from './core/timing.js';
 export { MemoryGroupStore } from './host/group-store.js';
 export type { RaftNodeOptions } from './node/options.js';
 export type { Elector, ListenerMethod } from './runtime/elector.js';
+export type { RaftWarning } from './runtime/health/warnings.js';
+export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
+export { outsideJob } from './runtime/jobs/running-jobs.js';
+export type { PresetName, RuntimeOptions } from './runtime/options/options.js';
+export type { StopArgument, StopOptions } from './runtime/options/stop-options.js';
 export type {
   AnyKind,
   LogFields,
@@ -49,12 +54,7 @@ export type {
   LooseMessageLogger,
   MessageLogger,
   WithAnyLogger,
-} from './runtime/health/logger.js';
-export type { RaftWarning } from './runtime/health/warnings.js';
-export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
-export { outsideJob } from './runtime/jobs/running-jobs.js';
-export type { PresetName, RuntimeOptions } from './runtime/options.js';
-export type { StopArgument, StopOptions } from './runtime/stop-options.js';
+} from './runtime/reporting/logger.js';
 export { MemoryStore } from './runtime/store/memory-store.js';
 export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
 

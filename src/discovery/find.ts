@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkIp, checkMember } from '../core/membership.js';
-import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 
 /** A peer returned by a lookup. */
 export interface FoundPeer {

@@ -3,7 +3,7 @@ import { RaftNode } from '../node/node.js';
 import { type Clock, systemClock } from '../runtime/clock.js';
 import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import type { StopArgument } from '../runtime/stop-options.js';
+import type { StopArgument } from '../runtime/options/stop-options.js';
 import type { Settings } from './settings.js';
 
 const POLL_MS = 100;

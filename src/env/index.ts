@@ -2,7 +2,7 @@
 
 import { RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
-import type { Logger } from '../runtime/health/logger.js';
+import type { Logger } from '../runtime/reporting/logger.js';
 import { EnvNode } from './env-node.js';
 import { checkEnvOptions, type EnvOptions } from './options.js';
 import { readSettings } from './settings.js';

@@ -1,6 +1,6 @@
 import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftNodeOptions } from '../node/options.js';
-import type { WithAnyLogger } from '../runtime/health/logger.js';
+import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import type { HttpTransportOptions } from '../transports/http/options.js';
 
 /** Options for `fromEnv`. They override the environment. */

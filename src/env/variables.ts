@@ -1,5 +1,5 @@
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import { isMisspelling } from '../runtime/unknown-options.js';
+import { isMisspelling } from '../runtime/options/unknown-options.js';
 import { hasUtf16File, hiddenVariables } from './env-file.js';
 import { type Environment, unquote } from './parse.js';
 

@@ -1,14 +1,14 @@
 import { checkOption } from '../core/errors.js';
 import { Membership } from '../core/membership.js';
 import { resolveTiming } from '../core/timing.js';
-import type { WithAnyLogger } from '../runtime/health/logger.js';
 import {
   checkOptionNames,
   hasMethods,
   type ResolvedRuntimeOptions,
   type RuntimeOptions,
   resolveRuntimeOptions,
-} from '../runtime/options.js';
+} from '../runtime/options/options.js';
+import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { type GroupStore, MemoryGroupStore } from './group-store.js';
 
 /** Options of a `RaftHost`. `ip` and `members` identify the hosts and apply to every group. */

@@ -1,10 +1,10 @@
 import type { AwaitedVoter } from '../core/joining/founding.js';
 import type { Member } from '../core/membership.js';
 import type { ClusterView } from '../runtime/health/cluster-view.js';
-import type { Counters } from '../runtime/health/counters.js';
 import { stoppedHealth } from '../runtime/health/health.js';
 import type { NoVoteReason } from '../runtime/health/member-status.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
+import type { Counters } from '../runtime/reporting/counters.js';
 import { type GroupReport, MAX_LEADERLESS, MAX_UNOPENED } from '../wire/group-report.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
 import type { HostStateReply } from '../wire/replies.js';

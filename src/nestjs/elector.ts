@@ -4,7 +4,7 @@ import { fromEnv } from '../env/index.js';
 import { DISABLED_VARIABLE, isDisabled } from '../env/variables.js';
 import { RaftNode } from '../node/node.js';
 import type { Replica } from '../replicas/replica.js';
-import { hasMethods } from '../runtime/options.js';
+import { hasMethods } from '../runtime/options/options.js';
 import { MemoryStore } from '../runtime/store/memory-store.js';
 import type { RaftbeatOptions, SharedOptions } from './options.js';
 

@@ -2,7 +2,7 @@ import type { Logger } from '@nestjs/common';
 import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
 import type { Replica } from '../replicas/replica.js';
-import { isMisspelling } from '../runtime/unknown-options.js';
+import { isMisspelling } from '../runtime/options/unknown-options.js';
 import type { ScheduleOptions } from '../schedule/options.js';
 
 /** The options of a schedule that can be set for one method or for all. The defaults follow `@Cron`. */

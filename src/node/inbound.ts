@@ -1,8 +1,8 @@
 import { detached } from '../runtime/async-context.js';
-import type { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
+import type { Counters } from '../runtime/reporting/counters.js';
 import type { Receive } from '../runtime/transport.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';

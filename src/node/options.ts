@@ -2,7 +2,6 @@ import { checkOption, RaftError } from '../core/errors.js';
 import { Membership } from '../core/membership.js';
 import { REGISTRY_LIMITS, type RegistryLimits } from '../core/registry/limits.js';
 import { RULES, type RulesName } from '../core/rules.js';
-import type { WithAnyLogger } from '../runtime/health/logger.js';
 import {
   checkOptionNames,
   hasMethods,
@@ -10,7 +9,8 @@ import {
   type ResolvedRuntimeOptions,
   type RuntimeOptions,
   resolveRuntimeOptions,
-} from '../runtime/options.js';
+} from '../runtime/options/options.js';
+import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { MemoryStore } from '../runtime/store/memory-store.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';

@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { RaftError, shortText } from '../core/errors.js';
-import type { WithAnyLogger } from '../runtime/health/logger.js';
-import { hasMethods, type RuntimeOptions } from '../runtime/options.js';
+import { hasMethods, type RuntimeOptions } from '../runtime/options/options.js';
+import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import type { SharedRecord } from './record.js';
 
 /** Options of a {@link Replica}. */

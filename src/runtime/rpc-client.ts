@@ -2,8 +2,8 @@ import { type ErrorReply, RaftError } from '../core/errors.js';
 import type { PeerReply, RaftRequest } from '../core/messages.js';
 import { MESSAGE_FORMAT } from '../wire/decode.js';
 import type { Clock } from './clock.js';
-import { RpcStats } from './health/rpc-stats.js';
 import { reasonOf } from './reason.js';
+import { RpcStats } from './reporting/rpc-stats.js';
 import type { Transport } from './transport.js';
 
 /**

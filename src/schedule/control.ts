@@ -1,10 +1,10 @@
 import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { isBuiltIn } from '../runtime/built-in.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
-import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { findRegistration, type Registration, type ScheduleTarget } from './registration.js';
-import { iso } from './reports.js';
-import { decodeState, type State } from './state.js';
+import { iso } from './reporting/reports.js';
+import { decodeState, type State } from './state/state.js';
 
 /**
  * How many times a `ScheduleControl` method retries its compare-and-swap. The limit is high because a leader

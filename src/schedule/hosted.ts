@@ -2,10 +2,10 @@
 import type { HostedSchedule } from '../runtime/jobs/schedule-host.js';
 import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../wire/metrics-reply.js';
 import type { RunNowOptions, ScheduleControl } from './control.js';
-import { attemptsOf } from './recent.js';
 import type { Registration } from './registration.js';
+import { statusOf } from './reporting/status.js';
 import { runAgain } from './run-again.js';
-import { statusOf } from './status.js';
+import { attemptsOf } from './state/recent.js';
 
 export interface HostedParts extends Pick<HostedSchedule, 'namePrefix' | 'fault'> {
   readonly control: () => ScheduleControl;

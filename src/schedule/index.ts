@@ -3,13 +3,13 @@
 import { checkOption } from '../core/errors.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
+import { findMisreads } from './calendar/misreads.js';
 import { controlSchedule, type ScheduleControl } from './control.js';
 import { Hosted } from './hosted.js';
-import { findMisreads } from './misreads.js';
 import { ignoredOptions, resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
-import { iso } from './reports.js';
-import { Runner } from './runner.js';
+import { iso } from './reporting/reports.js';
+import { Runner } from './running/runner.js';
 
 export { controlSchedule, type RunNowOptions, type ScheduleControl } from './control.js';
 export type { ScheduleContext, ScheduleOptions } from './options.js';

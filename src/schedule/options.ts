@@ -1,9 +1,9 @@
 import { checkOption, shortText } from '../core/errors.js';
 import type { SharedRecord } from '../replicas/record.js';
-import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
-import { Calendar } from './calendar.js';
-import { HISTORY_MODES, type HistoryMode } from './recent.js';
+import { Calendar } from './calendar/calendar.js';
+import { HISTORY_MODES, type HistoryMode } from './state/recent.js';
 
 const MAX_RETRY_DELAY_MS = 366 * 86_400_000;
 

@@ -9,14 +9,14 @@ import type { Clock } from '../runtime/clock.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
-import { History } from './history.js';
 import type { ResolvedSchedule, ScheduleContext } from './options.js';
-import { Pacer } from './pacer.js';
-import type { HistoryMode } from './recent.js';
-import { RecordStore } from './record-store.js';
-import { Reports } from './reports.js';
-import { inRegistry, type StateStore } from './store.js';
-import { WallTimer } from './timers.js';
+import { Reports } from './reporting/reports.js';
+import { Pacer } from './running/pacer.js';
+import { WallTimer } from './running/timers.js';
+import { History } from './state/history.js';
+import type { HistoryMode } from './state/recent.js';
+import { RecordStore } from './state/record-store.js';
+import { inRegistry, type StateStore } from './state/store.js';
 
 /** Anything that can run a schedule. */
 export type ScheduleTarget = RaftNode | RaftGroup | Replica;

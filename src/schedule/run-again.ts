@@ -1,12 +1,12 @@
 // "Run again" on the dashboard and the command line. Unlike `runNow()`, which requests an extra run, it never
 // adds to a run that the leader is going to complete anyway.
 import { RaftError } from '../core/errors.js';
-import { Calendar } from './calendar.js';
+import { Calendar } from './calendar/calendar.js';
 import { update, withRequest } from './control.js';
-import { recentOf } from './recent.js';
 import type { Registration } from './registration.js';
-import { iso } from './reports.js';
-import { decodeState, isUnfinished, type Run, resumeAfter, type State } from './state.js';
+import { iso } from './reporting/reports.js';
+import { recentOf } from './state/recent.js';
+import { decodeState, isUnfinished, type Run, resumeAfter, type State } from './state/state.js';
 
 /**
  * Has the run that was due at `ms` executed once more.

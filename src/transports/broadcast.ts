@@ -1,7 +1,7 @@
 /** @module raftbeat/broadcast */
 
 import { checkOption } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
 
 /** Options for {@link BroadcastTransport}. */

@@ -2,7 +2,7 @@
 
 import { EventEmitter } from 'node:events';
 import { checkOption } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport, isBusMessage } from './shared/bus.js';
 
 /** The subset of `ChildProcess`, `cluster.Worker` or `process` that the transport needs. */

@@ -1,7 +1,7 @@
 /** @module raftbeat/nats */
 
 import { checkOption, RaftError } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { tryParseJson } from '../wire/parse-json.js';
 import { soleRecipient, subscribeWithTimeout, wellFormed } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';

@@ -3,8 +3,8 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError } from '../core/errors.js';
+import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { reasonOf } from '../runtime/reason.js';
-import { checkUnknownOptions } from '../runtime/unknown-options.js';
 import { tryParseJson } from '../wire/parse-json.js';
 import { soleRecipient, subscribeWithTimeout, wellFormed, withTimeout } from './shared/broker.js';
 import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';

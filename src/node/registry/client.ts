@@ -5,7 +5,7 @@ import type { RegistryLimits } from '../../core/registry/limits.js';
 import type { MemberChange } from '../../core/registry/members.js';
 import type { WriteReply } from '../../core/registry/messages.js';
 import type { Revision } from '../../core/revision.js';
-import { checkUnknownOptions } from '../../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { decodeReadReply, isUserKey, USER_KEY } from '../../wire/data.js';
 import { decodePeerReply } from '../../wire/decode.js';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';

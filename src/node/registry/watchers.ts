@@ -3,7 +3,7 @@ import { type Base, NO_DATA, type StoredDatum } from '../../core/registry/datum.
 import { type DatumChange, type Datums, differences } from '../../core/registry/datums.js';
 import { RESERVED_PREFIX } from '../../core/registry/members.js';
 import type { Revision } from '../../core/revision.js';
-import { checkUnknownOptions } from '../../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 
 /** A committed registry entry. */
 export interface Datum {

@@ -1,7 +1,7 @@
 // The rules of the page's one URL, for `dashboard()` and for the transports' status page.
 import type { IncomingMessage } from 'node:http';
 import { type ErrorReply, RaftError, type RaftErrorCode, shortText } from '../../core/errors.js';
-import { isMisspelling } from '../../runtime/unknown-options.js';
+import { isMisspelling } from '../../runtime/options/unknown-options.js';
 import { readAction, type SchedulesReply, type SchedulesRequest } from '../../wire/schedules.js';
 import { parseTime } from '../../wire/time.js';
 import { dataResponse, htmlResponse, type PageResponse } from './responses.js';

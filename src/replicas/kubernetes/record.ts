@@ -1,8 +1,8 @@
 import { checkOption, RaftError } from '../../core/errors.js';
-import { checkUnknownOptions } from '../../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import type { SharedRecord } from '../record.js';
 import { located } from '../record-location.js';
-import { LeaseRecord } from './lease-record.js';
+import { LeaseRecord } from './kubernetes-record.js';
 import { ServiceAccount } from './service-account.js';
 
 /** Options of {@link inKubernetes}. */

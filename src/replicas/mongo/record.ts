@@ -1,5 +1,5 @@
 import { checkOption, RaftError } from '../../core/errors.js';
-import { hasMethods } from '../../runtime/options.js';
+import { hasMethods } from '../../runtime/options/options.js';
 import type { DedicatedRecord, SharedRecord } from '../record.js';
 import { located } from '../record-location.js';
 import { type Collection, MongoDocument } from './document.js';

@@ -1,5 +1,5 @@
 import { checkOption, RaftError } from '../../core/errors.js';
-import { checkUnknownOptions } from '../../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import type { SharedRecord } from '../record.js';
 import type { Pool, PostgresPool } from './driver.js';
 import { Scope } from './scope.js';

@@ -1,7 +1,7 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { notRunning } from '../errors.js';
-import type { ResolvedRuntimeOptions } from '../options.js';
+import type { ResolvedRuntimeOptions } from '../options/options.js';
 import { RpcClient } from '../rpc-client.js';
 
 type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'random'>;

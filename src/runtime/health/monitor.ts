@@ -5,7 +5,7 @@ import type { RaftRequest } from '../../core/messages.js';
 import { findMember, isSameNodeId } from '../../core/node-id.js';
 import type { Health } from '../../wire/metrics-reply.js';
 import { systemClock } from '../clock.js';
-import type { ResolvedRuntimeOptions } from '../options.js';
+import type { ResolvedRuntimeOptions } from '../options/options.js';
 import type { ClusterView } from './cluster-view.js';
 import { DuplicateIdDetector } from './duplicate-id.js';
 import { EventLoopMonitor } from './event-loop.js';

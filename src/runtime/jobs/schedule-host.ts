@@ -1,8 +1,8 @@
 import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.js';
-import type { ScheduleLog } from '../health/reporter.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
-import type { ResolvedRuntimeOptions } from '../options.js';
+import type { ResolvedRuntimeOptions } from '../options/options.js';
+import type { ScheduleLog } from '../reporting/reporter.js';
 import type { Task, TaskHooks } from './types.js';
 
 /**

@@ -1,6 +1,6 @@
 import type { RaftError } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
-import type { ResolvedRuntimeOptions } from '../options.js';
+import type { ResolvedRuntimeOptions } from '../options/options.js';
 import type { Waiters } from '../waiters.js';
 import type { RunningJobs } from './running-jobs.js';
 

@@ -3,7 +3,7 @@ import { Server as TlsServer } from 'node:https';
 import type { SecureContextOptions } from 'node:tls';
 import { checkOption } from '../../core/errors.js';
 import { isSendableToken } from '../../observe/dashboard/token.js';
-import { checkUnknownOptions } from '../../runtime/unknown-options.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { HttpAuth } from './auth.js';
 
 export const BODY_LIMIT_BYTES = 1_048_576;

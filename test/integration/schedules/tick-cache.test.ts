@@ -1,6 +1,6 @@
 import { Cron } from 'croner';
 import { expect, test, vi } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.js';
 import { EVERY_SECOND, wallMs } from '../../support/schedules/schedule-cluster.js';
 
 test('`Calendar` instances share a cache of computed run times, which holds at most 10,000 entries', () => {

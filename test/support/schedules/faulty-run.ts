@@ -2,7 +2,7 @@ import type { ScheduleRunStatus } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleContext } from 'raftbeat/schedule';
 import { expect } from 'vitest';
-import type { State } from '../../../src/schedule/state.js';
+import type { State } from '../../../src/schedule/state/state.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C } from '../constants.js';
 import type { Peer } from '../virtual/node-cluster.js';

@@ -1,6 +1,6 @@
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { INITIAL, type Run, type State } from '../../../src/schedule/state.js';
+import { INITIAL, type Run, type State } from '../../../src/schedule/state/state.js';
 import { A } from '../constants.js';
 import { type Job, ScheduleCluster, wallMs } from './schedule-cluster.js';
 

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { moment } from '../../../src/observe/page/format.js';
-import { checkUnknownOptions } from '../../../src/runtime/unknown-options.js';
+import { checkUnknownOptions } from '../../../src/runtime/options/unknown-options.js';
 import { FileLock } from '../../../src/stores/lock.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A, B } from '../../support/constants.js';

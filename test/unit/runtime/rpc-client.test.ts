@@ -1,7 +1,7 @@
 import { RaftError, type RequestOptions, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
-import { RpcStats } from '../../../src/runtime/health/rpc-stats.js';
+import { RpcStats } from '../../../src/runtime/reporting/rpc-stats.js';
 import { RpcClient } from '../../../src/runtime/rpc-client.js';
 
 /** A transport that never replies, and records the options of each request. */

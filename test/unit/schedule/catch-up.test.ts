@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from 'vitest';
-import { Backlog } from '../../../src/schedule/backlog.js';
-import { Calendar } from '../../../src/schedule/calendar.js';
+import { Backlog } from '../../../src/schedule/calendar/backlog.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.js';
 import { A, B, C } from '../../support/constants.js';
 import {
   DAY,

@@ -4,7 +4,7 @@ import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { declareOpen } from '../../../src/runtime/open-endpoints.js';
-import { shortError } from '../../../src/schedule/short-error.js';
+import { shortError } from '../../../src/schedule/state/short-error.js';
 import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';

@@ -4,7 +4,7 @@ import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { declareOpen } from '../../../src/runtime/open-endpoints.js';
-import { Calendar } from '../../../src/schedule/calendar.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A, B } from '../../support/constants.js';
 import {

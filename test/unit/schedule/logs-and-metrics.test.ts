@@ -1,7 +1,7 @@
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { describe, expect, test } from 'vitest';
-import { type LogFields, LogWriter } from '../../../src/runtime/health/logger.js';
+import { type LogFields, LogWriter } from '../../../src/runtime/reporting/logger.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';

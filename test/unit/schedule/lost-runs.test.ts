@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Run } from '../../../src/schedule/state.js';
+import type { Run } from '../../../src/schedule/state/state.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.js';
 import { DAY } from '../../support/schedules/schedule-cluster.js';
 import { sweep } from '../../support/sweeps.js';
 

@@ -9,7 +9,7 @@ import {
 } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import type { RuntimeOptions } from '../../../../src/runtime/options.js';
+import type { RuntimeOptions } from '../../../../src/runtime/options/options.js';
 import { A, B, C, H, L, LEASE, TIMING } from '../../../support/constants.js';
 import { forbidUnhandledRejections } from '../../../support/promises.js';
 import { HostCluster, namesOf } from '../../../support/virtual/host-cluster.js';

@@ -1,6 +1,6 @@
 import { RaftError, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
-import { RpcStats } from '../../../../src/runtime/health/rpc-stats.js';
+import { RpcStats } from '../../../../src/runtime/reporting/rpc-stats.js';
 import { RpcClient } from '../../../../src/runtime/rpc-client.js';
 import { VirtualProcess } from '../../../support/virtual/time.js';
 

@@ -2,8 +2,8 @@
 //
 // Nothing depends on the history. Older releases leave it untouched, a store may drop any entry to save space
 // (`history-budget.ts`), and a damaged entry is ignored.
-import { isIncomplete } from '../wire/attempts.js';
-import type { ScheduleAttempt } from '../wire/metrics-reply.js';
+import { isIncomplete } from '../../wire/attempts.js';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { isTime, type Run, type State } from './state.js';
 
 /** How many successes a schedule keeps. It separately keeps as many attempts that did not succeed. */

@@ -1,6 +1,6 @@
 import { Cron } from 'croner';
-import { checkOption, RaftError, shortText } from '../core/errors.js';
-import { reasonOf } from '../runtime/reason.js';
+import { checkOption, RaftError, shortText } from '../../core/errors.js';
+import { reasonOf } from '../../runtime/reason.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
 
 /**

@@ -1,12 +1,12 @@
-import { RaftError } from '../core/errors.js';
-import { LeaseAbortController } from '../runtime/jobs/lease-signal.js';
-import type { LeaderContext, RunningAttempt, TaskHooks } from '../runtime/jobs/types.js';
-import type { JobFault } from '../wire/metrics-reply.js';
-import type { AttemptNotes } from './recent.js';
-import type { Registration } from './registration.js';
+import { RaftError } from '../../core/errors.js';
+import { LeaseAbortController } from '../../runtime/jobs/lease-signal.js';
+import type { LeaderContext, RunningAttempt, TaskHooks } from '../../runtime/jobs/types.js';
+import type { JobFault } from '../../wire/metrics-reply.js';
+import type { Registration } from '../registration.js';
+import type { AttemptNotes } from '../state/recent.js';
+import { shortError } from '../state/short-error.js';
+import type { Run } from '../state/state.js';
 import { attemptLimit, failedRun } from './retries.js';
-import { shortError } from './short-error.js';
-import type { Run } from './state.js';
 
 export interface AttemptOptions {
   readonly schedule: Registration;

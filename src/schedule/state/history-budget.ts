@@ -1,6 +1,6 @@
 // Fits the histories of all schedules in a shared record into a number of bytes.
-import { isIncomplete } from '../wire/attempts.js';
-import type { ScheduleAttempt } from '../wire/metrics-reply.js';
+import { isIncomplete } from '../../wire/attempts.js';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { recentOf, withEntries } from './recent.js';
 import type { State } from './state.js';
 

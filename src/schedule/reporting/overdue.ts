@@ -1,7 +1,7 @@
-import { reasonOf } from '../runtime/reason.js';
-import type { Registration } from './registration.js';
+import { reasonOf } from '../../runtime/reason.js';
+import type { Registration } from '../registration.js';
+import type { State } from '../state/state.js';
 import { iso } from './reports.js';
-import type { State } from './state.js';
 
 /** A run that the leader should start at `fromMs` or later. */
 interface Due {

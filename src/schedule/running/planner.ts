@@ -1,12 +1,11 @@
-import type { Clock } from '../runtime/clock.js';
-import type { LeaderContext } from '../runtime/jobs/types.js';
-import { Backlog } from './backlog.js';
-import { Calendar } from './calendar.js';
-import { missedRuns } from './missed-runs.js';
-import { withRun } from './outcomes.js';
-import type { Registration } from './registration.js';
-import { iso } from './reports.js';
-import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
+import type { Clock } from '../../runtime/clock.js';
+import type { LeaderContext } from '../../runtime/jobs/types.js';
+import { Backlog } from '../calendar/backlog.js';
+import { Calendar } from '../calendar/calendar.js';
+import { missedRuns } from '../calendar/missed-runs.js';
+import type { Registration } from '../registration.js';
+import { iso } from '../reporting/reports.js';
+import { withRun } from '../state/outcomes.js';
 import {
   isUnfinished,
   type Loss,
@@ -16,7 +15,8 @@ import {
   resumeAfter,
   type State,
   withDefinition,
-} from './state.js';
+} from '../state/state.js';
+import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
 
 /** The interval between warnings that a schedule's stored time is in the future. */
 const SKEW_CHECK_MS = 60_000;

@@ -1,8 +1,8 @@
 // Programs often pass a larger configuration object than an API needs, so an unknown field is a warning
 // rather than an error.
-import { RaftError } from '../core/errors.js';
-import type { Member } from '../core/membership.js';
-import type { RaftWarning } from './health/warnings.js';
+import { RaftError } from '../../core/errors.js';
+import type { Member } from '../../core/membership.js';
+import type { RaftWarning } from '../health/warnings.js';
 
 const MAX_REPORTED = 100;
 const reported = new Set<string>();

@@ -1,11 +1,11 @@
-import { RaftError } from '../core/errors.js';
-import type { AttemptFields } from '../runtime/health/logger.js';
-import { ATTEMPT_FIELDS, type ScheduleLog } from '../runtime/health/reporter.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
-import { reasonOf } from '../runtime/reason.js';
-import type { AttemptCounts, JobFault, ScheduleAttempt } from '../wire/metrics-reply.js';
-import { type AttemptNotes, entryOf, recentOf } from './recent.js';
-import type { Loss, Run, Runs, State } from './state.js';
+import { RaftError } from '../../core/errors.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { reasonOf } from '../../runtime/reason.js';
+import type { AttemptFields } from '../../runtime/reporting/logger.js';
+import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/reporter.js';
+import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
+import { type AttemptNotes, entryOf, recentOf } from '../state/recent.js';
+import type { Loss, Run, Runs, State } from '../state/state.js';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
 

@@ -1,5 +1,5 @@
-import type { Clock } from '../runtime/clock.js';
-import type { Calendar } from './calendar.js';
+import type { Clock } from '../../runtime/clock.js';
+import type { Calendar } from '../calendar/calendar.js';
 import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './state.js';
 
 /**

@@ -3,10 +3,10 @@ import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
 import { createDebug } from '../../workarounds/esbuild/debug.js';
 import type { Clock } from '../clock.js';
 import { errorField } from '../errors.js';
+import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
 import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
 import { StderrFallback } from './stderr-fallback.js';
-import type { RaftWarning } from './warnings.js';
 
 const debug = createDebug('raftbeat:node');
 

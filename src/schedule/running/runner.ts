@@ -12,18 +12,26 @@
 //   (`Planner`, `Attempt`).
 // - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`).
 // - A node whose own attempt hangs reports that attempt (`HungWatch`).
-import { RaftError, type RaftErrorCode } from '../core/errors.js';
-import type { LeaderContext, RunningAttempt, Task, TaskHooks } from '../runtime/jobs/types.js';
-import type { JobFault } from '../wire/metrics-reply.js';
-import { AdoptionWatch } from './adoption.js';
+import { RaftError, type RaftErrorCode } from '../../core/errors.js';
+import type { LeaderContext, RunningAttempt, Task, TaskHooks } from '../../runtime/jobs/types.js';
+import type { JobFault } from '../../wire/metrics-reply.js';
+import type { Registration } from '../registration.js';
+import { AdoptionWatch } from '../reporting/adoption.js';
+import { HungWatch } from '../reporting/hung-watch.js';
+import { OverdueWatch } from '../reporting/overdue.js';
+import { withOutcome } from '../state/outcomes.js';
+import { withRecent } from '../state/recent.js';
+import {
+  decodeState,
+  INITIAL,
+  isSameWrite,
+  isState,
+  type Run,
+  randomId,
+  type State,
+} from '../state/state.js';
 import { Attempt } from './attempt.js';
-import { HungWatch } from './hung-watch.js';
-import { withOutcome } from './outcomes.js';
-import { OverdueWatch } from './overdue.js';
 import { Planner, type Write } from './planner.js';
-import { withRecent } from './recent.js';
-import type { Registration } from './registration.js';
-import { decodeState, INITIAL, isSameWrite, isState, type Run, randomId, type State } from './state.js';
 import { Sleeper } from './timers.js';
 
 /**

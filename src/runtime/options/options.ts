@@ -1,18 +1,18 @@
-import { checkOption, RaftError } from '../core/errors.js';
-import { checkIp, type Member, Membership } from '../core/membership.js';
-import { isSameNodeId } from '../core/node-id.js';
-import { MAX_MS, resolveTiming, type Timing } from '../core/timing.js';
-import { type Clock, systemClock } from './clock.js';
-import { ownProcess } from './exit-signals.js';
+import { checkOption, RaftError } from '../../core/errors.js';
+import { checkIp, type Member, Membership } from '../../core/membership.js';
+import { isSameNodeId } from '../../core/node-id.js';
+import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.js';
+import { type Clock, systemClock } from '../clock.js';
+import { ownProcess } from '../exit-signals.js';
+import type { RaftWarning } from '../health/warnings.js';
 import {
   type Logger,
   type LoggerOption,
   type MessageLogger,
   type WithAnyLogger,
   withFields,
-} from './health/logger.js';
-import type { RaftWarning } from './health/warnings.js';
-import type { Transport } from './transport.js';
+} from '../reporting/logger.js';
+import type { Transport } from '../transport.js';
 import { memberWarnings } from './unknown-options.js';
 
 /** The name of a consistent set of timing options. */

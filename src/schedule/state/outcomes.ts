@@ -1,5 +1,5 @@
 // How an attempt changes the state of its schedule, and in particular which runs count as lost.
-import type { Calendar } from './calendar.js';
+import type { Calendar } from '../calendar/calendar.js';
 import type { Loss, Run, State } from './state.js';
 
 /**

@@ -1,5 +1,5 @@
 import type { RaftError, RaftErrorCode } from '../../core/errors.js';
-import type { RaftWarning } from './warnings.js';
+import type { RaftWarning } from '../health/warnings.js';
 
 /** Advice for errors that need an operator. */
 const ADVICE: Readonly<Partial<Record<string, string>>> = {

@@ -1,5 +1,5 @@
-import type { ResolvedSchedule } from './options.js';
-import type { Run } from './state.js';
+import type { ResolvedSchedule } from '../options.js';
+import type { Run } from '../state/state.js';
 
 type Limit = Pick<ResolvedSchedule, 'maxAttempts' | 'excusesHandovers'>;
 type Delays = Pick<ResolvedSchedule, 'retryDelaysMs'>;

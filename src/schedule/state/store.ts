@@ -1,7 +1,7 @@
-import type { RaftNode } from '../node/node.js';
-import type { DatumListener } from '../node/registry/watchers.js';
-import type { CallLimit } from '../replicas/call-limit.js';
-import { errorField } from '../runtime/errors.js';
+import type { RaftNode } from '../../node/node.js';
+import type { DatumListener } from '../../node/registry/watchers.js';
+import type { CallLimit } from '../../replicas/call-limit.js';
+import { errorField } from '../../runtime/errors.js';
 import { withEntries } from './recent.js';
 import type { State } from './state.js';
 

@@ -1,6 +1,6 @@
-import { REPEAT_MS } from '../runtime/jobs/idle-warnings.js';
-import type { Attempt } from './attempt.js';
-import type { Registration } from './registration.js';
+import { REPEAT_MS } from '../../runtime/jobs/idle-warnings.js';
+import type { Registration } from '../registration.js';
+import type { Attempt } from '../running/attempt.js';
 
 /**
  * Warns about an attempt that still hangs after its node has become a follower. While the node is the leader,

@@ -1,8 +1,8 @@
-import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../wire/metrics-reply.js';
-import { recentOf } from './recent.js';
-import type { Registration } from './registration.js';
+import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../../wire/metrics-reply.js';
+import type { Registration } from '../registration.js';
+import { recentOf } from '../state/recent.js';
+import type { Run, State } from '../state/state.js';
 import { durationOf } from './reports.js';
-import type { Run, State } from './state.js';
 
 export function statusOf({ name, calendar, history, reports }: Registration): ScheduleStatus {
   const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = history.state;

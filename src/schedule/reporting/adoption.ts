@@ -1,8 +1,8 @@
-import { Calendar } from './calendar.js';
-import { MAX_COMPARED_TICKS } from './missed-runs.js';
-import type { Registration } from './registration.js';
+import { Calendar } from '../calendar/calendar.js';
+import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.js';
+import type { Registration } from '../registration.js';
+import type { State } from '../state/state.js';
 import { runsOf } from './reports.js';
-import type { State } from './state.js';
 
 /**
  * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. The

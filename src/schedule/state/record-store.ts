@@ -1,8 +1,8 @@
-import { RaftError } from '../core/errors.js';
-import type { SharedRecord } from '../replicas/record.js';
-import { RecordClient } from '../replicas/record-client.js';
-import type { Clock } from '../runtime/clock.js';
-import type { RaftWarning } from '../runtime/health/warnings.js';
+import { RaftError } from '../../core/errors.js';
+import type { SharedRecord } from '../../replicas/record.js';
+import { RecordClient } from '../../replicas/record-client.js';
+import type { Clock } from '../../runtime/clock.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { withEntries } from './recent.js';
 import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.js';
 import type { State } from './state.js';

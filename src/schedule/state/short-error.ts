@@ -1,4 +1,4 @@
-import { reasonOf } from '../runtime/reason.js';
+import { reasonOf } from '../../runtime/reason.js';
 
 const MAX_CHARACTERS = 200;
 
