@@ -36,11 +36,6 @@ export function parseMembers(name: string, text: string): readonly (string | Mem
   return members as Member[];
 }
 
-/** Like `parseMembers`, but returns only the addresses. */
-export function parseList(name: string, text: string): readonly string[] {
-  return parseMembers(name, text).map(idOf);
-}
-
 export function idOf(member: string | Member): string {
   return typeof member === 'string' ? member : member.ip;
 }

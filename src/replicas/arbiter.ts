@@ -15,7 +15,7 @@ export interface ArbiterOptions extends LeaseOptions {
   readonly onChange: () => void;
 }
 
-interface Write {
+interface LeaseRequest {
   readonly action: 'acquire' | 'renew' | 'release';
   readonly term: number;
   readonly signal: AbortSignal;
@@ -42,7 +42,7 @@ export class Arbiter {
    * The next write to the shared record. A newer write replaces the waiting write, so that a slow database
    * cannot build up a queue.
    */
-  #waiting: Write | null = null;
+  #waiting: LeaseRequest | null = null;
   #failure: { readonly reason: string; readonly isWrite: boolean } | null = null;
   #forwarded: LeaseEntry | null = null;
   #heartbeatTerm = -1;
@@ -122,7 +122,7 @@ export class Arbiter {
     this.lease.close();
   }
 
-  #enqueue(action: Write['action'], term: number, signal: AbortSignal): Promise<boolean> {
+  #enqueue(action: LeaseRequest['action'], term: number, signal: AbortSignal): Promise<boolean> {
     return new Promise((settle) => {
       this.#waiting?.settle(false);
       this.#waiting = { action, term, signal, settle };
@@ -181,7 +181,7 @@ export class Arbiter {
     await this.#receive({ type: 'transfer', peer }, ARBITER_ID);
   }
 
-  async #write({ action, term, signal }: Write): Promise<boolean> {
+  async #write({ action, term, signal }: LeaseRequest): Promise<boolean> {
     if (action === 'acquire') this.#unusedTerm = term;
     try {
       const isStored = await this.lease[action](term);

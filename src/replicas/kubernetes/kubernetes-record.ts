@@ -22,7 +22,7 @@ const DENIAL_RETRY_MS = 200;
  * A shared record that is stored in one Kubernetes Lease. The server's `resourceVersion` check makes each
  * swap atomic.
  */
-export class LeaseRecord implements SharedRecord {
+export class KubernetesRecord implements SharedRecord {
   readonly maxBytes: number = MAX_VALUE_BYTES;
   readonly #address: LeaseAddress;
   readonly #api: LeaseApi;
@@ -71,7 +71,7 @@ export class LeaseRecord implements SharedRecord {
    * permission would go unnoticed until the leader is gone and this replica tries to take over.
    */
   dedicated(warn?: (warning: RaftWarning) => void): DedicatedRecord {
-    const record = new LeaseRecord(this.#address);
+    const record = new KubernetesRecord(this.#address);
     let isChecked = false;
     let foreignHolder: string | undefined;
     return {

@@ -2,7 +2,7 @@ import { checkOption, RaftError } from '../../core/errors.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import type { SharedRecord } from '../record.js';
 import { located } from '../record-location.js';
-import { LeaseRecord } from './kubernetes-record.js';
+import { KubernetesRecord } from './kubernetes-record.js';
 import { ServiceAccount } from './service-account.js';
 
 /** Options of {@link inKubernetes}. */
@@ -53,6 +53,6 @@ export function inKubernetes(name: string, options: KubernetesOptions = {}): Sha
   const namespace = given ?? account.read('namespace');
   const isNamespace = typeof namespace === 'string' && namespace.length <= 63 && DNS_LABEL.test(namespace);
   checkOption('namespace', isNamespace, 'the name of a Kubernetes namespace', namespace);
-  const record = new LeaseRecord({ host, port: Number(port || 443), account, namespace, name });
+  const record = new KubernetesRecord({ host, port: Number(port || 443), account, namespace, name });
   return located(record, { name, container: () => namespace });
 }

@@ -25,7 +25,7 @@ const SKEW_CHECK_MS = 60_000;
  * A schedule state to store by compare-and-swap. The runner calls `report` and starts the attempt in `claim`
  * only after the write is known to have succeeded.
  */
-export interface Write {
+export interface Transition {
   readonly state: State;
   readonly report?: () => void;
   /** The attempt that this write marks as running, and that this node then starts. */
@@ -100,7 +100,7 @@ export class Planner {
     );
   }
 
-  async next(state: State): Promise<Write | Wait> {
+  async next(state: State): Promise<Transition | Wait> {
     const { calendar, history } = this.#schedule;
     const now = this.#clock.wallNow();
     if (history.resetAtMs !== null) return this.#restore(state, history.resetAtMs);
@@ -120,7 +120,7 @@ export class Planner {
    * Returns the write that replaces the stored cron expression and time zone with this node's. Runs that were
    * still due under the previous schedule are reported as skipped.
    */
-  #redefine(state: State, now: number): Write {
+  #redefine(state: State, now: number): Transition {
     const { calendar, history } = this.#schedule;
     const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
     const previous = Calendar.fromId(state.definitions[0]?.id);
@@ -138,12 +138,12 @@ export class Planner {
    * Rebuilds a state that was lost while this leader was executing `run`. The new state includes `run`, so
    * that the next leader can retry the run.
    */
-  restoreDuring(state: State, cursorMs: number, run: Run): Write {
+  restoreDuring(state: State, cursorMs: number, run: Run): Transition {
     return { state: withRun(this.#restored(state, cursorMs), run, this.#schedule.calendar) };
   }
 
   /** Reports the run that was unfinished when the state was lost, and the runs that may have started since. */
-  #restore(state: State, cursorMs: number): Write {
+  #restore(state: State, cursorMs: number): Transition {
     const { calendar, history } = this.#schedule;
     const { unfinishedMs } = history;
     const reason = 'its state was deleted, so the outcome is unknown';
@@ -187,13 +187,13 @@ export class Planner {
   }
 
   /** Continues a run that was interrupted or has failed. */
-  #resume(state: State, run: Run, now: number): Write | Wait {
+  #resume(state: State, run: Run, now: number): Transition | Wait {
     const { calendar, reports, history } = this.#schedule;
     const success = history.successOf(run);
     if (success !== null) return { state: withRun(state, success, calendar) };
     const { nextDueMs } = history;
     const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
-    const end = (ended: Run, what: string): Write => ({
+    const end = (ended: Run, what: string): Transition => ({
       state: withRun(state, ended, calendar),
       report: () => reports.attemptEnded(ended, limit, what),
     });
@@ -226,7 +226,7 @@ export class Planner {
     return Math.min(storedMs, retryDelayMs(this.#schedule, run) - seenMs, cutMs);
   }
 
-  async #nextTick(state: State, after: number, now: number): Promise<Write | Wait> {
+  async #nextTick(state: State, after: number, now: number): Promise<Transition | Wait> {
     const { calendar, history, failoverMs } = this.#schedule;
     this.#failover ??= { from: Math.max(now - failoverMs, history.registeredAtMs), until: now };
     const first = calendar.next(after);
@@ -276,19 +276,19 @@ export class Planner {
    * Extends `write` to record and report that the runs due from `first` to `until` are skipped. Returns
    * `write` unchanged if there are no such runs.
    */
-  #skip(write: Write, first: number, until: number, reason: string): Write {
+  #skip(write: Transition, first: number, until: number, reason: string): Transition {
     if (until < first) return write;
     const [last = first] = this.#schedule.calendar.backwards(first, until);
     return this.#skipRuns(write, { firstMs: first, lastMs: last }, reason);
   }
 
   /** Runs that were due during a pause are not a fault, so they get only a warning. */
-  #skipRuns(write: Write, runs: Runs, reason: string): Write {
+  #skipRuns(write: Transition, runs: Runs, reason: string): Transition {
     const { pausedAtMs, resumedAtMs = 0 } = write.state;
     return this.#lose(write, runs, reason, pausedAtMs === undefined && runs.lastMs > resumedAtMs);
   }
 
-  #lose(write: Write, runs: Runs, reason: string, isFault: boolean): Write {
+  #lose(write: Transition, runs: Runs, reason: string, isFault: boolean): Transition {
     const loss: Loss = { cause: 'skipped', ...runs, clearedFromMs: this.#clock.wallNow() + 1 };
     const report = (): void => {
       write.report?.();
@@ -313,7 +313,10 @@ export class Planner {
   }
 
   /** Returns the write that marks the attempt after `previous` as running on this leader. */
-  #claim(state: State, previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>): Write {
+  #claim(
+    state: State,
+    previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>,
+  ): Transition {
     const claim: Run = {
       ...previous,
       attemptId: `${this.#id}:${++this.#claims}`,

@@ -31,7 +31,7 @@ import {
   type State,
 } from '../state/state.js';
 import { Attempt } from './attempt.js';
-import { Planner, type Write } from './planner.js';
+import { Planner, type Transition } from './planner.js';
 import { Sleeper } from './timers.js';
 
 /**
@@ -75,7 +75,7 @@ export class Runner implements Task {
   #hasTurn = false;
   #isWriting = false;
   /** The last write whose outcome is unknown. */
-  #inDoubt: Write | null = null;
+  #inDoubt: Transition | null = null;
   /** How many calls to `#step` in a row have failed, and since when. */
   #failures: { count: number; readonly since: number } | null = null;
   /**
@@ -321,7 +321,7 @@ export class Runner implements Task {
     this.#schedule.history.observe(state, this.#planner?.hasSeenAll === true);
   }
 
-  async #write(next: Write): Promise<void> {
+  async #write(next: Transition): Promise<void> {
     const { currentHistoryMode, instance } = this.#schedule;
     const own = next.claim === undefined ? (this.#attempt?.notesOn(next.state.run) ?? null) : { instance };
     const state = withRecent({ ...next.state, writeId: randomId() }, currentHistoryMode(), own);
@@ -343,7 +343,7 @@ export class Runner implements Task {
     }
   }
 
-  async #onWritten({ report, claim }: Write): Promise<void> {
+  async #onWritten({ report, claim }: Transition): Promise<void> {
     report?.();
     if (claim !== undefined) await this.#start(claim);
     this.#inDoubt = null;

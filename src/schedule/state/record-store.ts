@@ -30,16 +30,16 @@ interface User {
   listener?: (value: unknown) => void;
 }
 
-interface Write {
+interface StateUpdate {
   readonly name: string;
   readonly expected: unknown;
   readonly state: State | undefined;
 }
 
 interface Batch {
-  readonly writes: Write[];
+  readonly writes: StateUpdate[];
   /** Resolves with the writes that took effect. */
-  readonly done: Promise<ReadonlySet<Write>>;
+  readonly done: Promise<ReadonlySet<StateUpdate>>;
 }
 
 /**
@@ -126,15 +126,15 @@ export class RecordStore {
     return this.#queuedRead;
   }
 
-  async #write(write: Write): Promise<void> {
-    const writes: Write[] = [];
+  async #write(write: StateUpdate): Promise<void> {
+    const writes: StateUpdate[] = [];
     this.#queuedWrites ??= { writes, done: this.#enqueue(() => this.#flush(writes)) };
     this.#queuedWrites.writes.push(write);
     if (!(await this.#queuedWrites.done).has(write))
       throw new RaftError('CONFLICT', 'the record rejected the compare-and-swap');
   }
 
-  async #flush(writes: readonly Write[]): Promise<ReadonlySet<Write>> {
+  async #flush(writes: readonly StateUpdate[]): Promise<ReadonlySet<StateUpdate>> {
     this.#queuedWrites = null;
     for (;;) {
       const valid = this.#validWrites(writes);
@@ -180,8 +180,8 @@ export class RecordStore {
    * Returns the writes whose expected value is still current. If a batch has writes to the same schedule from
    * both the runner and a `ScheduleControl`, only the first write is valid.
    */
-  #validWrites(writes: readonly Write[]): readonly Write[] {
-    const valid = new Map<string, Write>();
+  #validWrites(writes: readonly StateUpdate[]): readonly StateUpdate[] {
+    const valid = new Map<string, StateUpdate>();
     for (const write of writes)
       if (!valid.has(write.name) && isSameState(this.#states.get(write.name), write.expected))
         valid.set(write.name, write);
