@@ -39,6 +39,8 @@ export const DOCUMENTS: readonly Document[] = [
   'examples/README.md',
   '.github/CONTRIBUTING.md',
   '.github/SECURITY.md',
+  'src/replicas/README.md',
+  'src/schedule/README.md',
   'test/README.md',
   'test/bench/README.md',
   '.typedoc/home.md',
