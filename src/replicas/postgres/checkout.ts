@@ -1,7 +1,7 @@
 import { setImmediate, setTimeout } from 'node:timers/promises';
 import { watchingAcquires } from './acquire-watch.js';
 import { type Client, type Pool, type PooledClient, untilIdle } from './driver.js';
-import { isKnownIdle } from './transaction.js';
+import { type TransactionState, TransactionWatch } from './transaction-watch.js';
 
 /** How long a wrapper that keeps the client after `release()` may take to send its COMMIT. */
 const LATE_COMMIT_MS = 1_000;
@@ -55,32 +55,22 @@ export class Checkout {
    * Gives back a client that is inside a transaction, and returns what became of that transaction. Some pools
    * wrap each checkout in one, in order to use `SET LOCAL`, and commit it in `release()`.
    */
-  async giveBackInTransaction(signal: AbortSignal): Promise<'ended' | 'open' | 'disconnected'> {
+  async giveBackInTransaction(signal: AbortSignal): Promise<TransactionState> {
     const [pool, client] = [this.#pool, this.underlying];
-    const state = (): 'ended' | 'open' => (isKnownIdle(client) ? 'ended' : 'open');
-    // Once the client has been lent again, its state says nothing about `release()`.
-    let final: 'ended' | 'open' | 'disconnected' | undefined;
-    const onAcquire = (lent: Client): void => {
-      if (lent === client) final ??= state();
-    };
-    const onEnd = (): void => {
-      final = (final ?? state()) === 'ended' ? 'ended' : 'disconnected';
-    };
-    client.on('end', onEnd);
+    const transaction = new TransactionWatch(client);
     try {
-      return await watchingAcquires(pool, onAcquire, async () => {
+      return await watchingAcquires(pool, transaction.onAcquire, async () => {
         const { idleCount } = pool;
         this.client.release(false);
         const isKept = this.#wasAcquired && pool.idleCount === idleCount;
         const deadline = performance.now() + (isKept ? LATE_COMMIT_MS : 0);
         const mayCommit = (): boolean => client.readyForQuery === false || performance.now() < deadline;
         await setImmediate();
-        while (final === undefined && state() === 'open' && mayCommit())
-          await setTimeout(POLL_MS, null, { signal });
-        return final ?? state();
+        while (transaction.isUndecided && mayCommit()) await setTimeout(POLL_MS, null, { signal });
+        return transaction.state;
       });
     } finally {
-      client.off('end', onEnd);
+      transaction.close();
       client.off('error', this.#ignoreError);
     }
   }

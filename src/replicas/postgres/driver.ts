@@ -36,11 +36,21 @@ export interface Pool extends PostgresPool {
   emit(event: 'release', error: undefined, client: Client): unknown;
 }
 
+type ServerEvent = 'readyForQuery' | 'commandComplete' | 'errorMessage';
+
+export interface ServerMessage {
+  /** The transaction status, in `readyForQuery`. */
+  readonly status?: string;
+  /** The command tag, in `commandComplete`. */
+  readonly text?: string;
+}
+
 export interface Client extends EventEmitter {
   /** A `pg-native` client has neither this field nor `readyForQuery`. */
   readonly connection?: {
     readonly stream: { destroy(): void; unref?(): void };
-    on?(event: 'readyForQuery', listener: (message: { readonly status: string }) => void): unknown;
+    on?(event: ServerEvent, listener: (message: ServerMessage) => void): unknown;
+    off?(event: ServerEvent, listener: (message: ServerMessage) => void): unknown;
   };
   readonly readyForQuery?: boolean;
   readonly pipeline?: boolean;

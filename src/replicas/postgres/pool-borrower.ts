@@ -51,7 +51,7 @@ export class PoolBorrower {
   /** The pooled client that was last found inside a transaction, until its connection ends. */
   #leaked: Client | null = null;
   #hasWarned = false;
-  /** Whether `connect()` opens a transaction that `release()` ends, so that none can leak. */
+  /** Whether `connect()` opens a transaction that `release()` commits, so that none can leak. */
   #wrapsCheckouts = false;
 
   constructor(pool: Pool, warn: (warning: RaftWarning) => void) {
@@ -118,9 +118,10 @@ export class PoolBorrower {
       return rows;
     }
     const transaction = await checkout.giveBackInTransaction(signal);
-    if (transaction === 'disconnected') {
+    if (transaction === 'lost') {
+      this.#wrapsCheckouts = false;
       if (rows === null) return null;
-      throw new Error('the connection ended before the pool had committed its transaction');
+      throw new Error('the pool wrapped the query in a transaction, and failed to commit it');
     }
     if (rows !== null) return rows;
     if (transaction === 'open') {

@@ -25,6 +25,26 @@ function withOpaqueClients(pool: pg.Pool): pg.Pool {
 describe.skipIf(!(await hasPostgres()))('a pool that wraps each checkout in a transaction', () => {
   const server = sharedServer();
 
+  test.each([
+    ['is rolled back', 'ROLLBACK'],
+    [
+      'fails to commit',
+      'CREATE TEMP TABLE t (id int UNIQUE INITIALLY DEFERRED); INSERT INTO t VALUES (1), (1); COMMIT',
+    ],
+  ])('does not count a write as stored if it %s', async (_name, failingEnd) => {
+    const inner = poolOn(server.port);
+    let end = 'COMMIT';
+    const connect = async () => {
+      const client = await inner.connect();
+      await client.query('BEGIN');
+      return { ...facadeOf(client), release: () => client.query(end, () => client.release()) };
+    };
+    const record = inPostgres(Object.assign(Object.create(inner), { connect }), 'row');
+    await record.swap(null, 'a', call());
+    end = failingEnd;
+    await expect(record.swap('a', 'b', call())).rejects.toThrow('failed to commit');
+  });
+
   type Wrap = (client: pg.PoolClient, commit: () => void) => object;
 
   describe.each<[string, Wrap]>([

@@ -36,7 +36,7 @@ test('a write fails if the connection breaks before the commit', async () => {
   const pool = new WrappingPool();
   await swap(pool);
   pool.onRelease = (client) => [client.emit('error', new Error('unhandled')), client.emit('end')];
-  await expect(swap(pool)).rejects.toThrow('before the pool had committed');
+  await expect(swap(pool)).rejects.toThrow('failed to commit');
 });
 
 test.each<[string, (client: FakeClient, pool: WrappingPool) => unknown]>([
