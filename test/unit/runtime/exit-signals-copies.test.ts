@@ -1,5 +1,6 @@
 import { RaftNode } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
+import { PATIENCE_MS } from '../../support/patience.js';
 import { gate } from '../../support/promises.js';
 
 test('when the package is loaded more than once, the process waits for every node to stop before exiting', async () => {
@@ -19,6 +20,6 @@ test('when the package is loaded more than once, the process waits for every nod
   await node.stop();
   expect(kill).not.toHaveBeenCalled();
   close();
-  await vi.waitUntil(() => kill.mock.calls.length > 0);
+  await vi.waitUntil(() => kill.mock.calls.length > 0, PATIENCE_MS);
   expect(process.listenerCount('SIGUSR2')).toBe(0);
 });
