@@ -6,6 +6,8 @@ import type { RecordCallOptions, SharedRecord } from './record.js';
 export interface RecordClientOptions {
   readonly clock: Clock;
   readonly timeoutMs: number;
+  /** The start of a timeout's message. */
+  readonly timeoutText: string;
   /** The replica's label or the node's id. */
   readonly instance: string;
   /**
@@ -57,12 +59,12 @@ export class RecordClient {
 
   async #call<T>(run: (options: RecordCallOptions) => Promise<T>): Promise<T> {
     if (this.#closedBy !== null) throw this.#closedBy;
-    const { clock, timeoutMs, instance } = this.#options;
+    const { clock, timeoutMs, timeoutText, instance } = this.#options;
     const call = new AbortController();
     const { signal } = call;
     this.#current = call;
     callers.set(signal, instance);
-    const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `no response within ${timeoutMs} ms`));
+    const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `${timeoutText} within ${timeoutMs} ms`));
     // Process pending I/O before timing out: if the event loop was blocked, the response may already be
     // waiting in the socket.
     const cancelTimer = clock.setTimer(() => clock.afterMail(timeOut), timeoutMs);

@@ -55,6 +55,7 @@ export class RecordLease {
       clock: options.clock,
       // After a timeout, the leader still has time to reconnect and renew its lease.
       timeoutMs: options.timing.leaderTimeoutMs / 2,
+      timeoutText: 'no response',
       instance: options.label,
       // Counting such a result as stored would make every replica the leader.
       onNonBoolean(result) {

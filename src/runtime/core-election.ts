@@ -47,7 +47,7 @@ export class CoreElection implements Election {
   }
 
   async stepDown(isWanted: () => boolean): Promise<void> {
-    if (this.#mailbox.core.peers.role !== 'LEADER') return;
+    if (!this.#mailbox.core.peers.isApplicationLeader) return;
     this.#mailbox.deliver((core, now) => {
       if (isWanted()) core.standBack(0, now);
     });

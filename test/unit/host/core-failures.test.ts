@@ -30,7 +30,7 @@ describe('when a host delivers a deferred heartbeat to a group', () => {
 
   test('an exception in the Raft core stops the host with an INTERNAL error', () => {
     const core = {
-      peers: { self: { state: 'LEADER' } },
+      peers: { self: { state: 'LEADER' }, isProtocolLeader: true },
       receivedBeat: () => {
         throw new RaftError('OUT_OF_DATE', 'never');
       },
