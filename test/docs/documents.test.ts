@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { compiled } from '../support/compiled.js';
-import { RUNS_ALL, sweep } from '../support/sweeps.js';
+import { slowTest, sweep } from '../support/sweeps.js';
 import { anchorsOf, DOCUMENTS, linksOf, ROOT, readDocument, SNIPPETS, snippetsOfKind } from './documents.js';
 import { Workspace } from './workspace.js';
 
@@ -13,7 +13,7 @@ const readme = readDocument('README.md');
 const steady = pathToFileURL(await compiled(new URL('steady-clock.ts', import.meta.url))).href;
 const { scripts, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 
-test.runIf(RUNS_ALL)('every program in the documentation type-checks against the built package', async () => {
+slowTest('every program in the documentation type-checks against the built package', async () => {
   await using workspace = await Workspace.create();
   for (const { name, code, language, kind } of SNIPPETS)
     workspace.write(`${name}.${kind === 'commonjs' ? 'cjs' : language}`, code);

@@ -1,8 +1,12 @@
 // Seed loops and exhaustive sweeps are too slow for `npm test`, which runs one case of each. The `sweeps` part
 // of `npm run verify` sets `SWEEPS=all`, and runs every test file that imports this module, even indirectly.
+import { test } from 'vitest';
 
-/** Whether this is the `sweeps` part. A slow test that has no cheap case uses `test.runIf(RUNS_ALL)`. */
+/** Whether this is the `sweeps` part. */
 export const RUNS_ALL: boolean = process.env['SWEEPS'] === 'all';
+
+/** A long scenario, which only the `sweeps` part runs. Keep a cheaper test of the same behavior in `npm test`. */
+export const slowTest: ReturnType<typeof test.runIf> = test.runIf(RUNS_ALL);
 
 /**
  * Returns `all` in the `sweeps` part, and `sample` in `npm test`. Use it for a number of runs, or to choose the

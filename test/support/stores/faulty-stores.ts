@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ContractCase } from '../../../src/testing/contract.js';
-import { sweep, sweepOr } from '../sweeps.js';
+import { slowTest, sweep } from '../sweeps.js';
 
 /**
  * Registers tests that check a store contract itself. The contract must accept a correct store and reject
@@ -26,7 +26,7 @@ export function testAgainstFaultyStores<Fault extends string>(
     });
   }
 
-  test.runIf(sweepOr(true, false))(
+  slowTest(
     'every case of the store contract detects at least one faulty store',
     async () => {
       expect(await skippedCases(casesFor(null))).toEqual(new Map());

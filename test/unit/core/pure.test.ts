@@ -6,7 +6,7 @@ import { RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/core/cluster.js';
 import { candidate, leaderOf } from '../../support/core/helpers.js';
-import { RUNS_ALL } from '../../support/sweeps.js';
+import { slowTest } from '../../support/sweeps.js';
 
 const source = fileURLToPath(new URL('../../../src/', import.meta.url));
 
@@ -45,7 +45,7 @@ const IMPURE = [
 ];
 
 describe('purity', () => {
-  test.runIf(RUNS_ALL)(
+  slowTest(
     "the core's tsconfig rejects timers, clocks, networking and Node modules, but accepts pure code",
     async () => {
       const pure = "import { RaftCore } from './core.js';\nexport const core: typeof RaftCore = RaftCore;";
@@ -88,7 +88,7 @@ describe('purity', () => {
     expect(run()).toEqual(run());
   });
 
-  test('RaftCore and RaftNode can be bundled for a browser without Node.js modules', async () => {
+  slowTest('RaftCore and RaftNode can be bundled for a browser without Node.js modules', async () => {
     const result = await build({
       stdin: { contents: "export * from './index.ts';", resolveDir: source },
       bundle: true,
@@ -105,7 +105,7 @@ describe('purity', () => {
     expect(inputs.every((input) => /node_modules\/(eventemitter3|debug|ms)\//.test(input))).toBe(true);
   });
 
-  test('a cluster built from the browser bundle elects a leader without Node.js globals', async () => {
+  slowTest('a cluster built from the browser bundle elects a leader without Node.js globals', async () => {
     const { outputFiles } = await build({
       stdin: { contents: "export * from './index.ts';", resolveDir: source },
       bundle: true,

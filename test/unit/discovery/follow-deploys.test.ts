@@ -1,6 +1,7 @@
 import { MemoryStore, RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { cleanups } from '../../support/cleanups.js';
 import { L, TIMING } from '../../support/constants.js';
 import { Network, TestTransport } from '../../support/virtual/network.js';
@@ -78,7 +79,7 @@ describe('a handover does not wait for follow()', () => {
 });
 
 describe('follow() warns about dead voters', () => {
-  test('with a stand-in for Discovery that has no address() method', async () => {
+  slowTest('with a stand-in for Discovery that has no address() method', async () => {
     const wrap = (discovery: Discovery) => Object.assign(discovery, { address: undefined });
     const { advance, start, stop, followers, warnings } = await cluster(['a', 'b', 'c'], wrap as never);
     const [dead = ''] = followers();
@@ -88,7 +89,7 @@ describe('follow() warns about dead voters', () => {
     expect(warnings).toEqual([expect.stringContaining(`--remove ${dead}`)]);
   });
 
-  test.each([
+  slowTest.each([
     ['before', ['+x', '-a', '+y']],
     ['after', ['-a', '+x']],
   ])('when each new node starts %s an old one stops', async (_, steps) => {
@@ -115,7 +116,7 @@ describe('follow() warns about dead voters', () => {
     expect(warnings).toEqual([expect.stringContaining('--remove a')]);
   });
 
-  test('when all new nodes start first, and two old ones have stopped', async () => {
+  slowTest('when all new nodes start first, and two old ones have stopped', async () => {
     const { advance, start, stop, warnings } = await cluster();
     for (const ip of 'xyz') await start(ip);
     await advance(6 * L);
@@ -127,7 +128,7 @@ describe('follow() warns about dead voters', () => {
     expect(warnings).toEqual([expect.stringMatching(/quorum: a, b\..*--remove a` and `.*--remove b`/)]);
   });
 
-  test('after five minutes, and quotes ids for the shell', async () => {
+  slowTest('after five minutes, and quotes ids for the shell', async () => {
     const { advance, stop, followers, warnings } = await cluster(
       ['[::1]:1', '[::1]:2', '[::1]:3'],
       undefined,
@@ -141,7 +142,7 @@ describe('follow() warns about dead voters', () => {
     expect(warnings).toEqual([expect.stringContaining(`--remove '${ip}'`)]);
   });
 
-  test('but not during a rolling restart, even right after the cluster has grown', async () => {
+  slowTest('but not during a rolling restart, even right after the cluster has grown', async () => {
     const { advance, start, stop, leader, warnings } = await cluster();
     await start('x');
     await advance(5 * L);

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.js';
 import type { GroupDriver } from '../../../src/host/group-driver.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
@@ -147,14 +148,14 @@ describe('leadership balancing', () => {
     expect(hosts.site(A).events.some((event) => event.includes(`makeLeader ${C}`))).toBe(false);
   });
 
-  test('gives no groups to an observer', async () => {
+  slowTest('gives no groups to an observer', async () => {
     const hosts = new HostCluster([A, B, { ip: C, observer: true }], options);
     await hosts.spread().catch(() => {});
     expect(hosts.isLed()).toBe(true);
     expect(hosts.sites.map(({ raft }) => leads(raft).length)).toEqual([6, 6, 0]);
   });
 
-  test('is disabled by `balance: false`', async () => {
+  slowTest('is disabled by `balance: false`', async () => {
     const hosts = new HostCluster([A, B, C], { ...options, balance: false });
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();
@@ -164,7 +165,7 @@ describe('leadership balancing', () => {
     expect(leads(hosts.site(C).raft)).toEqual([]);
   });
 
-  test('does not transfer groups to a host that misses heartbeats', async () => {
+  slowTest('does not transfer groups to a host that misses heartbeats', async () => {
     const hosts = new HostCluster([A, B, C], options);
     await hosts.site(A).raft.start();
     await hosts.site(B).raft.start();

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { BeatsReply } from '../../../src/wire/replies.js';
 import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
 import { settle } from '../../support/promises.js';
-import { RUNS_ALL } from '../../support/sweeps.js';
+import { slowTest } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { beats, peer } from '../../support/virtual/requests.js';
@@ -89,7 +89,7 @@ describe('when one heartbeat covers many groups', () => {
   });
 });
 
-test.runIf(RUNS_ALL)(
+slowTest(
   'a restarted host learns every leader even if the list of groups spans several messages',
   async () => {
     const followers = [B, C].map((ip) => ({ ip, priority: 0 }));

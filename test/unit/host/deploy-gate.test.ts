@@ -3,7 +3,7 @@ import { voterExcuses, voterProblems } from '../../../src/cli/voters.js';
 import { MAX_LEADERLESS } from '../../../src/wire/group-report.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
 import { A, B, C, L } from '../../support/constants.js';
-import { RUNS_ALL, sweep, sweepOr } from '../../support/sweeps.js';
+import { slowTest, sweep, sweepOr } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, namesOf } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -93,7 +93,7 @@ describe('the deploy gate passes after each restart', () => {
     },
   );
 
-  test.runIf(RUNS_ALL)('when a release adds more groups than a host names', async () => {
+  slowTest('when a release adds more groups than a host names', async () => {
     const cluster = await elected();
     await deploy(cluster, A, namesOf(MAX_LEADERLESS + 10));
     await cluster.advance(3 * L);
@@ -109,7 +109,7 @@ describe('the deploy gate passes after each restart', () => {
     expect((await gate(cluster)).problems).toEqual([]);
   });
 
-  test.each([false, true])('when a release adds the first group (bootstrap: %s)', async (bootstrap) => {
+  slowTest.each([false, true])('when a release adds the first group (bootstrap: %s)', async (bootstrap) => {
     const cluster = withDurableStores(new HostCluster([A, B, C], { groups: 0, bootstrap }));
     for (const { raft } of cluster.sites) await raft.start();
     for (const ip of [A, B, C]) {
@@ -136,14 +136,14 @@ describe('the deploy gate fails', () => {
     expect(await gate(cluster)).toEqual({ problems: [], excused: [{ name: 'g2', notOpenOn: [A] }] });
   });
 
-  test('while a new group waits for older hosts whose uptime is unknown', async () => {
+  slowTest('while a new group waits for older hosts whose uptime is unknown', async () => {
     const cluster = await elected();
     await deploy(cluster, A, ['g0', 'g1', 'g2', 'new']);
     await cluster.advance(6 * L);
     expect((await gate(cluster, { older: [B, C] })).problems).not.toEqual([]);
   });
 
-  test('if a host has lost the state of a group that another host has dropped', async () => {
+  slowTest('if a host has lost the state of a group that another host has dropped', async () => {
     const cluster = await elected();
     await deploy(cluster, A, ['g0', 'g1']);
     await cluster.advance(6 * L);
@@ -151,14 +151,14 @@ describe('the deploy gate fails', () => {
     await expectToFailFor(cluster, 10 * L);
   });
 
-  test('if a host has lost its store and has opened no group', async () => {
+  slowTest('if a host has lost its store and has opened no group', async () => {
     const cluster = withDurableStores(await elected());
     await deploy(cluster, A, [], { wipe: true });
     await expectToFailFor(cluster, 6 * L);
     expect((await gate(cluster)).problems).toEqual([`${A} cannot vote: its store is empty`]);
   });
 
-  test('while a host recovers the lost state of a group that it has just opened', async () => {
+  slowTest('while a host recovers the lost state of a group that it has just opened', async () => {
     const cluster = await elected();
     await deploy(cluster, A, ['g0', 'g1'], { wipe: true });
     await cluster.advance(6 * L);
@@ -166,7 +166,7 @@ describe('the deploy gate fails', () => {
     await expectToFailFor(cluster, L);
   });
 
-  test('if a group that every host has opened has no leader, while another group is added', async () => {
+  slowTest('if a group that every host has opened has no leader, while another group is added', async () => {
     const cluster = await elected();
     await deploy(cluster, A, ['g0', 'g1', 'g2', 'new']);
     await cluster.advance(6 * L);
@@ -180,7 +180,7 @@ describe('the deploy gate fails', () => {
     await expectToFailFor(cluster, 6 * L);
   });
 
-  test('if a dropped group has no leader although a quorum of hosts has it open', async () => {
+  slowTest('if a dropped group has no leader although a quorum of hosts has it open', async () => {
     const cluster = await elected();
     await deploy(cluster, A, ['g0', 'g1']);
     await cluster.advance(6 * L);

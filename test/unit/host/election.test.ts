@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { outcome } from '../../support/promises.js';
-import { RUNS_ALL, sweepOr } from '../../support/sweeps.js';
+import { slowTest, sweepOr } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { beats } from '../../support/virtual/requests.js';
@@ -21,13 +21,13 @@ describe('newly started hosts', () => {
     }
   });
 
-  test('elect leaders for 300 groups within two election timeouts', async () => {
+  slowTest('elect leaders for 300 groups within two election timeouts', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 300 });
     await hosts.start();
     expect(await hosts.until(() => hosts.isLed())).toBeLessThan(2 * L);
   });
 
-  test('end up leading the same number of groups, give or take one', async () => {
+  slowTest('end up leading the same number of groups, give or take one', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     expect(hosts.sites.map(({ raft }) => leads(raft).length).toSorted()).toEqual([13, 13, 14]);
@@ -47,7 +47,7 @@ test('a host sends one heartbeat per peer per interval, regardless of the number
   }
 });
 
-test('a host batches the saves of one event loop iteration into a single write', async () => {
+slowTest('a host batches the saves of one event loop iteration into a single write', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 100 });
   await hosts.elect();
   for (const { store } of hosts.sites) {
@@ -68,7 +68,7 @@ describe('while a write to the store is pending, a host', () => {
     await hosts.until(() => hosts.isLed());
   });
 
-  test('cannot take over the groups of a stalled leader', async () => {
+  slowTest('cannot take over the groups of a stalled leader', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.elect();
     const { leader, others } = hosts.rolesOf('g0');
@@ -126,7 +126,7 @@ describe('groups that start simultaneously', () => {
     return peaks;
   }
 
-  test.runIf(RUNS_ALL).each<readonly [string, readonly (string | Member)[]]>([
+  slowTest.each<readonly [string, readonly (string | Member)[]]>([
     ['three hosts', [A, B, C]],
     [
       'three hosts and two observers',

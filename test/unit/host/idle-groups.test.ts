@@ -1,5 +1,6 @@
 import { RaftCore } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { leaseMs, resolveTiming } from '../../../src/core/timing.js';
 import { A, B, C, H, L, TIMING } from '../../support/constants.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
@@ -28,7 +29,7 @@ async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] =
   return { hosts, led, lostAt };
 }
 
-test('as long as all hosts respond, idle groups keep their leases without any per-group processing', async () => {
+slowTest('as long as all hosts respond, idle groups keep their leases without any per-group processing', async () => {
   const { hosts, led } = await idleHosts();
   const nextDeadline = vi.spyOn(RaftCore.prototype, 'nextDeadline');
   await hosts.advance(10 * L);
@@ -39,7 +40,7 @@ test('as long as all hosts respond, idle groups keep their leases without any pe
   expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
 });
 
-test('when the leader of idle groups is partitioned, all hosts emit `leaderLost` within one election timeout', async () => {
+slowTest('when the leader of idle groups is partitioned, all hosts emit `leaderLost` within one election timeout', async () => {
   const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
   await hosts.advance(L / 2);
@@ -48,7 +49,7 @@ test('when the leader of idle groups is partitioned, all hosts emit `leaderLost`
   expect([lostAt(A), lostAt(B)]).toEqual([led, led]);
 });
 
-test.each([
+slowTest.each([
   ['only one of four other voters', [A, B, C, 'd:1', 'e:1']],
   ['only an observer', [A, { ip: B, observer: true }, C, 'd:1']],
 ])('a host loses the leases of its idle groups if it gets replies from %s', async (_, members) => {
@@ -66,7 +67,7 @@ test('when all followers leave one idle group, the leader loses the lease for th
   expect(lostAt(A)).toEqual([led[0]]);
 });
 
-test("a follower emits `leaderLost` for an idle group when the leader's heartbeats stop listing that group", async () => {
+slowTest("a follower emits `leaderLost` for an idle group when the leader's heartbeats stop listing that group", async () => {
   const { hosts, led, lostAt } = await idleHosts();
   hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
   await hosts.group(A, led[0]).leave();

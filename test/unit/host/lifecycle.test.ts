@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
 import { outcome, settle } from '../../support/promises.js';
-import { RUNS_ALL } from '../../support/sweeps.js';
+import { slowTest } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { vote } from '../../support/virtual/requests.js';
@@ -14,7 +14,7 @@ function others(hosts: HostCluster, site: Site): readonly Site[] {
 }
 
 describe('RaftHost.stop()', () => {
-  test("distributes the host's groups over its peers before shutting down", async () => {
+  slowTest("distributes the host's groups over its peers before shutting down", async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30, balance: false });
     await hosts.elect();
     const site = hosts.sites.find(({ raft }) => leads(raft).length > 0)!;
@@ -63,7 +63,7 @@ describe('RaftHost.stop()', () => {
     expect(signal.aborted).toBe(true);
   });
 
-  test('clears all timers, closes the store and stops sending messages', async () => {
+  slowTest('clears all timers, closes the store and stops sending messages', async () => {
     const hosts = new HostCluster();
     await hosts.spread();
     const site = hosts.site(A);
@@ -78,7 +78,7 @@ describe('RaftHost.stop()', () => {
     expect(hosts.network.sent.slice(from).filter((sent) => sent.from === A)).toEqual([]);
   });
 
-  test('does not wait for groups that cannot elect a leader', async () => {
+  slowTest('does not wait for groups that cannot elect a leader', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 3 });
     const site = hosts.site(A);
     for (let at = 0; at < 300; at++) site.raft.group(`only here ${at}`);
@@ -92,7 +92,7 @@ describe('RaftHost.stop()', () => {
     expect(hosts.now - from).toBeLessThanOrEqual(L);
   });
 
-  test.runIf(RUNS_ALL)(
+  slowTest(
     'finishes within one election timeout even if groups keep sending requests to a stopped host',
     async () => {
       const hosts = new HostCluster();
@@ -108,7 +108,7 @@ describe('RaftHost.stop()', () => {
     },
   );
 
-  test('is idempotent, is safe before start(), and allows a restart', async () => {
+  slowTest('is idempotent, is safe before start(), and allows a restart', async () => {
     const hosts = new HostCluster();
     await hosts.site(A).raft.stop();
     await hosts.spread();
@@ -136,7 +136,7 @@ describe('with leadership balancing', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test.runIf(RUNS_ALL)(
+  slowTest(
     'a restarted host regains its share of groups even if many other groups lack a quorum',
     async () => {
       const hosts = new HostCluster([A, B, C], { groups: 40 });
@@ -158,7 +158,7 @@ describe('with leadership balancing', () => {
     },
   );
 
-  test('transfers stop once the groups are evenly spread', async () => {
+  slowTest('transfers stop once the groups are evenly spread', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });
     await hosts.spread();
     const events = hosts.sites.map((site) => site.events.length);
@@ -167,7 +167,7 @@ describe('with leadership balancing', () => {
   });
 });
 
-test('all groups of a crashed host fail over within two election timeouts', async () => {
+slowTest('all groups of a crashed host fail over within two election timeouts', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 200 });
   await hosts.spread();
   const site = hosts.site(A);
@@ -179,7 +179,7 @@ test('all groups of a crashed host fail over within two election timeouts', asyn
 });
 
 describe('when a write to the store fails', () => {
-  test('the host stops and reports STORE_FAILED once', async () => {
+  slowTest('the host stops and reports STORE_FAILED once', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 30 });
     await hosts.spread();
     const { leader: site } = hosts.rolesOf('g0');

@@ -1,5 +1,6 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import type { GroupDriver, RunningHost } from '../../../src/host/group-driver.js';
@@ -107,7 +108,7 @@ test.each([
   },
 );
 
-test('a host sends only one heartbeat per interval to a dead peer, even while many groups hold elections', async () => {
+slowTest('a host sends only one heartbeat per interval to a dead peer, even while many groups hold elections', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -117,7 +118,7 @@ test('a host sends only one heartbeat per interval to a dead peer, even while ma
   expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
 });
 
-test('when one peer is dead and the other is overloaded, a host postpones further elections', async () => {
+slowTest('when one peer is dead and the other is overloaded, a host postpones further elections', async () => {
   const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
   await hosts.start();
@@ -132,7 +133,7 @@ test('when one peer is dead and the other is overloaded, a host postpones furthe
   expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
 });
 
-test('a host sends no per-group requests, such as vote requests, to a peer that has stopped answering heartbeats', async () => {
+slowTest('a host sends no per-group requests, such as vote requests, to a peer that has stopped answering heartbeats', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 60 });
   await hosts.spread();
   hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
@@ -161,7 +162,7 @@ test('a host still sends vote requests to a peer after two heartbeats to that pe
   expect(hosts.group(A, name).state).toBe('LEADER');
 });
 
-test('while a large heartbeat is unanswered, a host delays announcing newly won elections', async () => {
+slowTest('while a large heartbeat is unanswered, a host delays announcing newly won elections', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 300, balance: false });
   await hosts.elect();
   const heartbeats = () => hosts.sent(A, 'beats').filter(({ to }) => to === C);

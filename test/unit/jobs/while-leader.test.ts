@@ -1,5 +1,6 @@
 import { type LeaderContext, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
 import { HOLD } from '../../support/virtual/network.js';
@@ -95,7 +96,7 @@ describe('a whileLeader() job', () => {
     expect(jobs.map(({ runs }) => runs.length).toSorted()).toEqual([0, 0, 1]);
   });
 
-  test('is aborted exactly when the lease expires', async () => {
+  slowTest('is aborted exactly when the lease expires', async () => {
     const cluster = new NodeCluster();
     const { leader } = await cluster.elect();
     const job = new Job();
@@ -419,7 +420,7 @@ test('whileLeader() resolves when the job itself calls stop()', async () => {
   expect(node.isLeader()).toBe(false);
 });
 
-test('jobs never overlap across nodes under network partitions', async () => {
+slowTest('jobs never overlap across nodes under network partitions', async () => {
   const cluster = new NodeCluster();
   let running = 0;
   let most = 0;

@@ -1,5 +1,6 @@
 import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Deployment } from '../../support/virtual/deployment.js';
@@ -35,7 +36,7 @@ async function busyCluster(options: Partial<RaftNodeOptions>) {
 }
 
 describe.each([false, true])('a leader that is always saving (sendBeatOnly: %s)', (sendBeatOnly) => {
-  test('readmits a wiped node', async () => {
+  slowTest('readmits a wiped node', async () => {
     const { cluster } = await busyCluster({ sendBeatOnly });
     await cluster.start([C]);
     const wiped = cluster.node(C);

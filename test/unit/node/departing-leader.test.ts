@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Deployment } from '../../support/virtual/deployment.js';
@@ -41,7 +42,7 @@ const warnedNodes = (cluster: Deployment) =>
   cluster.warnings.flatMap(({ code, ip }) => (code === 'NO_LEADER' ? ip : [])).toSorted();
 
 describe("while the leader's removal is waiting for a lagging voter", () => {
-  test('the nodes that know of the removal warn after five election timeouts, and again later', async () => {
+  slowTest('the nodes that know of the removal warn after five election timeouts, and again later', async () => {
     const { cluster } = await withPendingRemoval();
     const informed = () => warnedNodes(cluster).filter((ip) => ip !== B);
     await cluster.world.advance(4 * L);
@@ -52,7 +53,7 @@ describe("while the leader's removal is waiting for a lagging voter", () => {
     expect(informed()).toEqual([A, A, C, C]);
   });
 
-  test("the leader's warning gives the cause, and does not advise recovery", async () => {
+  slowTest("the leader's warning gives the cause, and does not advise recovery", async () => {
     const { cluster } = await withPendingRemoval();
     await cluster.world.advance(5 * L);
     expect(cluster.messages(A, 'NO_LEADER')).toEqual([
@@ -68,7 +69,7 @@ describe("while the leader's removal is waiting for a lagging voter", () => {
     });
   });
 
-  test('the removal commits and the warnings end when the voter catches up', async () => {
+  slowTest('the removal commits and the warnings end when the voter catches up', async () => {
     const { cluster, heal, outcome } = await withPendingRemoval();
     await cluster.world.advance(6 * L);
     heal();
@@ -81,18 +82,18 @@ describe("while the leader's removal is waiting for a lagging voter", () => {
     expect([B, C].map((ip) => cluster.health(ip).ok)).toEqual([true, true]);
   });
 
-  test('a call that was forwarded to the leader fails with OUTCOME_UNKNOWN', async () => {
+  slowTest('a call that was forwarded to the leader fails with OUTCOME_UNKNOWN', async () => {
     const { cluster, outcome } = await withPendingRemoval(C);
     expect(await cluster.settle(outcome, 20 * L)).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('stop() ends the pending call', async () => {
+  slowTest('stop() ends the pending call', async () => {
     const { cluster, outcome } = await withPendingRemoval();
     await cluster.stop(A);
     expect(await outcome).toBe('OUTCOME_UNKNOWN');
   });
 
-  test('if the voter crashes, the leader advises starting it, and not erasing a store', async () => {
+  slowTest('if the voter crashes, the leader advises starting it, and not erasing a store', async () => {
     const { cluster } = await withPendingRemoval();
     await cluster.crash(B);
     await cluster.world.advance(7 * L);
@@ -104,7 +105,7 @@ describe("while the leader's removal is waiting for a lagging voter", () => {
     ]);
   });
 
-  test('if the leader crashes, the lagging voter takes over', async () => {
+  slowTest('if the leader crashes, the lagging voter takes over', async () => {
     const { cluster, heal } = await withPendingRemoval();
     await cluster.crash(A);
     heal();
@@ -113,7 +114,7 @@ describe("while the leader's removal is waiting for a lagging voter", () => {
   });
 });
 
-test('a node that has not received the removal does not report that the leader lost its data', async () => {
+slowTest('a node that has not received the removal does not report that the leader lost its data', async () => {
   const { cluster } = await withPendingRemoval();
   cluster.network.treat((_, to, { type }) => (to === B && type === 'beat' ? LOSE : null));
   await cluster.until(() => warnedNodes(cluster).includes(B), 8 * L);
@@ -133,7 +134,7 @@ test('a removed leader that keeps running reports its removal, and does not advi
   expect(message).not.toContain('members: []');
 });
 
-test('a removed leader reports its removal even if the other nodes have no newer data', async () => {
+slowTest('a removed leader reports its removal even if the other nodes have no newer data', async () => {
   const cluster = await ledByA();
   cluster.network.treat((from, _, request) => (from === B && request.type === 'vote' ? LOSE : null));
   await cluster.settle(cluster.node(A).removePeer(A));
@@ -152,7 +153,7 @@ test('if a removed leader leaves only a priority 0 voter, its health refers to t
   expect(cluster.health(C).text).toContain('raftbeat recover c:1');
 });
 
-test('a removed voter with priority 0 advises adding it again with that priority', async () => {
+slowTest('a removed voter with priority 0 advises adding it again with that priority', async () => {
   const cluster = await ledByA();
   await cluster.settle(cluster.node(A).removePeer(C));
   await cluster.world.advance(7 * L);
@@ -168,7 +169,7 @@ test('after its only peer is removed, the leader does not suggest erasing its ow
   expect(cluster.messages(A, 'STRANGER')).toEqual([expect.not.stringContaining('members: []')]);
 });
 
-test('if the successor catches up within five election timeouts, nobody warns', async () => {
+slowTest('if the successor catches up within five election timeouts, nobody warns', async () => {
   const { cluster, heal } = await withPendingRemoval();
   await cluster.world.advance(3 * L);
   heal();

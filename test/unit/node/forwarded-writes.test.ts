@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
 import { CARRY, HOLD, LOSE } from '../../support/virtual/network.js';
@@ -72,7 +73,7 @@ describe('writes that a follower forwards to the leader', () => {
     expect(sentBy(cluster, follower)).toEqual([['0', '1'], ['2'], ['3'], ['4'], ['5']]);
   });
 
-  test('are split into requests of at most 1,000 writes', async () => {
+  slowTest('are split into requests of at most 1,000 writes', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     const writes = Array.from({ length: 1_500 }, (_, at) => follower.node.publish(`${at}`, 1));
@@ -125,7 +126,7 @@ describe('writes that a follower forwards to the leader', () => {
     expect(await Promise.all(writes)).toEqual(['OUTCOME_UNKNOWN', 'OUTCOME_UNKNOWN', 'NOT_RUNNING']);
   });
 
-  test('are rejected with BUSY when 10,000 are queued', async () => {
+  slowTest('are rejected with BUSY when 10,000 are queued', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;
     cluster.network.treatType('writes', () => HOLD);

@@ -1,5 +1,6 @@
 import type { RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Deployment } from '../../support/virtual/deployment.js';
@@ -163,7 +164,7 @@ describe('when the only voter that can lead has lost its store', () => {
     expect(await keysOnceLeading(cluster, B, 5 * L)).toEqual(['k']);
   });
 
-  test('with `readmit: false`, the interim leader steps down and the term stops rising', async () => {
+  slowTest('with `readmit: false`, the interim leader steps down and the term stops rising', async () => {
     const cluster = await ledByA([1, 0, 0], { readmit: false });
     await cluster.wipe(A);
     await cluster.start([A]);
@@ -173,7 +174,7 @@ describe('when the only voter that can lead has lost its store', () => {
     expect([interimLeaders(cluster, since), cluster.node(B).term]).toEqual([[], term]);
   });
 
-  test('if it lists only itself, it stops leading its second cluster, and the advice restores it', async () => {
+  slowTest('if it lists only itself, it stops leading its second cluster, and the advice restores it', async () => {
     const cluster = await ledByA([1]);
     for (const ip of [B, C]) {
       await cluster.start([ip], { members: [] });
@@ -302,7 +303,7 @@ describe('an interim leader', () => {
       expect(await ask(request), request.type).toMatchObject({ code: 'NOT_LEADER' });
   });
 
-  test('keeps its term while a successor responds, and warns if the catch-up takes long', async () => {
+  slowTest('keeps its term while a successor responds, and warns if the catch-up takes long', async () => {
     const { cluster } = await withInterimLeader();
     const { term } = cluster.node(C);
     await cluster.world.advance(10 * L);
@@ -322,7 +323,7 @@ describe('an interim leader', () => {
     expect(cluster.health(follower).text).not.toContain('passing its data');
   });
 
-  test('steps down if it cannot reach a successor, so that another voter can pass the data on', async () => {
+  slowTest('steps down if it cannot reach a successor, so that another voter can pass the data on', async () => {
     const { cluster, heal } = await withInterimLeader([2, 1, 0, 0, 0]);
     const [interim] = interimLeaders(cluster);
     cluster.network.treat((from, to) =>

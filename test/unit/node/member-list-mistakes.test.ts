@@ -1,5 +1,6 @@
 import { MemoryStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import type { RaftError } from '../../../src/core/errors.js';
 import { RaftNode } from '../../../src/node/node.js';
 import type { RaftNodeOptions } from '../../../src/node/options.js';
@@ -79,7 +80,7 @@ describe('a single-node cluster', () => {
   );
 });
 
-test("when an unknown peer contacts a node, the node's warning shows both member lists and the leader stays in place", async () => {
+slowTest("when an unknown peer contacts a node, the node's warning shows both member lists and the leader stays in place", async () => {
   const network = new MemoryNetwork();
   const clock = new PatientClock();
   const own = ['a:1', 'b:1'];

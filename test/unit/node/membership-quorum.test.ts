@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Deployment } from '../../support/virtual/deployment.js';
@@ -234,7 +235,7 @@ describe('during removePeer()', () => {
 });
 
 describe('promote()', () => {
-  test('waits until the new node has caught up to the log entry that added it', async () => {
+  slowTest('waits until the new node has caught up to the log entry that added it', async () => {
     const cluster = await ledByA([], { registry: { maxMessageSize: 100 } });
     for (let key = 0; key < 60; key++) await cluster.settle(cluster.node(A).publish(`k${key}`, key));
     await cluster.start([B], { members: [] });
@@ -308,7 +309,7 @@ describe('with sendBeatOnly,', () => {
     expect(await sendsData(cluster)).toBe(false);
   });
 
-  test('an observer that missed many writes catches up and can be promoted', async () => {
+  slowTest('an observer that missed many writes catches up and can be promoted', async () => {
     const cluster = await ledByA([B, C], { sendBeatOnly: true });
     await addObserver(cluster, D);
     await cluster.stop(D);

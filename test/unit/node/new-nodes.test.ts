@@ -1,5 +1,6 @@
 import { MemoryNetwork, MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Deployment } from '../../support/virtual/deployment.js';
@@ -10,7 +11,7 @@ forbidUnhandledRejections();
 const members = [A, B, C];
 
 describe.each(['node', 'group'] as const)('when each %s starts with an empty store', (kind) => {
-  test('fencing tokens keep increasing even if all nodes restart in quick succession', async () => {
+  slowTest('fencing tokens keep increasing even if all nodes restart in quick succession', async () => {
     const cluster = new Deployment({ members }, kind);
     await cluster.start(members);
     for (let deploy = 0; deploy < 3; deploy++) {
@@ -36,7 +37,7 @@ describe.each(['node', 'group'] as const)('when each %s starts with an empty sto
     expect(cluster.peer(await cluster.leader()).fencingToken).toBeGreaterThan(token);
   });
 
-  test.each([
+  slowTest.each([
     ['does not list them as members', [A], false],
     ['does not list them as members, even with `bootstrap: true`', [A], true],
     ['lists them as observers', [A, { ip: B, observer: true }, { ip: C, observer: true }], false],

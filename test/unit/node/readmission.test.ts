@@ -2,7 +2,7 @@ import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { slowTest, sweepOr } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { HOLD, TestTransport } from '../../support/virtual/network.js';
 
@@ -77,7 +77,7 @@ test('rolling restarts with wiped stores keep every acknowledged write, provided
   for (const ip of [A, B, C]) expect(cluster.node(ip).keys()).toEqual(keys.toSorted());
 });
 
-test('when two voters lose their stores, the leader restores their voting rights one at a time', async () => {
+slowTest('when two voters lose their stores, the leader restores their voting rights one at a time', async () => {
   const cluster = await running({ members: [FIRST, B, C, D, E] });
   await cluster.start([D, E]);
   const seen = new Set<string>();
@@ -88,7 +88,7 @@ test('when two voters lose their stores, the leader restores their voting rights
   expect([...seen].sort()).toEqual(['', D, E]);
 });
 
-test('if a node is wiped again during its readmission, the leader still readmits it', async () => {
+slowTest('if a node is wiped again during its readmission, the leader still readmits it', async () => {
   const cluster = await duringReadmission();
   await cluster.start([C]);
   await cluster.until(() => votes(cluster, C));
@@ -155,7 +155,7 @@ test("with sendBeatOnly, a learner's replies do not renew the lease", async () =
   expect(cluster.leaders).toEqual([]);
 });
 
-test('when a node switches from a new store back to its old store, it cannot vote until it is readmitted', async () => {
+slowTest('when a node switches from a new store back to its old store, it cannot vote until it is readmitted', async () => {
   const cluster = await running();
   const store = new MemoryStore();
   for (const options of [{ store }, {}]) {

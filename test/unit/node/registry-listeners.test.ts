@@ -1,5 +1,6 @@
 import { MemoryStore, RaftNode, type Transport } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { NO_REVISION } from '../../../src/core/revision.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, settle } from '../../support/promises.js';
@@ -42,7 +43,7 @@ function committing(): unknown {
 }
 
 describe('a registry listener', () => {
-  test('receives the current data immediately, then each change exactly once and in order', async () => {
+  slowTest('receives the current data immediately, then each change exactly once and in order', async () => {
     const { cluster, leader, followers } = await registryCluster();
     await cluster.settle(leader.node.publish('a', 1));
     await cluster.settle(leader.node.publish('b', 1));
@@ -232,7 +233,7 @@ describe('when a node restarts, a registry listener', () => {
     expect(calls).toEqual(['k=1@1', 'k=2@2']);
   });
 
-  test('misses no change, even if stop() interrupted the handling of a heartbeat', async () => {
+  slowTest('misses no change, even if stop() interrupted the handling of a heartbeat', async () => {
     for (let steps = 0; steps < 25; steps++) {
       const cluster = new NodeCluster([A, B, C], { registry: true });
       const { node, transport } = cluster.peer(A);
@@ -297,7 +298,7 @@ describe('when a node restarts, a registry listener', () => {
     },
   );
 
-  test('receives each change exactly once, even after a failed save', async () => {
+  slowTest('receives each change exactly once, even after a failed save', async () => {
     const { cluster, leader, followers } = await registryCluster();
     const [{ ip, node, store }] = followers;
     const calls = listen(node);

@@ -1,5 +1,6 @@
 import { recoverCluster } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, H, L } from '../../support/constants.js';
@@ -94,7 +95,7 @@ describe("when a cluster's first node is wiped and restarts as a second cluster"
     expect(cluster.messages(A, 'SECOND_CLUSTER')).toHaveLength(2);
   });
 
-  test('the node can rejoin the original cluster after another wipe', async () => {
+  slowTest('the node can rejoin the original cluster after another wipe', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     await startAlone(cluster);
@@ -144,7 +145,7 @@ describe("when a cluster's first node is wiped and restarts as a second cluster"
     expect(cluster.node(A).keys()).toEqual([]);
   });
 
-  test('the node steps down even if the second cluster has already gained another voter', async () => {
+  slowTest('the node steps down even if the second cluster has already gained another voter', async () => {
     const D = 'd:1';
     const cluster = await grown();
     const [leader] = cluster.leaders;
@@ -166,7 +167,7 @@ describe("when a cluster's first node is wiped and restarts as a second cluster"
     expect(cluster.health(D).text).not.toContain('raftbeat recover');
   });
 
-  test('the node cannot take over members of the original cluster with addPeer()', async () => {
+  slowTest('the node cannot take over members of the original cluster with addPeer()', async () => {
     const cluster = await grown();
     const [leader] = cluster.leaders;
     const { term } = cluster.node(leader!);
@@ -217,7 +218,7 @@ describe.each([
     return cluster;
   }
 
-  test('the two clusters keep separate data, even after the wiped node adds the original members with addPeer()', async () => {
+  slowTest('the two clusters keep separate data, even after the wiped node adds the original members with addPeer()', async () => {
     const cluster = await ledByA();
     await cluster.settle(cluster.node(A).publish('second', 2));
     for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
@@ -356,14 +357,14 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     await expectUndisturbed(cluster, ['second']);
   });
 
-  test('the node keeps leading if it was restored with recoverCluster()', async () => {
+  slowTest('the node keeps leading if it was restored with recoverCluster()', async () => {
     const cluster = await grown();
     await recoverCluster(cluster.store(A), A);
     await startAlone(cluster);
     await expectUndisturbed(cluster, ['original']);
   });
 
-  test('if the node steps down and recoverCluster() is then run, the node becomes the leader again and stays the leader', async () => {
+  slowTest('if the node steps down and recoverCluster() is then run, the node becomes the leader again and stays the leader', async () => {
     const cluster = await grown();
     await cluster.wipe(A);
     (await writeInIsolation(cluster))();

@@ -2,7 +2,7 @@ import type { ErrorReply, PeerSnapshot } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, DEADLINE, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { slowTest, sweepOr } from '../../support/sweeps.js';
 import { CARRY, LOSE, type Treatment } from '../../support/virtual/network.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 import { beat } from '../../support/virtual/requests.js';
@@ -58,7 +58,7 @@ describe("a peer's reply", () => {
     expect(leader.errors).toEqual([]);
   });
 
-  test('counts as only one vote or acknowledgement even if its sender claims several ids', async () => {
+  slowTest('counts as only one vote or acknowledgement even if its sender claims several ids', async () => {
     const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
     const others = [B, C, 'd:1', 'e:1'];
     let turn = 0;
@@ -170,7 +170,7 @@ describe('an inbound request', () => {
   });
 });
 
-test('a cluster on a lossy network has at most one leader and never sends unsaved state', async () => {
+slowTest('a cluster on a lossy network has at most one leader and never sends unsaved state', async () => {
   const cluster = new NodeCluster([A, B, C, 'd:1', 'e:1']);
   let draw = 1;
   cluster.network.treat(() => {

@@ -1,5 +1,6 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B, C } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import {
@@ -69,7 +70,7 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
     expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
   });
 
-  test("repeats a run exactly once if the job blocks the event loop until the leader's lease expires", async () => {
+  slowTest("repeats a run exactly once if the job blocks the event loop until the leader's lease expires", async () => {
     const { cluster, record } = setUp();
     const outside = cluster.world.host();
     void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
@@ -132,7 +133,7 @@ test("when the leader's lease expires while its process is paused, the job's `si
   expect(cluster.attempts[0]?.signal.aborted).toBe(true);
 });
 
-test('failing and hanging schedules affect neither leadership nor other schedules', async () => {
+slowTest('failing and hanging schedules affect neither leadership nor other schedules', async () => {
   const cluster = new ScheduleCluster([A, B, C], { handoverMs: 200 });
   void cluster.add({ name: 'fails', cron: EVERY_SECOND }, fail);
   void cluster.add({ name: 'hangs', cron: EVERY_SECOND }, hang);

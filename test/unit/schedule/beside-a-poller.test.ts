@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import { addPoller } from '../../support/schedules/poller.js';
@@ -24,7 +25,7 @@ async function brokenFrom(kind: Kind, seconds: number, options = {}) {
 }
 
 describe.each(kindsOr('groups'))('on %s, a job with retry that fails during a scheduled run', (kind) => {
-  test('backs off on the same leader, so that the run completes', async () => {
+  slowTest('backs off on the same leader, so that the run completes', async () => {
     const service = await elected(kind);
     const first = service.leader;
     const errorsAt = [12_000, 20_000];
@@ -45,7 +46,7 @@ describe.each(kindsOr('groups'))('on %s, a job with retry that fails during a sc
     expect([await stays(17.9), await stays(18.1)]).toEqual([true, false]);
   });
 
-  test('waits for an only attempt, and is listed as retrying meanwhile', async () => {
+  slowTest('waits for an only attempt, and is listed as retrying meanwhile', async () => {
     const { service, first, stays } = await brokenFrom(kind, 12);
     service.add({ ...ONCE, maxAttempts: 1 }, lasting(20_000));
     expect(await stays(29.9)).toBe(true);
@@ -56,7 +57,7 @@ describe.each(kindsOr('groups'))('on %s, a job with retry that fails during a sc
 });
 
 describe('a job that fails on the leader', () => {
-  test('waits for an attempt that is a retry', async () => {
+  slowTest('waits for an attempt that is a retry', async () => {
     const { service, stays } = await brokenFrom('replicas', 12);
     service.add(ONCE, (context, instance) =>
       context.attempt === 1 ? fail() : lasting(19_000)(context, instance),
@@ -64,7 +65,7 @@ describe('a job that fails on the leader', () => {
     expect([await stays(29.9), await stays(30.5)]).toEqual([true, false]);
   });
 
-  test('does not wait for an attempt that began after its third failure', async () => {
+  slowTest('does not wait for an attempt that began after its third failure', async () => {
     const { service, stays } = await brokenFrom('replicas', 12);
     service.add({ ...ONCE, maxAttempts: 1 }, lasting(20_000));
     service.add({ name: 'later', cron: '40 13 22 * * *', maxAttempts: 1 }, lasting(60_000));
@@ -89,7 +90,7 @@ describe('a job that fails on the leader', () => {
     expect([await stays(11.9), await stays(12.1)]).toEqual([true, false]);
   });
 
-  test('starts counting again after it has run well', async () => {
+  slowTest('starts counting again after it has run well', async () => {
     const service = await elected('replicas');
     const first = service.leader;
     const errorsAt = [12_000, 14_000, 45_000];
@@ -101,14 +102,14 @@ describe('a job that fails on the leader', () => {
     expect([service.messages('JOB_FAILED').length, service.leader]).toEqual([3, first]);
   });
 
-  test('hands over at its third failure, even if another job has failed only once', async () => {
+  slowTest('hands over at its third failure, even if another job has failed only once', async () => {
     const { service, stays } = await brokenFrom('replicas', 12);
     addPoller(service, () => service.world.now >= 17_000);
     service.add(ONCE, lasting(60_000));
     expect([await stays(17.9), await stays(18.1)]).toEqual([true, false]);
   });
 
-  test('waits for at most one hour', async () => {
+  slowTest('waits for at most one hour', async () => {
     const service = new Service('replicas', { leaderTimeoutMs: 60_000 });
     await service.runTo(150);
     const first = service.leader;

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -17,7 +18,7 @@ forbidUnhandledRejections();
 
 describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('a new schedule', () => {
-    test('is reported as overdue if only the followers have registered the schedule', async () => {
+    slowTest('is reported as overdue if only the followers have registered the schedule', async () => {
       const service = await elected(kind);
       const { leader, followers } = service;
       service.add({ catchUp: 2 }, undefined, followers);
@@ -38,7 +39,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
     });
 
-    test('skips its first run with a warning if that run was due before the leader registered the schedule', async () => {
+    slowTest('skips its first run with a warning if that run was due before the leader registered the schedule', async () => {
       const service = await elected(kind);
       const { leader, followers } = service;
       service.add(EVERY_MINUTE, undefined, [followers[0]]);
@@ -64,7 +65,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     });
   });
 
-  test.each([
+  slowTest.each([
     ['7,9 * * * * *', [expect.stringContaining(`run for ${iso(47)};`)]],
     ['9,13 * * * * *', []],
   ])(
@@ -85,7 +86,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     },
   );
 
-  test('runs missed during a pause are reported if the cron expression changes during that pause', async () => {
+  slowTest('runs missed during a pause are reported if the cron expression changes during that pause', async () => {
     const service = await elected(kind);
     const { leader } = service;
     const cancel = new AbortController();
@@ -141,7 +142,7 @@ describe('a schedule whose cron expression changes', () => {
     expect(cluster.ticks()).toEqual(ticks);
   });
 
-  test('never repeats a run while leadership alternates between the old and new versions', async () => {
+  slowTest('never repeats a run while leadership alternates between the old and new versions', async () => {
     const cluster = new ScheduleCluster([A, B]);
     const { leader, followers } = await cluster.elect();
     void cluster.add({ cron: '*/2 * * * * *', catchUp: 99 }, undefined, [leader]);

@@ -1,6 +1,7 @@
 import type { RaftNode } from 'raftbeat';
 import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -74,7 +75,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       expect([service.ticks, service.leader.status.requestedRunAtMs]).toEqual([[10, 10.5], undefined]);
     });
 
-    test("delays a regular run without skipping it, even with catchUp: 'none'", async () => {
+    slowTest("delays a regular run without skipping it, even with catchUp: 'none'", async () => {
       const job: Job = (_, instance) => service.starts.length === 1 && instance.work(31_000);
       const { service, control } = await running({ cron: '30 * * * * *', catchUp: 'none' }, job);
       await service.runTo(5.5);
@@ -85,7 +86,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   });
 
   describe('pause()', () => {
-    test('stays in effect on every instance after all instances restart', async () => {
+    slowTest('stays in effect on every instance after all instances restart', async () => {
       const { service, control } = await running();
       await service.finish(control.pause());
       await service.finish(control.pause());
@@ -111,7 +112,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       expect(service.ticks).toEqual([10, 10]);
     });
 
-    test.each([
+    slowTest.each([
       ['none', [40]],
       ['latest', [30, 40]],
       [9, [10, 20, 30, 40]],

@@ -1,5 +1,6 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { A } from '../../support/constants.js';
 import { fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
@@ -15,7 +16,7 @@ test('a schedule tracks the async context only while a run is in progress', asyn
   run.mockRestore();
 });
 
-test('when many schedules are due at once, their jobs start over several event loop iterations', async () => {
+slowTest('when many schedules are due at once, their jobs start over several event loop iterations', async () => {
   const cluster = new ScheduleCluster();
   const { host } = cluster.peer(A);
   const now = host.now.bind(host);
@@ -33,7 +34,7 @@ test('when many schedules are due at once, their jobs start over several event l
   expect(Math.max(...startsPerTurn.values())).toBeLessThanOrEqual(6);
 });
 
-test('when a shared record contains more than 500 schedules, the node warns once and polls less often', async () => {
+slowTest('when a shared record contains more than 500 schedules, the node warns once and polls less often', async () => {
   const cluster = new ScheduleCluster();
   const record = new MemoryRecord();
   const add = (at: number) => void cluster.add({ name: `tenant ${at}`.padEnd(40), cron: '@daily', record });
@@ -50,14 +51,14 @@ test('when a shared record contains more than 500 schedules, the node warns once
   expect(read.mock.calls.length).toBeCloseTo(1e7 / (record.value?.length ?? 0), -0.5);
 });
 
-test('the health report lists at most 100 failing schedules', async () => {
+slowTest('the health report lists at most 100 failing schedules', async () => {
   const cluster = new ScheduleCluster();
   for (let at = 0; at < 110; at++) void cluster.add({ name: `tenant ${at}`, maxAttempts: 1 }, fail);
   await cluster.runTo(11);
   expect(cluster.node(A).metrics().health.jobFaults).toHaveLength(100);
 });
 
-test('runs that wait for a retry do not push a lost run out of the health report', async () => {
+slowTest('runs that wait for a retry do not push a lost run out of the health report', async () => {
   const cluster = new ScheduleCluster();
   for (let at = 0; at < 110; at++) void cluster.add({ name: `tenant ${at}`, retryDelaysMs: [5_000] }, fail);
   void cluster.add({ maxAttempts: 1 }, fail);

@@ -10,7 +10,7 @@ import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
-import { RUNS_ALL } from '../../support/sweeps.js';
+import { slowTest } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -110,7 +110,7 @@ test('a document fills its limit in bytes as far as it can, and has at most 32 K
   fc.assert(property, { seed: 1 });
 });
 
-test.runIf(RUNS_ALL)(
+slowTest(
   'evictions cause no conflicts, and 60 failing schedules each keep their last error',
   async () => {
     const run = async (history: 'full' | 'none') => {

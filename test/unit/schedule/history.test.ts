@@ -21,14 +21,14 @@ import {
 } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, fault, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { slowTest, sweepOr } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
 const results = (attempts: readonly ScheduleAttempt[]) => attempts.map(({ result }) => result);
 
 describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
-  test('a new instance shows where, when and why a run failed, until it is run again', async () => {
+  slowTest('a new instance shows where, when and why a run failed, until it is run again', async () => {
     const service = await elected(kind);
     const { leader: first } = service;
     const job: Job = (_, instance) => instance.work(200).then(() => instance === first && fail());
@@ -58,7 +58,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     expect([service.ticks, replacement.faults]).toEqual([[40, 40, 40, 40], []]);
   });
 
-  test('the history names an instance that was killed during its attempt', async () => {
+  slowTest('the history names an instance that was killed during its attempt', async () => {
     const service = await elected(kind);
     const { leader } = service.add(EVERY_MINUTE, ({ attempt }) => attempt === 1 && hang());
     await service.runTo(42);
@@ -71,7 +71,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     ]);
   });
 
-  test('a run that returns after its signal was aborted is not repeated, but is warned about and marked', async () => {
+  slowTest('a run that returns after its signal was aborted is not repeated, but is warned about and marked', async () => {
     const service = await elected(kind);
     service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(9_000, signal).catch(() => {}));
     await service.runTo(42);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -10,7 +11,7 @@ forbidUnhandledRejections();
 
 describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('an attempt that does not end', () => {
-    test('is reported as hung after its timeout, and causes a warning every minute', async () => {
+    slowTest('is reported as hung after its timeout, and causes a warning every minute', async () => {
       const service = await elected(kind);
       const stuck = gate();
       service.add({ ...EVERY_MINUTE, timeoutMs: 500 }, () => service.starts.length === 1 && stuck.shut);
@@ -26,7 +27,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       expect([service.ticks, service.instances.flatMap(({ faults }) => faults)]).toEqual([[40, 40, 100], []]);
     });
 
-    test.each(['resigns', 'aborts the schedule'])(
+    slowTest.each(['resigns', 'aborts the schedule'])(
       'is still reported as hung after the node running the job %s',
       async (how) => {
         const service = await elected(kind);
@@ -45,7 +46,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       },
     );
 
-    test('is reported once the next run is overdue, even without `timeoutMs`', async () => {
+    slowTest('is reported once the next run is overdue, even without `timeoutMs`', async () => {
       const service = await elected(kind);
       service.add({}, hang);
       await service.runTo(24);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, fail, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.js';
@@ -11,7 +12,7 @@ forbidUnhandledRejections();
 const DAILY = { cron: '30 13 22 * * *' };
 const seconds = (starts: readonly { at: number }[]) => starts.map(({ at }) => Math.round(at / 1_000));
 
-test.each(kindsOr('groups'))('on %s, the delays hold across a deploy', async (kind) => {
+slowTest.each(kindsOr('groups'))('on %s, the delays hold across a deploy', async (kind) => {
   const service = await elected(kind);
   const options = { ...DAILY, retryDelaysMs: [6_000, 30_000] };
   await service.add(options, fail).runTo(20);
@@ -32,7 +33,7 @@ describe('with retryDelaysMs: [60_000, 600_000],', () => {
     return service;
   }
 
-  test('attempts start after 0, 60 and 660 s', async () => {
+  slowTest('attempts start after 0, 60 and 660 s', async () => {
     expect(seconds((await failing('15 22 * * *', 1_500)).starts)).toEqual([100, 160, 760]);
   });
 
@@ -74,7 +75,7 @@ test.each([
   },
 );
 
-test('a handover uses no attempt, and gets the default backoff', async () => {
+slowTest('a handover uses no attempt, and gets the default backoff', async () => {
   const service = await elected('replicas');
   service.add({ ...DAILY, retryDelaysMs: [20_000] }, (context) =>
     context.attempt === 1 ? untilAborted(context) : fail(),

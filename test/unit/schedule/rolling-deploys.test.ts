@@ -11,7 +11,7 @@ import {
 } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
-import { sweep } from '../../support/sweeps.js';
+import { slowTest, sweep } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -36,7 +36,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       return { service, attempts };
     }
 
-    test.each([true, false])(
+    slowTest.each([true, false])(
       'a handover does not count as a failed attempt (job stops on abort: %s)',
       async (obeysSignal) => {
         const { service, attempts } = await deploy(5, {}, obeysSignal);
@@ -59,7 +59,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       },
     );
 
-    test('losing the leader lease counts as a failed attempt', async () => {
+    slowTest('losing the leader lease counts as a failed attempt', async () => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(30_000, signal));
       await service.runTo(41);
@@ -74,13 +74,13 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       );
     });
 
-    test('if maxAttempts is set explicitly, each handover uses up one attempt', async () => {
+    slowTest('if maxAttempts is set explicitly, each handover uses up one attempt', async () => {
       const { service, attempts } = await deploy(5, { maxAttempts: 3 });
       expect(attempts).toEqual([1, 2, 3]);
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringContaining('gave up')]);
     });
 
-    test('a handover counts as a failed attempt if the next run is already due', async () => {
+    slowTest('a handover counts as a failed attempt if the next run is already due', async () => {
       const { service, attempts } = await deploy(17);
       expect(attempts).toHaveLength(16);
       expect(service.messages('JOB_FAILED')).toEqual([
@@ -89,7 +89,7 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       expect(service.ticks).toContain(100);
     });
 
-    test('a crash counts as a failed attempt', async () => {
+    slowTest('a crash counts as a failed attempt', async () => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, hang);
       for (const seconds of [41, 49, 57]) {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -16,7 +17,7 @@ forbidUnhandledRejections();
 
 describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   describe('when the state is deleted,', () => {
-    test('no run is repeated or lost as long as the leader stays up', async () => {
+    slowTest('no run is repeated or lost as long as the leader stays up', async () => {
       const service = await elected(kind);
       service.add({ catchUp: 99 });
       for (const seconds of [10.1, 29.9]) {
@@ -33,7 +34,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       await service.world.advance(1_500);
     };
 
-    test('a run that was waiting for a retry is reported as skipped', async () => {
+    slowTest('a run that was waiting for a retry is reported as skipped', async () => {
       const service = await elected(kind);
       service.add(EVERY_MINUTE, (_, instance) => instance.work(3_000).then(fail));
       await service.runTo(43.5);
@@ -45,7 +46,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       expect([service.ticks, service.leader.faults.length]).toEqual([[40], 1]);
     });
 
-    test('a failed run is not retried if its schedule was aborted during the run', async () => {
+    slowTest('a failed run is not retried if its schedule was aborted during the run', async () => {
       const service = await elected(kind);
       const cancel = new AbortController();
       service.add({ ...EVERY_MINUTE, signal: cancel.signal }, (_, instance) =>
@@ -59,7 +60,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       expect(service.messages('JOB_FAILED')).toEqual([expect.stringMatching(/gave up.*state was deleted/)]);
     });
 
-    test.each(['stop', 'kill'] as const)(
+    slowTest.each(['stop', 'kill'] as const)(
       'the run in progress is still retried after a failover (old leader: %s)',
       async (end) => {
         const service = await elected(kind);
@@ -75,7 +76,7 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       },
     );
 
-    test('a paused schedule resumes and catches up, even if every process has restarted during the pause', async () => {
+    slowTest('a paused schedule resumes and catches up, even if every process has restarted during the pause', async () => {
       const service = await elected(kind);
       service.add();
       await service.runTo(11);
@@ -213,7 +214,7 @@ describe('the leader of a single-node cluster', () => {
 describe('when a backup from the middle of a run is restored after the run has succeeded,', () => {
   const slow: Job = ({ attempt }, instance) => instance.work(2_000).then(() => attempt === 1 && fail());
 
-  test.each([
+  slowTest.each([
     ['the first attempt', 41, false],
     ['the wait for a retry', 42.5, false],
     ['the retry', 44, false],

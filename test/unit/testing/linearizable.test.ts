@@ -1,7 +1,7 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
-import { seeds, sweepOr } from '../../support/sweeps.js';
+import { slowTest, seeds, sweepOr } from '../../support/sweeps.js';
 import { hasOrder } from './brute-force.js';
 import { corrupted, randomHistory } from './histories.js';
 
@@ -202,7 +202,7 @@ describe('on random histories, checkLinearizable', () => {
     expect(Math.min(verdicts.true, verdicts.false)).toBeGreaterThan(sweepOr(1_000, 100));
   });
 
-  test('almost always detects one corrupted result', () => {
+  slowTest('almost always detects one corrupted result', () => {
     let rejected = 0;
     for (let seed = 1; seed <= 100; seed++) {
       const history = randomHistory({ seed, count: 200, keys: 4, clients: 5, unknown: 0.02 });
@@ -234,7 +234,7 @@ describe('the result of checkLinearizable', () => {
     });
   });
 
-  test('is deterministic', () => {
+  slowTest('is deterministic', () => {
     const history = corrupted(
       randomHistory({ seed: 4, count: 400, keys: 2, clients: 8, unknown: 0.2 }),
       new SimRandom(4, 'lie'),

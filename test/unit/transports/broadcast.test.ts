@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { build } from 'esbuild';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import { BroadcastTransport, type BroadcastTransportChannel } from '../../../src/transports/broadcast.js';
 import type { BusMessage } from '../../../src/transports/shared/bus.js';
@@ -127,7 +128,7 @@ test('BroadcastTransport rejects a channel without postMessage', () => {
   );
 });
 
-test("nodes in worker threads elect a new leader when the leader's thread terminates", async () => {
+slowTest("nodes in worker threads elect a new leader when the leader's thread terminates", async () => {
   const members = ['one', 'two', 'three'];
   const code = await bundled(new URL('broadcast-peer.ts', import.meta.url));
   const threads = new Map(

@@ -2,6 +2,7 @@ import { fork } from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { ClusterHub, ClusterTransport, type IpcPort } from '../../../src/transports/cluster.js';
@@ -130,7 +131,7 @@ test('the ClusterTransport constructor throws if the process has no IPC channel'
   );
 });
 
-test("nodes in child processes elect a new leader when the leader's process is killed", async () => {
+slowTest("nodes in child processes elect a new leader when the leader's process is killed", async () => {
   const members = ['one', 'two', 'three'];
   const hub = new ClusterHub();
   const program = await compiled(new URL('cluster-peer.ts', import.meta.url));

@@ -4,6 +4,7 @@ import * as https from 'node:https';
 import express from 'express';
 import fastify from 'fastify';
 import { describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { PATIENCE_MS } from '../../support/patience.js';
@@ -123,7 +124,7 @@ describe.each([
 });
 
 describe('In a Fastify application', () => {
-  test('transport.handler works as an onRequest hook', async () => {
+  slowTest('transport.handler works as an onRequest hook', async () => {
     const transport = await client();
     const server = fastify();
     cleanups.push(() => server.close());
@@ -222,7 +223,7 @@ describe("When HttpTransport shares the application's server", () => {
     expect(server.listenerCount('newListener')).toBe(0);
   });
 
-  test('stop() does not wait for a client that has stopped reading', async () => {
+  slowTest('stop() does not wait for a client that has stopped reading', async () => {
     const server = http.createServer();
     const ip = await listening(server);
     const reply = { code: 'INTERNAL', message: 'x'.repeat(30_000_000) } as const;
@@ -234,7 +235,7 @@ describe("When HttpTransport shares the application's server", () => {
     expect((await received(deaf)).length).toBeLessThan(reply.message.length);
   });
 
-  test('stop() leaves healthy connections open, even while another client is stalled', async () => {
+  slowTest('stop() leaves healthy connections open, even while another client is stalled', async () => {
     const server = http.createServer(app('theirs'));
     const ip = await listening(server);
     const events = new EventEmitter();

@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import * as http from 'node:http';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import type { HttpTransportOptions } from '../../../src/transports/http/http.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
@@ -62,7 +63,7 @@ async function view(ip: string, query = ''): Promise<Viewer> {
 }
 
 describe('The status page', () => {
-  test('has headers that forbid external resources, caching and framing', async () => {
+  slowTest('has headers that forbid external resources, caching and framing', async () => {
     const { ip } = await serve({}, answerMetrics);
     const { status, headers, text } = await send(ip, '/raft/ui');
     expect(status).toBe(200);
@@ -128,7 +129,7 @@ describe("The status page's event stream", () => {
   beforeEach(() => void vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] }));
   afterEach(() => void vi.useRealTimers());
 
-  test('sends metrics and server time immediately, then every 500 ms', async () => {
+  slowTest('sends metrics and server time immediately, then every 500 ms', async () => {
     let term = 6;
     const { ip } = await serve({}, async () => ({ ...LEADER, term: term++ }));
     const before = Date.now();
@@ -149,7 +150,7 @@ describe("The status page's event stream", () => {
     }
   });
 
-  test('reads the metrics once for all viewers, and stops reading when the last viewer leaves', async () => {
+  slowTest('reads the metrics once for all viewers, and stops reading when the last viewer leaves', async () => {
     const receive = vi.fn(answerMetrics);
     const { ip } = await serve({}, receive);
     const viewers = [await view(ip), await view(ip)];
@@ -171,7 +172,7 @@ describe("The status page's event stream", () => {
     await expect.poll(() => viewer.text()).toBe(':\n\n:\n\n');
   });
 
-  test('disconnects a viewer that stops reading', async () => {
+  slowTest('disconnects a viewer that stops reading', async () => {
     const { ip } = await serve({}, async () => ({ ...LEADER, ip: 'x'.repeat(2 ** 21) }));
     const slow = dial(ip).pause();
     slow.write(`GET /raft/events HTTP/1.1\r\nhost: ${ip}\r\n\r\n`);
@@ -193,7 +194,7 @@ describe("The status page's event stream", () => {
     expect(event?.metrics).toEqual({ code: 'INTERNAL', message: 'Error: broken' });
   });
 
-  test('allows at most 32 viewers at a time', async () => {
+  slowTest('allows at most 32 viewers at a time', async () => {
     const { ip } = await serve({}, answerMetrics);
     const viewers = await Promise.all(Array.from({ length: 32 }, () => view(ip)));
     expect(await send(ip, '/raft/events')).toMatchObject({ status: 503, body: { code: 'BUSY' } });

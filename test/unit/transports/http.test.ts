@@ -9,7 +9,7 @@ import { CLIENT_IDLE_MS } from '../../../src/transports/http/client.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
-import { RUNS_ALL } from '../../support/sweeps.js';
+import { slowTest } from '../../support/sweeps.js';
 import {
   answerPeer,
   ask,
@@ -487,7 +487,7 @@ describe('The HTTP server', () => {
     await expect(transport.stop()).resolves.toBeUndefined();
   });
 
-  test.runIf(RUNS_ALL)('responds with 408 if the request body does not arrive in time', async () => {
+  slowTest('responds with 408 if the request body does not arrive in time', async () => {
     const { ip } = await serve();
     const socket = dial(ip);
     socket.write('POST /raft/peer HTTP/1.1\r\nHost: b\r\nContent-Length: 10\r\n\r\n');

@@ -2,6 +2,7 @@ import { gzipSync } from 'node:zlib';
 import { RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { NacosTransport, type NacosTransportOptions } from 'raftbeat/nacos';
 import { afterEach, describe, expect, test } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { RawHttpClient } from '../../../src/transports/http/client.js';
 import { exchange, post } from '../../stress/fuzz/raw.js';
 import { PATIENCE_MS } from '../../support/patience.js';
@@ -57,7 +58,7 @@ describe('a cluster over NacosTransport', () => {
     return { members, start: startOne };
   }
 
-  test('lets clients publish, replace and remove keys through the leader or a follower', async () => {
+  slowTest('lets clients publish, replace and remove keys through the leader or a follower', async () => {
     const { members, start } = await cluster();
     const nodes = await Promise.all(members.map(start));
     await clock.until(() =>
@@ -81,7 +82,7 @@ describe('a cluster over NacosTransport', () => {
     for (const ip of members) await clock.until(async () => (await datum(ip, META)).text === '[null]');
   });
 
-  test('updates a late-starting node through heartbeats', async () => {
+  slowTest('updates a late-starting node through heartbeats', async () => {
     const { members, start } = await cluster();
     const [late = '', ...early] = members;
     const nodes = await Promise.all(early.map(start));
@@ -93,7 +94,7 @@ describe('a cluster over NacosTransport', () => {
     await clock.until(async () => !(await datum(late, keys.join(','))).text.includes('null'));
   });
 
-  test('replicates a long non-ASCII key, and answers a read whose URL is 500 KB long', async () => {
+  slowTest('replicates a long non-ASCII key, and answers a read whose URL is 500 KB long', async () => {
     const { members, start } = await cluster();
     const nodes = await Promise.all(members.map(start));
     await clock.until(() =>
@@ -211,7 +212,7 @@ describe('a node that uses NacosTransport', () => {
     expect(answer).toMatchObject({ status: 403, text: expect.stringContaining('Origin') });
   });
 
-  test.each([
+  slowTest.each([
     ['vote', 65_536, 400],
     ['datum', 4_194_304, 500],
     ['datum/commit', 4_194_304, 500],

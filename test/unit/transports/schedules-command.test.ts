@@ -5,6 +5,7 @@ import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
@@ -58,7 +59,7 @@ describe.each([HttpTransport, WebSocketTransport])('the schedules command over $
     return (ip: string, request: object) => ask(transport, ip, request as never);
   }
 
-  test.each([
+  slowTest.each([
     ['node', 'report'],
     ['host', 'jobs/report'],
   ])('is served by a %s if it is signed', async (kind, name) => {

@@ -2,6 +2,7 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { MessageBudget } from '../../../src/transports/websocket/message-budget.js';
 import { cleanups, PEER, SNAPSHOT } from '../../support/transports/http.js';
 import { dialed, introduction, peer } from '../../support/transports/websocket.js';
@@ -25,7 +26,7 @@ test('when WebSocket buffers exceed their shared memory limit, only the connecti
   expect(small.terminate).toHaveBeenCalledOnce();
 });
 
-test.each([
+slowTest.each([
   ['incomplete', false],
   ['unparsed', true],
 ])(
@@ -44,7 +45,7 @@ test.each([
   },
 );
 
-test('a WebSocket message no longer counts toward the memory limit once it has been handled', async () => {
+slowTest('a WebSocket message no longer counts toward the memory limit once it has been handled', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };
   const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
   for (let sent = 0; sent < 70; sent++) expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);

@@ -4,6 +4,7 @@ import { connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../support/sweeps.js';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Receive } from '../../../src/runtime/transport.js';
@@ -205,7 +206,7 @@ describe('A WebSocket request', () => {
     expect(await a.ask(b.ip)).toEqual(SNAPSHOT);
   });
 
-  test('is served even if it is very large, or is sent right after a very large request', async () => {
+  slowTest('is served even if it is very large, or is sent right after a very large request', async () => {
     for (const options of [{}, { secret: 'the secret of all members' }]) {
       const { receive, requests } = counting();
       const b = await peer(options, receive);
@@ -404,7 +405,7 @@ describe('A WebSocket connection', () => {
     expect(await next(socket)).toMatchObject({ a: 7, m: { code: 'BUSY' } });
   });
 
-  test('closes when the peer stops reading replies', async () => {
+  slowTest('closes when the peer stops reading replies', async () => {
     const large = { ...SNAPSHOT, voteFor: 'x'.repeat(900_000) };
     const b = await peer({}, async () => large);
     const { socket } = await dialed(b.ip, introduction(b.ip));
@@ -417,7 +418,7 @@ describe('A WebSocket connection', () => {
   });
 });
 
-test('A burst of WebSocket messages is handled in order, at most 250 per event loop iteration', async () => {
+slowTest('A burst of WebSocket messages is handled in order, at most 250 per event loop iteration', async () => {
   let [inTurn, most] = [0, 0];
   const b = await peer({}, async () => {
     most = Math.max(most, ++inTurn);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
-import { sweepOr } from '../../support/sweeps.js';
+import { slowTest, sweepOr } from '../../support/sweeps.js';
 
 /**
  * Padding for short inputs, which is needed because the parser limits the number of arrays relative to the
@@ -90,7 +90,7 @@ test('readLongJson yields at regular intervals, even inside a long string or whi
     expect(read(text, 1_000)[1]).toBeOneOf([10, 11]);
 });
 
-test('readLongJson parses even deeply nested input in chunks of about the requested size', () => {
+slowTest('readLongJson parses even deeply nested input in chunks of about the requested size', () => {
   const fields = (count: number): string => Array.from({ length: count }, (_, at) => `"${at}":${at}`).join();
   const inside = (levels: number): string => `{${fields(100)},"in":`.repeat(levels) + 0 + '}'.repeat(levels);
   const parse = vi.spyOn(JSON, 'parse');
@@ -120,7 +120,7 @@ test('readLongJson treats __proto__ as an ordinary property', () => {
 const texts = (count: number, length: number): string => `,"${'x'.repeat(length)}"`.repeat(count).slice(1);
 const named = (length: number): string => `{"${'n'.repeat(length)}":0}`;
 
-test.each([
+slowTest.each([
   ['one array per 5 characters', '[123]', '[12]'],
   ['65,536 characters per property name', named(65_536), named(65_537)],
   ['250,000 strings of 10 characters', `[${texts(250_000, 10)}]`, `[${texts(250_001, 10)}]`],
@@ -139,7 +139,7 @@ test.each([
   expect(() => read(tooMuch, Infinity)).toThrow(SyntaxError);
 });
 
-test('readLongJson does not count long strings or escaped quotes toward its limit on short strings', () => {
+slowTest('readLongJson does not count long strings or escaped quotes toward its limit on short strings', () => {
   for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
     expect(() => read(text, Infinity)).not.toThrow();
 });

@@ -1,5 +1,6 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../../support/sweeps.js';
 import { MEMBERS_KEY } from '../../../../src/core/registry/members.js';
 import type { KeysReply, ListedKey } from '../../../../src/core/registry/messages.js';
 import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.js';
@@ -175,7 +176,7 @@ describe('a snapshot pinned for a lagging follower', () => {
     expect(keys(fixture)).toMatchObject({ stampFloor: 1, keys: [{ key: MEMBERS_KEY }], total: 1 });
   });
 
-  test('returns its keys in pages', () => {
+  slowTest('returns its keys in pages', () => {
     const fixture = leader(8_500);
     const at = show(keys(fixture).at);
     const pages: ListedKey[][] = [];
@@ -229,7 +230,7 @@ describe('a snapshot pinned for a lagging follower', () => {
     expect(thrownBy(() => keys(fixture, '2/2')).code).toBe('GONE');
   });
 
-  test('makes the leader keep committed batches longer, up to a hard limit', () => {
+  slowTest('makes the leader keep committed batches longer, up to a hard limit', () => {
     const fixture = leader(1, KEEP_LITTLE);
     const write = (): void => {
       fixture.write({ key: 'k0', value: JSON.stringify('x'.repeat(50)) });
@@ -574,7 +575,7 @@ describe('installing a downloaded snapshot', () => {
 });
 
 describe('in a three-node cluster', () => {
-  test.each([3, 300])(
+  slowTest.each([3, 300])(
     'a node that returns from a partition catches up while writes continue (keys: %i)',
     (count) => {
       const cluster = new CoreCluster([A, B, C], { registry: SMALL });

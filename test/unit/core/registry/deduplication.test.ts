@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { slowTest } from '../../../support/sweeps.js';
 import type { AnswerOutput } from '../../../../src/core/outputs.js';
 import { Forwards } from '../../../../src/core/registry/forwards.js';
 import { formatResult } from '../../../support/core/registry.js';
@@ -84,7 +85,7 @@ test('a re-elected leader does not answer duplicate writes left over from its ea
   expect(answers).toEqual(['1 ok 1']);
 });
 
-test('the write deduplicator remembers the latest 10,000 outcomes, and answers older duplicates with OUTCOME_UNKNOWN', () => {
+slowTest('the write deduplicator remembers the latest 10,000 outcomes, and answers older duplicates with OUTCOME_UNKNOWN', () => {
   const { forwards, answers } = leader();
   serve(forwards, 1, MANY);
   answers.length = 0;
@@ -96,7 +97,7 @@ test('the write deduplicator remembers the latest 10,000 outcomes, and answers o
   expect(answers).toEqual(['-1 OUTCOME_UNKNOWN', '-2 OUTCOME_UNKNOWN', '-3 ok 3']);
 });
 
-test('evicting a write from the deduplication cache does not affect writes from other senders or later terms', () => {
+slowTest('evicting a write from the deduplication cache does not affect writes from other senders or later terms', () => {
   const { forwards } = leader();
   serve(forwards, 1, MANY + 2);
   expect(forwards.isRepeated(-1, forward(1, 2))).toBe(false);
@@ -104,7 +105,7 @@ test('evicting a write from the deduplication cache does not affect writes from 
   expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
 });
 
-test('after the deduplication cache evicts writes out of order, a retry gets OUTCOME_UNKNOWN if its write number is at most the highest evicted number', () => {
+slowTest('after the deduplication cache evicts writes out of order, a retry gets OUTCOME_UNKNOWN if its write number is at most the highest evicted number', () => {
   const { forwards, answers } = leader();
   for (const number of [9, 4]) serve(forwards, number, number);
   serve(forwards, 10, MANY + 9);
@@ -113,7 +114,7 @@ test('after the deduplication cache evicts writes out of order, a retry gets OUT
   expect(answers).toEqual(['-8 OUTCOME_UNKNOWN', '-9 OUTCOME_UNKNOWN']);
 });
 
-test('the deduplication cache evicts nothing while its oldest write is still pending', () => {
+slowTest('the deduplication cache evicts nothing while its oldest write is still pending', () => {
   const { forwards, answers } = leader();
   forwards.note(1, forward(1));
   serve(forwards, 2, MANY + 5);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { slowTest } from '../../../support/sweeps.js';
 import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
 import { thrownBy } from '../../../support/core/helpers.js';
 import {
@@ -385,7 +386,7 @@ describe('forwarded writes', () => {
     expect([tailOf(fixture.node), fixture.outcome(again)]).toEqual(['2/2', 'OUTCOME_UNKNOWN']);
   });
 
-  test('a duplicate is not applied again, even after the original result has left the cache', () => {
+  slowTest('a duplicate is not applied again, even after the original result has left the cache', () => {
     const fixture = leader();
     for (let number = 1; number <= 10_050; number++) {
       fixture.forward(number, 2, { key: `k${number % 10}`, value: '1' });

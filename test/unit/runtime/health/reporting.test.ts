@@ -9,6 +9,7 @@ import {
 } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { slowTest } from '../../../support/sweeps.js';
 import type { RuntimeOptions } from '../../../../src/runtime/options/options.js';
 import { A, B, C, H, L, LEASE, TIMING } from '../../../support/constants.js';
 import { forbidUnhandledRejections } from '../../../support/promises.js';
@@ -115,7 +116,7 @@ describe.each([
     expect(a.health().text).toContain(`no node is listening at ${B}`);
   });
 
-  test('stays healthy when one heartbeat is lost', async () => {
+  slowTest('stays healthy when one heartbeat is lost', async () => {
     const { world, network, a } = await elected();
     const heal = network.isolate(B);
     await world.advance(H);
@@ -163,14 +164,14 @@ describe.each([
     }
   });
 
-  test('does not warn about a failover', async () => {
+  slowTest('does not warn about a failover', async () => {
     const { world, network, b, c } = await elected();
     network.isolate(A);
     await world.advance(8 * L);
     expect([...b.problems, ...c.problems]).toEqual([]);
   });
 
-  test('repeats the NO_LEADER warning at growing intervals while there is no quorum', async () => {
+  slowTest('repeats the NO_LEADER warning at growing intervals while there is no quorum', async () => {
     const { world, a, b, c } = await elected();
     await Promise.all([b.raft.stop(), c.raft.stop()]);
     await world.advance(24 * L);
@@ -213,7 +214,7 @@ describe.each([
     expect(a.problems).toEqual([{ code: 'NO_LEADER', message: expect.stringContaining(advice) }]);
   });
 
-  test('a node warns if a peer does not list it as a member', async () => {
+  slowTest('a node warns if a peer does not list it as a member', async () => {
     const { world, add } = setUp();
     const [, b] = await Promise.all([add(A, { members: [A] }), add(B), add(C)]);
     await world.advance(5 * L);
