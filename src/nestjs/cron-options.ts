@@ -1,5 +1,6 @@
 // Translates the arguments of `@LeaderCron` into the options of `schedule`.
 import { RaftError } from '../core/errors.js';
+import { Calendar } from '../schedule/calendar/calendar.js';
 import { ignoredOptions, resolveSchedule, type ScheduleOptions } from '../schedule/options.js';
 import type { JobMethod } from './discovery.js';
 import { CRON_DEFAULTS, type CronDefaults, checkKeys, withoutUndefined } from './options.js';
@@ -48,7 +49,22 @@ export function scheduleOptionsOf(
   // `schedule` only warns about these values, and would then retry a job that did not ask for it.
   const [ignored] = ignoredOptions(result);
   if (ignored !== undefined) reject(ignored.replace(/^.*?because /, ''));
-  return result;
+  return { ...result, cron: withDayWildcards(cron) };
+}
+
+/**
+ * `@Cron` reads a day field that covers every day, such as `1-31`, as a wildcard. croner would combine it with
+ * the other day field by OR, so that a weekly job would run daily.
+ */
+function withDayWildcards(cron: string): string {
+  const fields = cron.trim().split(/\s+/);
+  const [day, , weekday = '*'] = fields.slice(-3);
+  if (day === '*' || weekday === '*') return cron;
+  const isDaily = (days: string): boolean =>
+    new Calendar(`0 12 ${days}`, 'UTC').upcoming(Date.UTC(2001, 0, 1), 31).at(-1) ===
+    Date.UTC(2001, 0, 31, 12);
+  if (isDaily(`${day} * *`)) return fields.with(-3, '*').join(' ');
+  return isDaily(`* * ${weekday}`) ? fields.with(-1, '*').join(' ') : cron;
 }
 
 function checkSupported(cron: unknown, options: object): void {

@@ -45,10 +45,12 @@ export class Jobs {
     const jobs = findJobMethods(this.#modules).flatMap((method) => this.#validate(method));
     checkDistinct(jobs);
     if (this.#settings.offReason !== null || this.#stopped !== null) return;
+    const given = this.#settings.schedules?.record;
+    const record = typeof given === 'function' ? given() : given;
     const running: Promise<void>[] = [];
     try {
       for (const job of jobs) {
-        running.push(this.#run(job));
+        running.push(this.#run(job, record));
         // `schedule` has already rejected if it has nowhere to keep its state. Otherwise it stays pending.
         await Promise.race([running.at(-1), null]).catch((error: unknown) => {
           throw invalidJob(job.place, `RaftbeatModule: schedules.${reasonOf(error)}`);
@@ -75,10 +77,10 @@ export class Jobs {
     }
   }
 
-  #run({ options, call }: Job): Promise<void> {
+  #run({ options, call }: Job, record: ScheduleOptions['record']): Promise<void> {
     return options === undefined
       ? this.#elector.whileLeader(call, { retry: true })
-      : schedule(this.#elector, { ...options, record: this.#settings.schedules?.record }, call);
+      : schedule(this.#elector, { ...options, record }, call);
   }
 }
 
@@ -92,6 +94,9 @@ function checkDistinct(jobs: readonly Job[]): void {
     const problem = options
       ? `the name ${JSON.stringify(options.name)} is already used by ${first?.place}. Set different names, or provide`
       : `it would run alongside ${first?.place}. Provide`;
-    throw invalidJob(place, `${problem} the class in only one module`);
+    throw invalidJob(
+      place,
+      `${problem} the class in only one module, or give each instance its own subclass`,
+    );
   }
 }

@@ -1,6 +1,7 @@
 import type { Logger } from '@nestjs/common';
 import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
+import type { SharedRecord } from '../replicas/record.js';
 import type { Replica } from '../replicas/replica.js';
 import { isMisspelling } from '../runtime/options/unknown-options.js';
 import type { ScheduleOptions } from '../schedule/options.js';
@@ -32,8 +33,8 @@ export interface LeaderCronOptions extends CronDefaults {
   readonly name?: string | undefined;
   /** Registers no schedule. Any instance can lead, so use the same value on all of them. */
   readonly disabled?: boolean | undefined;
-  /** Has no effect, because runs never overlap. */
-  readonly waitForCompletion?: true | undefined;
+  /** Runs never overlap, so `true` has no effect, and `false` fails the bootstrap. */
+  readonly waitForCompletion?: boolean | undefined;
 }
 
 /** The options that `elector` should pass on to `fromEnv`, `RaftNode` or `Replica`. */
@@ -49,8 +50,13 @@ export interface RaftbeatOptions {
    * @default `(shared) => fromEnv({ ...shared, registry: true })`
    */
   readonly elector?: ((shared: SharedOptions) => RaftNode | Replica) | undefined;
-  /** Defaults for every {@link LeaderCron} method, and the `record` for their state, which a replica needs. */
-  readonly schedules?: (CronDefaults & Pick<ScheduleOptions, 'record'>) | undefined;
+  /**
+   * Defaults for every {@link LeaderCron} method, and the `record` for their state, which a replica needs. A
+   * function creates the record only if the module is enabled, so that tests can mock the database.
+   */
+  readonly schedules?:
+    | (CronDefaults & { readonly record?: SharedRecord | (() => SharedRecord) | undefined })
+    | undefined;
   /**
    * Whether this process joins the election and runs jobs. `RAFTBEAT_DISABLED=1` overrides `true`.
    * @default true, unless a test runner has defined a global `describe`

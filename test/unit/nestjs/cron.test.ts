@@ -116,3 +116,16 @@ test.each<[unknown, unknown, RegExp]>([
     expect(app.started).not.toHaveBeenCalled();
   }
 });
+
+test.each([
+  ['0 0 */1 * 3', '0 0 * * 3'],
+  ['0 0 0 1-31 * WED', '0 0 0 * * WED'],
+  ['0 0 5 * 0-6', '0 0 5 * *'],
+  ['0 0 5 * */1', '0 0 5 * *'],
+  ['0 0 1-30 * 1-6', '0 0 1-30 * 1-6'],
+  ['@weekly', '@weekly'],
+])('%s means %s, as with @Cron', async (given, cron) => {
+  const app = new Application();
+  await app.boot({ providers: [reports([LeaderCron(given)])] });
+  expect(app.raft.metrics().schedules).toMatchObject([{ cron }]);
+});

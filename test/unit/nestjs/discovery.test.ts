@@ -181,3 +181,16 @@ test.each<[string, () => ModuleMetadata, RegExp]>([
   await expect(app.boot(metadata())).rejects.toThrow(problem);
   expect(app.started).not.toHaveBeenCalled();
 });
+
+test('a method stays a job if it is copied to another class, or wrapped with its metadata', async () => {
+  const Base = reports([cron()]);
+  const { send } = Base.prototype;
+  const wrapper = () => {};
+  for (const key of Reflect.getMetadataKeys(send))
+    Reflect.defineMetadata(key, Reflect.getMetadata(key, send), wrapper);
+  class Mixed {}
+  class Traced extends Base {}
+  Object.assign(Mixed.prototype, { send });
+  Object.assign(Traced.prototype, { send: wrapper, original: send });
+  expect(await namesIn({ providers: [Mixed, Traced] })).toEqual(['Mixed.send', 'Traced.send']);
+});

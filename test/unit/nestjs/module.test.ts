@@ -194,3 +194,13 @@ test.each(['', '0', 'false', 'no', 'OFF'])(
     expect(job).toHaveBeenCalledOnce();
   },
 );
+
+test.each([true, false])('a function creates the record once, and only if enabled (%s)', async (enabled) => {
+  const memory = new MemoryRecord();
+  const record = vi.fn(() => memory);
+  const providers = ['a', 'b'].map((name) => reports([LeaderCron(EVERY_TEN_SECONDS, { name })]));
+  const app = new Application();
+  await app.boot({ providers }, { enabled, schedules: { record } });
+  await app.advance(1_000);
+  expect([record.mock.calls.length, memory.value !== null]).toEqual([Number(enabled), enabled]);
+});
