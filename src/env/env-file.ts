@@ -1,10 +1,14 @@
 // Recognizes variables that `node --env-file` has misread. It includes a byte order mark in the name of the
 // first variable. Node 20 does the same with a tab, and with preceding lines that it fails to skip, such as a
-// line of spaces or an indented comment.
+// line of spaces or an indented comment. After an empty value with a trailing space, Node 22 and 24 take the
+// next line for that value.
 import type { Environment } from './parse.js';
 
 /** Captures the intended name from the last line of a misread name. `\s` also matches a byte order mark. */
-const INTENDED_NAME = /^(?:.*\n)?\s*(?:export\s+)?(\w+)$/s;
+const INTENDED_NAME = /^(?:.*\n)?\s*(?:export\s+)?(\w+)\s*$/s;
+
+/** Matches a value that is one whole assignment, but not a shell command that starts with one. */
+const SWALLOWED_LINE = /^(?:export\s+)?(RAFTBEAT_\w+)\s*=\s*(["'[].*["'\]]|(?:[^\s,]|,\s*)+)$/;
 
 interface HiddenVariable {
   readonly value: string | undefined;
@@ -18,6 +22,9 @@ interface HiddenVariable {
 export function hiddenVariables(env: Environment): ReadonlyMap<string, HiddenVariable> {
   const hidden = new Map<string, HiddenVariable>();
   for (const [key, value] of Object.entries(env)) {
+    const [, swallowed, assigned] = SWALLOWED_LINE.exec(value ?? '') ?? [];
+    if (swallowed !== undefined && !env[swallowed])
+      hidden.set(swallowed, { value: assigned, hasByteOrderMark: false });
     const name = INTENDED_NAME.exec(key)?.[1] ?? key;
     if (name === key || env[name]) continue;
     const hasByteOrderMark = key.startsWith('\uFEFF');

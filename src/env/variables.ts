@@ -45,14 +45,15 @@ export function ignoredVariables(env: Environment): readonly RaftWarning[] {
   const isKnown = (name: string): boolean =>
     [...VARIABLES, TOKEN_VARIABLE, DISABLED_VARIABLE].includes(name) || isServiceLink(name, env);
   const unknown = Object.keys(env).filter(
-    (name) => name.toUpperCase().startsWith(PREFIX) && !isKnown(canonicalName(name, env)),
+    (name) => name.toUpperCase().startsWith(PREFIX) && !isKnown(canonicalName(name, env).trimEnd()),
   );
   const hidden = [...hiddenVariables(env)].filter(([name]) => name !== 'RAFTBEAT_MEMBERS');
   return [
     ...unknown.map(
       (name): RaftWarning => ({
         code: 'UNKNOWN_OPTION',
-        message: `ignoring unknown variable ${name} (${suggest(name)})`,
+        // Node 20 reads a whole line such as `RAFTBEAT_SECRET: value` as part of a name.
+        message: `ignoring unknown variable ${name.replace(/([\s:]).+/s, '$1...')} (${suggest(name)})`,
       }),
     ),
     ...hidden.map(([name, { hasByteOrderMark }]) => ignored(name, whyHidden(name, hasByteOrderMark))),
@@ -78,7 +79,7 @@ function canonicalName(name: string, env: Environment): string {
 function whyHidden(variable: string, hasByteOrderMark: boolean): string {
   const advice = hasByteOrderMark
     ? 'a byte order mark precedes it in the env file. Save the file as UTF-8 without it'
-    : 'Node read the text before it in the env file as part of its name. Remove any indentation, spaces on blank lines and stray text there';
+    : 'Node merged it with the text before it in the env file. Remove any indentation, trailing spaces, spaces on blank lines and stray text there';
   return variable === 'RAFTBEAT_DATA_DIR'
     ? `${advice}, and move the store to that directory while the node is stopped`
     : advice;
