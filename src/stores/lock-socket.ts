@@ -26,17 +26,21 @@ export function socketPath(token: string): string {
 
 /** Listens as the owner of `token`, without keeping the process alive. Returns a function that stops it. */
 export function listenAsOwner(token: string): () => void {
-  const server = createServer((socket) => socket.destroy()).on('error', () => {});
+  if (isDeno()) return () => {};
   try {
-    // Without `exclusive`, the primary process of `node:cluster` would own a worker's socket.
-    server.listen({ path: socketPath(token), exclusive: true }).unref();
+    const server = createServer((socket) => socket.destroy()).on('error', () => {});
+    // Without `exclusive`, the primary process of `node:cluster` would own a worker's socket. Without
+    // `writableAll`, a process of another user would take the owner for dead.
+    server.listen({ path: socketPath(token), exclusive: true, writableAll: !USES_PIPES }).unref();
+    return () => void server.close();
   } catch {
     // A runtime that denies the permission throws instead of emitting an error.
+    return () => {};
   }
-  return () => void server.close();
 }
 
 export async function isOwnerListening(token: string): Promise<boolean> {
+  if (isDeno()) return false;
   try {
     const socket = connect(socketPath(token));
     await once(socket, 'connect');
@@ -49,5 +53,10 @@ export async function isOwnerListening(token: string): Promise<boolean> {
 
 /** Removes the socket file that a dead owner left behind. */
 export async function removeSocket(token: string): Promise<void> {
-  if (!USES_PIPES) await unlink(socketPath(token)).catch(() => {});
+  if (!USES_PIPES && !isDeno()) await unlink(socketPath(token)).catch(() => {});
+}
+
+/** Deno would stop at a prompt for the permission to use the socket. */
+function isDeno(): boolean {
+  return 'Deno' in globalThis;
 }

@@ -91,6 +91,7 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
   const generation = Math.max(1, ...files.map((file) => file.generation));
   const bases = files.filter(({ kind }) => kind === 'base');
   const first = Math.max(1, ...bases.map((file) => file.generation));
+  await checkNotSplit(path, files, first);
   const beginning = bases.length === 0 ? null : await readSnapshot(snapshotPath(path, first), first, ip);
   let { data, nextSequence, snapshotBytes } = beginning ?? {
     data: new RegistryState(),
@@ -111,6 +112,20 @@ export async function readData(path: string, ip: string): Promise<ReadData> {
     tails.push(reader.linesRead);
   }
   return { data, nextSequence, snapshotBytes, first, tails, isTorn };
+}
+
+/**
+ * Releases up to 0.3.0 kept a separate history for each spelling of a store's name. A log that looks obsolete
+ * can therefore hold the latest writes, and must not be deleted.
+ */
+async function checkNotSplit(path: string, files: readonly DataFile[], first: number): Promise<void> {
+  const logs = files.filter(({ kind }) => kind === 'tail').sort((a, b) => b.generation - a.generation);
+  const [newest] = logs;
+  const other = logs.find(({ generation, spelling }) => generation < first && spelling !== newest?.spelling);
+  if (newest === undefined || other === undefined) return;
+  if ((await lstat(other.path)).mtimeMs <= (await lstat(newest.path)).mtimeMs) return;
+  const names = [other, newest].map(({ spelling, generation }) => logPath(spelling, generation));
+  throw corrupt(path, `it was used under two spellings, so ${names.join(' and ')} hold different writes`);
 }
 
 async function readSnapshot(path: string, generation: number, ip: string): Promise<Checkpoint> {
@@ -166,6 +181,8 @@ export async function removeUnused(path: string, ip: string): Promise<void> {
 
 interface DataFile {
   readonly path: string;
+  /** The store's name as the directory lists it for this file. */
+  readonly spelling: string;
   readonly kind: string;
   readonly generation: number;
   readonly isUnfinished: boolean;
@@ -183,6 +200,7 @@ async function findFiles(path: string): Promise<readonly DataFile[]> {
     if (kind === undefined) continue;
     const file = {
       path: path + suffix,
+      spelling: name.replace(SUFFIX, ''),
       kind,
       generation: Number(generation),
       isUnfinished: temporary !== undefined,

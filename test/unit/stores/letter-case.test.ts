@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, utimesSync, writeFileSync } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { FileStore } from 'raftbeat/file';
@@ -51,4 +51,21 @@ test('names that differ in letter case are one store only if the file system ign
     await replaceSnapshot('Raft', 4),
   ];
   expect(replaced).toEqual(ignoresCase ? [1, 2, 3] : [undefined, 2, 1]);
+});
+
+test.each([
+  ['is kept if it was written last', 'Raft', 1, expect.stringMatching(/Raft\.tail\.1.*raft\.tail\.2/)],
+  ['is deleted if it is left from a compaction', 'Raft', -1, 1],
+  ['is deleted if its name has the same spelling', 'raft', 1, 1],
+])('an older log %s', async (_, listed, days, result) => {
+  await replaceSnapshot('raft', 1);
+  const log = join(directory, 'raft.tail.1');
+  writeFileSync(log, '');
+  utimesSync(log, 0, Date.now() / 1_000 + days * 86_400);
+  vi.mocked(readdir).mockImplementation(
+    async () =>
+      readdirSync(directory).map((file) => file.replace('raft.tail.1', `${listed}.tail.1`)) as never,
+  );
+  expect(await replaceSnapshot('raft', 2).catch(({ message }) => message)).toEqual(result);
+  expect(existsSync(log)).toBe(result !== 1);
 });

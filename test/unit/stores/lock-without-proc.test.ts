@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { Server, Socket } from 'node:net';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
@@ -92,3 +92,17 @@ test.each(['EAGAIN', 'ETIMEDOUT'])(
     expect(await isOwnerListening('token')).toBe(true);
   },
 );
+
+test.skipIf(process.platform === 'win32')("another user may connect to the owner's socket", async () => {
+  await acquire();
+  const { token } = JSON.parse(readFileSync(path, 'utf8'));
+  expect(statSync(socketPath(token)).mode & 0o002).not.toBe(0);
+});
+
+test('Deno uses no socket, because it would prompt for the permission', async () => {
+  vi.stubGlobal('Deno', {});
+  cleanups.push(() => vi.unstubAllGlobals());
+  const listen = vi.spyOn(Server.prototype, 'listen');
+  await acquire();
+  expect(listen).not.toHaveBeenCalled();
+});
