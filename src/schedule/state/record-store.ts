@@ -74,7 +74,13 @@ export class RecordStore {
   ) {
     this.#record = record;
     const onNonBoolean = (result: unknown): void => this.#warnOfResult(result);
-    this.#client = new RecordClient(record, { clock, timeoutMs: CALL_TIMEOUT_MS, timeoutText: 'the record did not respond', instance, onNonBoolean });
+    this.#client = new RecordClient(record, {
+      clock,
+      timeoutMs: CALL_TIMEOUT_MS,
+      timeoutText: 'the record did not respond',
+      instance,
+      onNonBoolean,
+    });
     this.#clock = clock;
     this.#pollMs = Math.max(pollMs, MIN_POLL_MS);
     this.#warn = warn;

@@ -2,7 +2,9 @@ import { test } from 'vitest';
 import { readDocument } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 
-const snippet = readDocument('src/docs/shutdown.md').snippets.find(({ code }) => code.includes('crashed: true'))!;
+const snippet = readDocument('src/docs/shutdown.md').snippets.find(({ code }) =>
+  code.includes('crashed: true'),
+)!;
 
 /** A job that causes `crash` after more than an election timeout, and has a last step to finish. */
 const jobWith = (crash: string) => `async ({ signal }) => {
@@ -15,10 +17,16 @@ const jobWith = (crash: string) => `async ({ signal }) => {
 test.concurrent.for([
   ['an uncaught exception', "throw new Error('boom')"],
   ['an unhandled rejection', "Promise.reject(new Error('boom'))"],
-  ['an error that cannot be logged', "console.error = (error) => process.nextTick(() => { throw error }); throw 1"],
-] as const)("after %s, the manual's handler lets the job end and exits with 1", async ([, crash], { expect }) => {
-  await using workspace = await Workspace.create();
-  const code = snippet.code.replace("() => console.log('running the job')", jobWith(crash));
-  const run = workspace.run([workspace.add({ ...snippet, code })]);
-  expect([await run.ends(), run.stdout], run.stderr).toEqual([1, 'last step\n']);
-});
+  [
+    'an error that cannot be logged',
+    'console.error = (error) => process.nextTick(() => { throw error }); throw 1',
+  ],
+] as const)(
+  "after %s, the manual's handler lets the job end and exits with 1",
+  async ([, crash], { expect }) => {
+    await using workspace = await Workspace.create();
+    const code = snippet.code.replace("() => console.log('running the job')", jobWith(crash));
+    const run = workspace.run([workspace.add({ ...snippet, code })]);
+    expect([await run.ends(), run.stdout], run.stderr).toEqual([1, 'last step\n']);
+  },
+);

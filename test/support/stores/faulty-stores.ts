@@ -26,15 +26,12 @@ export function testAgainstFaultyStores<Fault extends string>(
     });
   }
 
-  slowTest(
-    'every case of the store contract detects at least one faulty store',
-    async () => {
-      expect(await skippedCases(casesFor(null))).toEqual(new Map());
-      const failing: string[] = [];
-      for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));
-      expect(new Set(failing)).toEqual(new Set(casesFor(null).map(({ name }) => name)));
-    },
-  );
+  slowTest('every case of the store contract detects at least one faulty store', async () => {
+    expect(await skippedCases(casesFor(null))).toEqual(new Map());
+    const failing: string[] = [];
+    for (const fault of allFaults) failing.push(...(await failingCases(casesFor(fault))));
+    expect(new Set(failing)).toEqual(new Set(casesFor(null).map(({ name }) => name)));
+  });
 }
 
 /** Runs `cases`, and returns the names of those that fail. */

@@ -1,9 +1,9 @@
 import { MemoryStore, RaftNode } from 'raftbeat';
 import { Discovery, follow } from 'raftbeat/discovery';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { cleanups } from '../../support/cleanups.js';
 import { L, TIMING } from '../../support/constants.js';
+import { slowTest } from '../../support/sweeps.js';
 import { Network, TestTransport } from '../../support/virtual/network.js';
 import { World } from '../../support/virtual/time.js';
 

@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { type PlannedTransfer, planTransfers } from '../../../src/host/balance.js';
 import type { GroupDriver } from '../../../src/host/group-driver.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { SEED } from '../../support/messages.js';
+import { slowTest } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 

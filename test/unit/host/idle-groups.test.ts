@@ -1,8 +1,8 @@
 import { RaftCore } from 'raftbeat';
 import { expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { leaseMs, resolveTiming } from '../../../src/core/timing.js';
 import { A, B, C, H, L, TIMING } from '../../support/constants.js';
+import { slowTest } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -29,25 +29,31 @@ async function idleHosts(members: ConstructorParameters<typeof HostCluster>[0] =
   return { hosts, led, lostAt };
 }
 
-slowTest('as long as all hosts respond, idle groups keep their leases without any per-group processing', async () => {
-  const { hosts, led } = await idleHosts();
-  const nextDeadline = vi.spyOn(RaftCore.prototype, 'nextDeadline');
-  await hosts.advance(10 * L);
-  const calls = nextDeadline.mock.calls.length;
-  nextDeadline.mockRestore();
-  expect(calls).toBe(0);
-  expect(leads(hosts.site(A).raft)).toEqual(led);
-  expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
-});
+slowTest(
+  'as long as all hosts respond, idle groups keep their leases without any per-group processing',
+  async () => {
+    const { hosts, led } = await idleHosts();
+    const nextDeadline = vi.spyOn(RaftCore.prototype, 'nextDeadline');
+    await hosts.advance(10 * L);
+    const calls = nextDeadline.mock.calls.length;
+    nextDeadline.mockRestore();
+    expect(calls).toBe(0);
+    expect(leads(hosts.site(A).raft)).toEqual(led);
+    expect(hosts.sites.flatMap(({ events }) => events)).toEqual([]);
+  },
+);
 
-slowTest('when the leader of idle groups is partitioned, all hosts emit `leaderLost` within one election timeout', async () => {
-  const { hosts, led, lostAt } = await idleHosts();
-  hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
-  await hosts.advance(L / 2);
-  expect([lostAt(A), lostAt(B)]).toEqual([[], []]);
-  await hosts.advance(L / 2);
-  expect([lostAt(A), lostAt(B)]).toEqual([led, led]);
-});
+slowTest(
+  'when the leader of idle groups is partitioned, all hosts emit `leaderLost` within one election timeout',
+  async () => {
+    const { hosts, led, lostAt } = await idleHosts();
+    hosts.network.treat((from, to) => (from === A || to === A ? LOSE : null));
+    await hosts.advance(L / 2);
+    expect([lostAt(A), lostAt(B)]).toEqual([[], []]);
+    await hosts.advance(L / 2);
+    expect([lostAt(A), lostAt(B)]).toEqual([led, led]);
+  },
+);
 
 slowTest.each([
   ['only one of four other voters', [A, B, C, 'd:1', 'e:1']],
@@ -67,10 +73,13 @@ test('when all followers leave one idle group, the leader loses the lease for th
   expect(lostAt(A)).toEqual([led[0]]);
 });
 
-slowTest("a follower emits `leaderLost` for an idle group when the leader's heartbeats stop listing that group", async () => {
-  const { hosts, led, lostAt } = await idleHosts();
-  hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
-  await hosts.group(A, led[0]).leave();
-  await hosts.advance(L + H);
-  expect(lostAt(B)).toEqual([led[0]]);
-});
+slowTest(
+  "a follower emits `leaderLost` for an idle group when the leader's heartbeats stop listing that group",
+  async () => {
+    const { hosts, led, lostAt } = await idleHosts();
+    hosts.network.treat((_from, _to, { type }) => (type === 'groups' ? LOSE : null));
+    await hosts.group(A, led[0]).leave();
+    await hosts.advance(L + H);
+    expect(lostAt(B)).toEqual([led[0]]);
+  },
+);

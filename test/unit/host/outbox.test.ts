@@ -1,6 +1,5 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import type { Beats, GroupRequests } from '../../../src/core/messages.js';
 import { resolveTiming } from '../../../src/core/timing.js';
 import type { GroupDriver, RunningHost } from '../../../src/host/group-driver.js';
@@ -9,6 +8,7 @@ import { Outbox } from '../../../src/host/outbox.js';
 import type { RpcClient } from '../../../src/runtime/rpc-client.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { settle } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads, namesOf } from '../../support/virtual/host-cluster.js';
 import { HOLD } from '../../support/virtual/network.js';
 import { peer } from '../../support/virtual/requests.js';
@@ -108,40 +108,49 @@ test.each([
   },
 );
 
-slowTest('a host sends only one heartbeat per interval to a dead peer, even while many groups hold elections', async () => {
-  const hosts = new HostCluster([A, B, C], { groups: 60 });
-  await hosts.spread();
-  hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
-  const since = hosts.now;
-  await hosts.advance(2 * L);
-  expect(leads(hosts.site(A).raft).length).toBeGreaterThan(20);
-  expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
-});
+slowTest(
+  'a host sends only one heartbeat per interval to a dead peer, even while many groups hold elections',
+  async () => {
+    const hosts = new HostCluster([A, B, C], { groups: 60 });
+    await hosts.spread();
+    hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
+    const since = hosts.now;
+    await hosts.advance(2 * L);
+    expect(leads(hosts.site(A).raft).length).toBeGreaterThan(20);
+    expect(hosts.sent(A, 'beats').filter(({ to, at }) => to === C && at > since)).toHaveLength((2 * L) / H);
+  },
+);
 
-slowTest('when one peer is dead and the other is overloaded, a host postpones further elections', async () => {
-  const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
-  hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
-  await hosts.start();
-  await hosts.advance(1.8 * L);
-  const askedOf = (ip: string) =>
-    hosts
-      .sent(A, 'groups')
-      .filter(({ to }) => to === ip)
-      .flatMap(({ request }) => (request as GroupRequests).requests.map(({ group }) => group));
-  const living = new Set(askedOf(B));
-  expect(living.size).toBe(250);
-  expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
-});
+slowTest(
+  'when one peer is dead and the other is overloaded, a host postpones further elections',
+  async () => {
+    const hosts = new HostCluster([{ ip: A, priority: 9 }, { ip: B, priority: 0 }, C], { groups: 400 });
+    hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : HOLD));
+    await hosts.start();
+    await hosts.advance(1.8 * L);
+    const askedOf = (ip: string) =>
+      hosts
+        .sent(A, 'groups')
+        .filter(({ to }) => to === ip)
+        .flatMap(({ request }) => (request as GroupRequests).requests.map(({ group }) => group));
+    const living = new Set(askedOf(B));
+    expect(living.size).toBe(250);
+    expect(askedOf(C).filter((group) => !living.has(group))).toEqual([]);
+  },
+);
 
-slowTest('a host sends no per-group requests, such as vote requests, to a peer that has stopped answering heartbeats', async () => {
-  const hosts = new HostCluster([A, B, C], { groups: 60 });
-  await hosts.spread();
-  hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
-  const since = hosts.now;
-  await hosts.advance(2 * L);
-  expect(leads(hosts.site(A).raft).length + leads(hosts.site(B).raft).length).toBe(60);
-  expect(hosts.sent(A, 'groups').filter(({ to, at }) => to === C && at > since)).toEqual([]);
-});
+slowTest(
+  'a host sends no per-group requests, such as vote requests, to a peer that has stopped answering heartbeats',
+  async () => {
+    const hosts = new HostCluster([A, B, C], { groups: 60 });
+    await hosts.spread();
+    hosts.network.treat((from, to) => (from === C || to === C ? { does: 'reject', cause: 'gone' } : null));
+    const since = hosts.now;
+    await hosts.advance(2 * L);
+    expect(leads(hosts.site(A).raft).length + leads(hosts.site(B).raft).length).toBe(60);
+    expect(hosts.sent(A, 'groups').filter(({ to, at }) => to === C && at > since)).toEqual([]);
+  },
+);
 
 test('a host still sends vote requests to a peer after two heartbeats to that peer have failed', async () => {
   const hosts = new HostCluster([A, B, C], { groups: 6, balance: false });

@@ -1,8 +1,8 @@
 import { type LeaderContext, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { HOLD } from '../../support/virtual/network.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 

@@ -1,8 +1,8 @@
 import { MemoryStore, type RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 
 forbidUnhandledRejections();

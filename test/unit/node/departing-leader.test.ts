@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -42,16 +42,19 @@ const warnedNodes = (cluster: Deployment) =>
   cluster.warnings.flatMap(({ code, ip }) => (code === 'NO_LEADER' ? ip : [])).toSorted();
 
 describe("while the leader's removal is waiting for a lagging voter", () => {
-  slowTest('the nodes that know of the removal warn after five election timeouts, and again later', async () => {
-    const { cluster } = await withPendingRemoval();
-    const informed = () => warnedNodes(cluster).filter((ip) => ip !== B);
-    await cluster.world.advance(4 * L);
-    expect(informed()).toEqual([]);
-    await cluster.world.advance(L);
-    expect(informed()).toEqual([A, C]);
-    await cluster.world.advance(25 * L);
-    expect(informed()).toEqual([A, A, C, C]);
-  });
+  slowTest(
+    'the nodes that know of the removal warn after five election timeouts, and again later',
+    async () => {
+      const { cluster } = await withPendingRemoval();
+      const informed = () => warnedNodes(cluster).filter((ip) => ip !== B);
+      await cluster.world.advance(4 * L);
+      expect(informed()).toEqual([]);
+      await cluster.world.advance(L);
+      expect(informed()).toEqual([A, C]);
+      await cluster.world.advance(25 * L);
+      expect(informed()).toEqual([A, A, C, C]);
+    },
+  );
 
   slowTest("the leader's warning gives the cause, and does not advise recovery", async () => {
     const { cluster } = await withPendingRemoval();
@@ -114,14 +117,17 @@ describe("while the leader's removal is waiting for a lagging voter", () => {
   });
 });
 
-slowTest('a node that has not received the removal does not report that the leader lost its data', async () => {
-  const { cluster } = await withPendingRemoval();
-  cluster.network.treat((_, to, { type }) => (to === B && type === 'beat' ? LOSE : null));
-  await cluster.until(() => warnedNodes(cluster).includes(B), 8 * L);
-  const [message] = cluster.messages(B, 'NO_LEADER');
-  expect(message).toContain('a:1 has been removed from the cluster, according to its own member list');
-  expect(message).not.toContain('lost its data');
-});
+slowTest(
+  'a node that has not received the removal does not report that the leader lost its data',
+  async () => {
+    const { cluster } = await withPendingRemoval();
+    cluster.network.treat((_, to, { type }) => (to === B && type === 'beat' ? LOSE : null));
+    await cluster.until(() => warnedNodes(cluster).includes(B), 8 * L);
+    const [message] = cluster.messages(B, 'NO_LEADER');
+    expect(message).toContain('a:1 has been removed from the cluster, according to its own member list');
+    expect(message).not.toContain('lost its data');
+  },
+);
 
 test('a removed leader that keeps running reports its removal, and does not advise erasing a store', async () => {
   const cluster = await ledByA(2);

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { CARRY, HOLD, LOSE } from '../../support/virtual/network.js';
 import { type NodeCluster, type Peer, registryCluster } from '../../support/virtual/node-cluster.js';
 

@@ -1,8 +1,8 @@
 import type { RaftNodeOptions } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -174,24 +174,27 @@ describe('when the only voter that can lead has lost its store', () => {
     expect([interimLeaders(cluster, since), cluster.node(B).term]).toEqual([[], term]);
   });
 
-  slowTest('if it lists only itself, it stops leading its second cluster, and the advice restores it', async () => {
-    const cluster = await ledByA([1]);
-    for (const ip of [B, C]) {
-      await cluster.start([ip], { members: [] });
-      await cluster.settle(cluster.node(A).addPeer(ip, { priority: 0 }));
+  slowTest(
+    'if it lists only itself, it stops leading its second cluster, and the advice restores it',
+    async () => {
+      const cluster = await ledByA([1]);
+      for (const ip of [B, C]) {
+        await cluster.start([ip], { members: [] });
+        await cluster.settle(cluster.node(A).addPeer(ip, { priority: 0 }));
+        await cluster.world.advance(L);
+        await cluster.settle(cluster.node(A).promote(ip));
+      }
       await cluster.world.advance(L);
-      await cluster.settle(cluster.node(A).promote(ip));
-    }
-    await cluster.world.advance(L);
-    await cluster.wipe(A);
-    await cluster.start([A]);
-    await cluster.world.advance(6 * L);
-    expect(cluster.leaders).toEqual([]);
-    expect(cluster.messages(A, 'SECOND_CLUSTER')).toEqual([expect.stringContaining('members: []')]);
-    await cluster.wipe(A);
-    await cluster.start([A], { members: [] });
-    expect(await keysOnceLeading(cluster, A, 3 * L)).toEqual(['k']);
-  });
+      await cluster.wipe(A);
+      await cluster.start([A]);
+      await cluster.world.advance(6 * L);
+      expect(cluster.leaders).toEqual([]);
+      expect(cluster.messages(A, 'SECOND_CLUSTER')).toEqual([expect.stringContaining('members: []')]);
+      await cluster.wipe(A);
+      await cluster.start([A], { members: [] });
+      expect(await keysOnceLeading(cluster, A, 3 * L)).toEqual(['k']);
+    },
+  );
 });
 
 describe('there is no interim leader', () => {
@@ -323,15 +326,18 @@ describe('an interim leader', () => {
     expect(cluster.health(follower).text).not.toContain('passing its data');
   });
 
-  slowTest('steps down if it cannot reach a successor, so that another voter can pass the data on', async () => {
-    const { cluster, heal } = await withInterimLeader([2, 1, 0, 0, 0]);
-    const [interim] = interimLeaders(cluster);
-    cluster.network.treat((from, to) =>
-      [from, to].includes(B) && [from, to].includes(interim!) ? LOSE : null,
-    );
-    heal();
-    expect(await keysOnceLeading(cluster, B, 4 * L)).toEqual(['k', 'missed']);
-  });
+  slowTest(
+    'steps down if it cannot reach a successor, so that another voter can pass the data on',
+    async () => {
+      const { cluster, heal } = await withInterimLeader([2, 1, 0, 0, 0]);
+      const [interim] = interimLeaders(cluster);
+      cluster.network.treat((from, to) =>
+        [from, to].includes(B) && [from, to].includes(interim!) ? LOSE : null,
+      );
+      heal();
+      expect(await keysOnceLeading(cluster, B, 4 * L)).toEqual(['k', 'missed']);
+    },
+  );
 
   test('is succeeded even if its transfer is lost', async () => {
     const { cluster, heal } = await withInterimLeader();

@@ -1,6 +1,5 @@
 import { MemoryStore } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import type { RaftError } from '../../../src/core/errors.js';
 import { RaftNode } from '../../../src/node/node.js';
 import type { RaftNodeOptions } from '../../../src/node/options.js';
@@ -11,6 +10,7 @@ import { WebSocketTransport } from '../../../src/transports/websocket/websocket.
 import { A, B, C, L } from '../../support/constants.js';
 import { PatientClock } from '../../support/patient-clock.js';
 import { freeAddress } from '../../support/ports.js';
+import { slowTest } from '../../support/sweeps.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 const OWN = '127.0.0.1:7001';
@@ -80,21 +80,24 @@ describe('a single-node cluster', () => {
   );
 });
 
-slowTest("when an unknown peer contacts a node, the node's warning shows both member lists and the leader stays in place", async () => {
-  const network = new MemoryNetwork();
-  const clock = new PatientClock();
-  const own = ['a:1', 'b:1'];
-  const all = [...own.map((ip) => ({ ip, members: own })), { ip: 'c:1', members: ['c:1', ...own] }].map(
-    (options) => ({ ...options, clock, transport: network.transport() }),
-  );
-  await using run = await startNodes(all);
-  const [node] = run.nodes as [RaftNode];
-  const { term } = await clock.during(node.waitForLeader());
-  const named = () => run.warnings.find(({ code }) => code === 'STRANGER')?.message;
-  await clock.until(() => named() !== undefined);
-  expect(named()).toMatch(/^c:1 .* it lists c:1, a:1, b:1; this node lists a:1, b:1\./);
-  expect(node.leader?.term).toBe(term);
-});
+slowTest(
+  "when an unknown peer contacts a node, the node's warning shows both member lists and the leader stays in place",
+  async () => {
+    const network = new MemoryNetwork();
+    const clock = new PatientClock();
+    const own = ['a:1', 'b:1'];
+    const all = [...own.map((ip) => ({ ip, members: own })), { ip: 'c:1', members: ['c:1', ...own] }].map(
+      (options) => ({ ...options, clock, transport: network.transport() }),
+    );
+    await using run = await startNodes(all);
+    const [node] = run.nodes as [RaftNode];
+    const { term } = await clock.during(node.waitForLeader());
+    const named = () => run.warnings.find(({ code }) => code === 'STRANGER')?.message;
+    await clock.until(() => named() !== undefined);
+    expect(named()).toMatch(/^c:1 .* it lists c:1, a:1, b:1; this node lists a:1, b:1\./);
+    expect(node.leader?.term).toBe(term);
+  },
+);
 
 test.each([HttpTransport, WebSocketTransport])(
   'when two processes use the same node id, the second process emits DUPLICATE_PEER (transport: %o)',

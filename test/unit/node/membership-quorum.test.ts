@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { LOSE } from '../../support/virtual/network.js';
 

@@ -77,16 +77,19 @@ test('rolling restarts with wiped stores keep every acknowledged write, provided
   for (const ip of [A, B, C]) expect(cluster.node(ip).keys()).toEqual(keys.toSorted());
 });
 
-slowTest('when two voters lose their stores, the leader restores their voting rights one at a time', async () => {
-  const cluster = await running({ members: [FIRST, B, C, D, E] });
-  await cluster.start([D, E]);
-  const seen = new Set<string>();
-  await cluster.until(() => {
-    seen.add(suspended(cluster).join());
-    return votes(cluster, D) && votes(cluster, E);
-  });
-  expect([...seen].sort()).toEqual(['', D, E]);
-});
+slowTest(
+  'when two voters lose their stores, the leader restores their voting rights one at a time',
+  async () => {
+    const cluster = await running({ members: [FIRST, B, C, D, E] });
+    await cluster.start([D, E]);
+    const seen = new Set<string>();
+    await cluster.until(() => {
+      seen.add(suspended(cluster).join());
+      return votes(cluster, D) && votes(cluster, E);
+    });
+    expect([...seen].sort()).toEqual(['', D, E]);
+  },
+);
 
 slowTest('if a node is wiped again during its readmission, the leader still readmits it', async () => {
   const cluster = await duringReadmission();
@@ -155,18 +158,21 @@ test("with sendBeatOnly, a learner's replies do not renew the lease", async () =
   expect(cluster.leaders).toEqual([]);
 });
 
-slowTest('when a node switches from a new store back to its old store, it cannot vote until it is readmitted', async () => {
-  const cluster = await running();
-  const store = new MemoryStore();
-  for (const options of [{ store }, {}]) {
-    await cluster.start([C], options);
+slowTest(
+  'when a node switches from a new store back to its old store, it cannot vote until it is readmitted',
+  async () => {
+    const cluster = await running();
+    const store = new MemoryStore();
+    for (const options of [{ store }, {}]) {
+      await cluster.start([C], options);
+      await cluster.until(() => votes(cluster, C));
+    }
+    await cluster.start([C], { store });
+    await cluster.world.advance(L / 2);
+    expect(votes(cluster, C)).toBe(false);
     await cluster.until(() => votes(cluster, C));
-  }
-  await cluster.start([C], { store });
-  await cluster.world.advance(L / 2);
-  expect(votes(cluster, C)).toBe(false);
-  await cluster.until(() => votes(cluster, C));
-});
+  },
+);
 
 test('a readmitted node saves the new member list before clearing its learner status', async () => {
   const cluster = await running();

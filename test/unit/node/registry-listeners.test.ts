@@ -1,9 +1,9 @@
 import { MemoryStore, RaftNode, type Transport } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { NO_REVISION } from '../../../src/core/revision.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { NodeCluster, registryCluster } from '../../support/virtual/node-cluster.js';
 import type { TestStore } from '../../support/virtual/store.js';

@@ -1,10 +1,10 @@
 import { recoverCluster } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { encodeMembers, MEMBERS_KEY } from '../../../src/core/registry/members.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { slowTest } from '../../support/sweeps.js';
 import { Deployment } from '../../support/virtual/deployment.js';
 import { LOSE } from '../../support/virtual/network.js';
 
@@ -218,16 +218,23 @@ describe.each([
     return cluster;
   }
 
-  slowTest('the two clusters keep separate data, even after the wiped node adds the original members with addPeer()', async () => {
-    const cluster = await ledByA();
-    await cluster.settle(cluster.node(A).publish('second', 2));
-    for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
-    await cluster.world.advance(6 * L);
-    expect(cluster.leaders.toSorted()).toEqual([A, expect.any(String)]);
-    expect([A, B, C].map((ip) => cluster.node(ip).keys())).toEqual([['second'], ['original'], ['original']]);
-    expect(cluster.messages(A, 'STRANGER').at(-1)).toMatch(/leads another cluster.*members: \[\]/);
-    await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
-  });
+  slowTest(
+    'the two clusters keep separate data, even after the wiped node adds the original members with addPeer()',
+    async () => {
+      const cluster = await ledByA();
+      await cluster.settle(cluster.node(A).publish('second', 2));
+      for (const ip of [B, C]) await cluster.settle(cluster.node(A).addPeer(ip));
+      await cluster.world.advance(6 * L);
+      expect(cluster.leaders.toSorted()).toEqual([A, expect.any(String)]);
+      expect([A, B, C].map((ip) => cluster.node(ip).keys())).toEqual([
+        ['second'],
+        ['original'],
+        ['original'],
+      ]);
+      expect(cluster.messages(A, 'STRANGER').at(-1)).toMatch(/leads another cluster.*members: \[\]/);
+      await expect(cluster.settle(cluster.node(A).promote(B))).rejects.toMatchObject({ code: 'BUSY' });
+    },
+  );
 
   test('the wiped node rejects calls forwarded by the other members', async () => {
     const cluster = await ledByA();
@@ -364,17 +371,20 @@ describe('when a single-node cluster is contacted by another cluster', () => {
     await expectUndisturbed(cluster, ['original']);
   });
 
-  slowTest('if the node steps down and recoverCluster() is then run, the node becomes the leader again and stays the leader', async () => {
-    const cluster = await grown();
-    await cluster.wipe(A);
-    (await writeInIsolation(cluster))();
-    await cluster.world.advance(2 * H);
-    await cluster.stop(A);
-    cluster.warnings.length = 0;
-    await recoverCluster(cluster.store(A), A);
-    await startAlone(cluster);
-    await expectUndisturbed(cluster, ['second']);
-  });
+  slowTest(
+    'if the node steps down and recoverCluster() is then run, the node becomes the leader again and stays the leader',
+    async () => {
+      const cluster = await grown();
+      await cluster.wipe(A);
+      (await writeInIsolation(cluster))();
+      await cluster.world.advance(2 * H);
+      await cluster.stop(A);
+      cluster.warnings.length = 0;
+      await recoverCluster(cluster.store(A), A);
+      await startAlone(cluster);
+      await expectUndisturbed(cluster, ['second']);
+    },
+  );
 
   test("if the node's store was wiped and then prepared with recoverCluster(), the node remains the leader", async () => {
     const cluster = await grown();

@@ -1,6 +1,5 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B, C } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import {
@@ -15,6 +14,7 @@ import {
   wallMs,
 } from '../../support/schedules/schedule-cluster.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { slowTest } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -70,18 +70,21 @@ describe.each(['the registry', 'a record'])('a schedule with its state in %s', (
     expect(cluster.warned('SCHEDULE_INTERRUPTED')).toHaveLength(ticks.length - 2);
   });
 
-  slowTest("repeats a run exactly once if the job blocks the event loop until the leader's lease expires", async () => {
-    const { cluster, record } = setUp();
-    const outside = cluster.world.host();
-    void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
-      peer.host.stall();
-      outside.setTimer(() => peer.host.resume(), 4_000);
-      return delay(peer, 1);
-    });
-    await cluster.runTo(25);
-    expect(cluster.ticks()).toEqual([5, 5]);
-    expect(cluster.leader.node.metrics().schedules?.[0]?.lastRun?.result).toBe('succeeded');
-  });
+  slowTest(
+    "repeats a run exactly once if the job blocks the event loop until the leader's lease expires",
+    async () => {
+      const { cluster, record } = setUp();
+      const outside = cluster.world.host();
+      void cluster.add({ record, cron: '25 * * * * *' }, (_, peer) => {
+        peer.host.stall();
+        outside.setTimer(() => peer.host.resume(), 4_000);
+        return delay(peer, 1);
+      });
+      await cluster.runTo(25);
+      expect(cluster.ticks()).toEqual([5, 5]);
+      expect(cluster.leader.node.metrics().schedules?.[0]?.lastRun?.result).toBe('succeeded');
+    },
+  );
 });
 
 test('a schedule retries a failing run with exponential backoff, and reports each failure', async () => {

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -13,6 +12,7 @@ import {
 } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, FAILOVER_MS, fault } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode } from '../../support/schedules/stored-state.js';
+import { slowTest } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -39,18 +39,23 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
       expect(followers.flatMap(({ faults }) => faults)).toEqual([]);
     });
 
-    slowTest('skips its first run with a warning if that run was due before the leader registered the schedule', async () => {
-      const service = await elected(kind);
-      const { leader, followers } = service;
-      service.add(EVERY_MINUTE, undefined, [followers[0]]);
-      await service.runTo(41);
-      service.add(EVERY_MINUTE, undefined, [leader]);
-      await service.runTo(60);
-      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(`run for ${iso(40)};`)]);
-      expect(followers[0].faults).toMatchObject(fault('failed', iso(40)));
-      await service.runTo(102);
-      expect([service.ticks, followers[0].faults]).toEqual([[100], []]);
-    });
+    slowTest(
+      'skips its first run with a warning if that run was due before the leader registered the schedule',
+      async () => {
+        const service = await elected(kind);
+        const { leader, followers } = service;
+        service.add(EVERY_MINUTE, undefined, [followers[0]]);
+        await service.runTo(41);
+        service.add(EVERY_MINUTE, undefined, [leader]);
+        await service.runTo(60);
+        expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
+          expect.stringContaining(`run for ${iso(40)};`),
+        ]);
+        expect(followers[0].faults).toMatchObject(fault('failed', iso(40)));
+        await service.runTo(102);
+        expect([service.ticks, followers[0].faults]).toEqual([[100], []]);
+      },
+    );
 
     test('emits no warning or error while there is no leader', async () => {
       const service = await elected(kind);
@@ -86,20 +91,23 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     },
   );
 
-  slowTest('runs missed during a pause are reported if the cron expression changes during that pause', async () => {
-    const service = await elected(kind);
-    const { leader } = service;
-    const cancel = new AbortController();
-    void leader.add({ ...EVERY_MINUTE, signal: cancel.signal });
-    await service.runTo(20);
-    await service.finish(leader.control.pause());
-    await service.runTo(50);
-    cancel.abort();
-    void leader.add({ cron: '0 0 1 1 *' });
-    await service.runTo(55);
-    expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(40))]);
-    expect(leader.faults).toEqual([]);
-  });
+  slowTest(
+    'runs missed during a pause are reported if the cron expression changes during that pause',
+    async () => {
+      const service = await elected(kind);
+      const { leader } = service;
+      const cancel = new AbortController();
+      void leader.add({ ...EVERY_MINUTE, signal: cancel.signal });
+      await service.runTo(20);
+      await service.finish(leader.control.pause());
+      await service.runTo(50);
+      cancel.abort();
+      void leader.add({ cron: '0 0 1 1 *' });
+      await service.runTo(55);
+      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining(iso(40))]);
+      expect(leader.faults).toEqual([]);
+    },
+  );
 
   test('runs missed during an outage are reported even if the cron expression then changes', async () => {
     const service = await elected(kind);

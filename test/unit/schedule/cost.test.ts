@@ -1,9 +1,9 @@
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
 import { A } from '../../support/constants.js';
 import { fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { slowTest } from '../../support/sweeps.js';
 
 test('a schedule tracks the async context only while a run is in progress', async () => {
   const cluster = new ScheduleCluster();
@@ -16,40 +16,46 @@ test('a schedule tracks the async context only while a run is in progress', asyn
   run.mockRestore();
 });
 
-slowTest('when many schedules are due at once, their jobs start over several event loop iterations', async () => {
-  const cluster = new ScheduleCluster();
-  const { host } = cluster.peer(A);
-  const now = host.now.bind(host);
-  const afterMail = vi.spyOn(host, 'afterMail');
-  const startsPerTurn = new Map<number, number>();
-  // Advance the host's clock by a millisecond per job, to simulate CPU time.
-  host.now = () => now() + cluster.attempts.length;
-  for (let at = 0; at < 100; at++)
-    void cluster.add({ name: `tenant ${at}` }, () => {
-      const turn = afterMail.mock.calls.length;
-      startsPerTurn.set(turn, (startsPerTurn.get(turn) ?? 0) + 1);
-    });
-  await cluster.runTo(11);
-  expect(cluster.attempts).toHaveLength(100);
-  expect(Math.max(...startsPerTurn.values())).toBeLessThanOrEqual(6);
-});
+slowTest(
+  'when many schedules are due at once, their jobs start over several event loop iterations',
+  async () => {
+    const cluster = new ScheduleCluster();
+    const { host } = cluster.peer(A);
+    const now = host.now.bind(host);
+    const afterMail = vi.spyOn(host, 'afterMail');
+    const startsPerTurn = new Map<number, number>();
+    // Advance the host's clock by a millisecond per job, to simulate CPU time.
+    host.now = () => now() + cluster.attempts.length;
+    for (let at = 0; at < 100; at++)
+      void cluster.add({ name: `tenant ${at}` }, () => {
+        const turn = afterMail.mock.calls.length;
+        startsPerTurn.set(turn, (startsPerTurn.get(turn) ?? 0) + 1);
+      });
+    await cluster.runTo(11);
+    expect(cluster.attempts).toHaveLength(100);
+    expect(Math.max(...startsPerTurn.values())).toBeLessThanOrEqual(6);
+  },
+);
 
-slowTest('when a shared record contains more than 500 schedules, the node warns once and polls less often', async () => {
-  const cluster = new ScheduleCluster();
-  const record = new MemoryRecord();
-  const add = (at: number) => void cluster.add({ name: `tenant ${at}`.padEnd(40), cron: '@daily', record });
-  for (let at = 0; at < 500; at++) add(at);
-  await cluster.runTo(2);
-  expect(cluster.warned('LARGE_RECORD')).toEqual([]);
-  for (const at of [500, 501]) {
-    add(at);
-    await cluster.advance(2_000);
-  }
-  expect(cluster.warned('LARGE_RECORD')).toEqual([expect.stringMatching(/501 schedules.*at most 500/)]);
-  const read = vi.spyOn(record, 'read');
-  await cluster.advance(100_000);
-  expect(read.mock.calls.length).toBeCloseTo(1e7 / (record.value?.length ?? 0), -0.5);
-});
+slowTest(
+  'when a shared record contains more than 500 schedules, the node warns once and polls less often',
+  async () => {
+    const cluster = new ScheduleCluster();
+    const record = new MemoryRecord();
+    const add = (at: number) => void cluster.add({ name: `tenant ${at}`.padEnd(40), cron: '@daily', record });
+    for (let at = 0; at < 500; at++) add(at);
+    await cluster.runTo(2);
+    expect(cluster.warned('LARGE_RECORD')).toEqual([]);
+    for (const at of [500, 501]) {
+      add(at);
+      await cluster.advance(2_000);
+    }
+    expect(cluster.warned('LARGE_RECORD')).toEqual([expect.stringMatching(/501 schedules.*at most 500/)]);
+    const read = vi.spyOn(record, 'read');
+    await cluster.advance(100_000);
+    expect(read.mock.calls.length).toBeCloseTo(1e7 / (record.value?.length ?? 0), -0.5);
+  },
+);
 
 slowTest('the health report lists at most 100 failing schedules', async () => {
   const cluster = new ScheduleCluster();

@@ -110,29 +110,26 @@ test('a document fills its limit in bytes as far as it can, and has at most 32 K
   fc.assert(property, { seed: 1 });
 });
 
-slowTest(
-  'evictions cause no conflicts, and 60 failing schedules each keep their last error',
-  async () => {
-    const run = async (history: 'full' | 'none') => {
-      const cluster = new ScheduleCluster([A], { registry: false });
-      const record = new MemoryRecord();
-      const swap = vi.spyOn(record, 'swap');
-      for (let at = 0; at < 60; at++)
-        void cluster.add({ name: `${at}`, cron: `${at % 10}/10 * * * * *`, record, history }, () =>
-          Promise.reject(new Error('é'.repeat(100))),
-        );
-      await cluster.runTo(15);
-      return {
-        swaps: swap.mock.calls.length,
-        states: Object.values(JSON.parse(record.value ?? '').schedules),
-      };
+slowTest('evictions cause no conflicts, and 60 failing schedules each keep their last error', async () => {
+  const run = async (history: 'full' | 'none') => {
+    const cluster = new ScheduleCluster([A], { registry: false });
+    const record = new MemoryRecord();
+    const swap = vi.spyOn(record, 'swap');
+    for (let at = 0; at < 60; at++)
+      void cluster.add({ name: `${at}`, cron: `${at % 10}/10 * * * * *`, record, history }, () =>
+        Promise.reject(new Error('é'.repeat(100))),
+      );
+    await cluster.runTo(15);
+    return {
+      swaps: swap.mock.calls.length,
+      states: Object.values(JSON.parse(record.value ?? '').schedules),
     };
-    const [full, none] = [await run('full'), await run('none')];
-    expect(full.swaps).toBe(none.swaps);
-    expect(new Set(full.states.map((state) => recentOf(state).length))).toEqual(new Set([1, 2]));
-    expect(full.states.every((state) => recentOf(state).at(-1)?.error)).toBe(true);
-  },
-);
+  };
+  const [full, none] = [await run('full'), await run('none')];
+  expect(full.swaps).toBe(none.swaps);
+  expect(new Set(full.states.map((state) => recentOf(state).length))).toEqual(new Set([1, 2]));
+  expect(full.states.every((state) => recentOf(state).at(-1)?.error)).toBe(true);
+});
 
 describe('with a record that holds only 1,000 bytes,', () => {
   function limited(error: Error, maxBytes?: number) {

@@ -71,18 +71,21 @@ describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
     ]);
   });
 
-  slowTest('a run that returns after its signal was aborted is not repeated, but is warned about and marked', async () => {
-    const service = await elected(kind);
-    service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(9_000, signal).catch(() => {}));
-    await service.runTo(42);
-    await service.stop(service.leader);
-    await service.runTo(60);
-    expect(service.ticks).toEqual([40]);
-    expect(service.leader.attempts).toMatchObject([{ result: 'succeeded', wasAborted: true }]);
-    expect(service.messages('SCHEDULE_INTERRUPTED')).toEqual([
-      expect.stringMatching(`${iso(40)} as a success.*must throw`),
-    ]);
-  });
+  slowTest(
+    'a run that returns after its signal was aborted is not repeated, but is warned about and marked',
+    async () => {
+      const service = await elected(kind);
+      service.add(EVERY_MINUTE, ({ signal }, instance) => instance.work(9_000, signal).catch(() => {}));
+      await service.runTo(42);
+      await service.stop(service.leader);
+      await service.runTo(60);
+      expect(service.ticks).toEqual([40]);
+      expect(service.leader.attempts).toMatchObject([{ result: 'succeeded', wasAborted: true }]);
+      expect(service.messages('SCHEDULE_INTERRUPTED')).toEqual([
+        expect.stringMatching(`${iso(40)} as a success.*must throw`),
+      ]);
+    },
+  );
 
   test('only the message of a fault quotes the error, and a waiting retry leaves health ok', async () => {
     const service = await elected(kind);

@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import { hang, iso, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, fault } from '../../support/schedules/service.js';
 import { singleNode } from '../../support/schedules/stored-state.js';
+import { slowTest } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 

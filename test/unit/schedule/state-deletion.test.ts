@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { A, B } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -12,6 +11,7 @@ import {
   type Service,
 } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { slowTest } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
@@ -76,20 +76,23 @@ describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
       },
     );
 
-    slowTest('a paused schedule resumes and catches up, even if every process has restarted during the pause', async () => {
-      const service = await elected(kind);
-      service.add();
-      await service.runTo(11);
-      await service.finish(service.leader.control.pause());
-      await service.runTo(31);
-      for (const instance of [...service.instances]) await replace(service, instance, {});
-      await service.finish(service.leader.control.deleteState());
-      await service.runTo(39);
-      expect([service.ticks, service.leader.faults]).toEqual([[10, 30], []]);
-      expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
-        expect.stringMatching(`${iso(20)}; the schedule was paused`),
-      ]);
-    });
+    slowTest(
+      'a paused schedule resumes and catches up, even if every process has restarted during the pause',
+      async () => {
+        const service = await elected(kind);
+        service.add();
+        await service.runTo(11);
+        await service.finish(service.leader.control.pause());
+        await service.runTo(31);
+        for (const instance of [...service.instances]) await replace(service, instance, {});
+        await service.finish(service.leader.control.deleteState());
+        await service.runTo(39);
+        expect([service.ticks, service.leader.faults]).toEqual([[10, 30], []]);
+        expect(service.messages('SCHEDULE_SKIPPED')).toEqual([
+          expect.stringMatching(`${iso(20)}; the schedule was paused`),
+        ]);
+      },
+    );
 
     test('no run is repeated, even if the leader dies before the followers have seen the last run', async () => {
       const service = await elected(kind);

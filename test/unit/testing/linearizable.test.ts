@@ -1,7 +1,7 @@
 import { checkLinearizable, type RegistryOperation } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
-import { slowTest, seeds, sweepOr } from '../../support/sweeps.js';
+import { seeds, slowTest, sweepOr } from '../../support/sweeps.js';
 import { hasOrder } from './brute-force.js';
 import { corrupted, randomHistory } from './histories.js';
 

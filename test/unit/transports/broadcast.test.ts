@@ -3,12 +3,12 @@ import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
 import { build } from 'esbuild';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import { BroadcastTransport, type BroadcastTransportChannel } from '../../../src/transports/broadcast.js';
 import type { BusMessage } from '../../../src/transports/shared/bus.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { slowTest } from '../../support/sweeps.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
 
 /** Starts a transport and returns it with a request helper. */

@@ -2,13 +2,13 @@ import { fork } from 'node:child_process';
 import { EventEmitter } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { ClusterHub, ClusterTransport, type IpcPort } from '../../../src/transports/cluster.js';
 import type { BusMessage } from '../../../src/transports/shared/bus.js';
 import { compiled } from '../../support/compiled.js';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { slowTest } from '../../support/sweeps.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
 
 /** A fake IPC channel that records sent messages. */

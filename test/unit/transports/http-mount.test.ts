@@ -4,10 +4,10 @@ import * as https from 'node:https';
 import express from 'express';
 import fastify from 'fastify';
 import { describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { slowTest } from '../../support/sweeps.js';
 import {
   answerPeer,
   ask,

@@ -2,13 +2,13 @@ import { once } from 'node:events';
 import * as http from 'node:http';
 import express from 'express';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import type { HttpTransportOptions } from '../../../src/transports/http/http.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import type { RaftMetrics } from '../../../src/wire/metrics-reply.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
+import { slowTest } from '../../support/sweeps.js';
 import {
   answerPeer,
   cleanups,
@@ -150,20 +150,25 @@ describe("The status page's event stream", () => {
     }
   });
 
-  slowTest('reads the metrics once for all viewers, and stops reading when the last viewer leaves', async () => {
-    const receive = vi.fn(answerMetrics);
-    const { ip } = await serve({}, receive);
-    const viewers = [await view(ip), await view(ip)];
-    const counts = (await Promise.all(viewers.map((viewer) => viewer.events(1)))).map(({ length }) => length);
-    const asked = receive.mock.calls.length;
-    vi.advanceTimersByTime(500);
-    await Promise.all(viewers.map((viewer, at) => viewer.events((counts[at] ?? 0) + 1)));
-    expect(receive.mock.calls.length).toBe(asked + 1);
-    viewers[0]?.response.destroy();
-    expect(vi.getTimerCount()).toBe(1);
-    viewers[1]?.response.destroy();
-    await vi.waitUntil(() => vi.getTimerCount() === 0, PATIENCE_MS);
-  });
+  slowTest(
+    'reads the metrics once for all viewers, and stops reading when the last viewer leaves',
+    async () => {
+      const receive = vi.fn(answerMetrics);
+      const { ip } = await serve({}, receive);
+      const viewers = [await view(ip), await view(ip)];
+      const counts = (await Promise.all(viewers.map((viewer) => viewer.events(1)))).map(
+        ({ length }) => length,
+      );
+      const asked = receive.mock.calls.length;
+      vi.advanceTimersByTime(500);
+      await Promise.all(viewers.map((viewer, at) => viewer.events((counts[at] ?? 0) + 1)));
+      expect(receive.mock.calls.length).toBe(asked + 1);
+      viewers[0]?.response.destroy();
+      expect(vi.getTimerCount()).toBe(1);
+      viewers[1]?.response.destroy();
+      await vi.waitUntil(() => vi.getTimerCount() === 0, PATIENCE_MS);
+    },
+  );
 
   test("sends keep-alive messages while waiting for the node's metrics", async () => {
     const { ip } = await serve({}, () => new Promise(() => {}));

@@ -2,12 +2,12 @@ import { gzipSync } from 'node:zlib';
 import { RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { NacosTransport, type NacosTransportOptions } from 'raftbeat/nacos';
 import { afterEach, describe, expect, test } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { RawHttpClient } from '../../../src/transports/http/client.js';
 import { exchange, post } from '../../stress/fuzz/raw.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { PatientClock } from '../../support/patient-clock.js';
 import { freeAddress } from '../../support/ports.js';
+import { slowTest } from '../../support/sweeps.js';
 import { type Answer, BASE, type Recording, SAMPLE, send } from '../../support/transports/nacos.js';
 
 const META = 'com.alibaba.nacos.naming.domains.meta.public##DEFAULT_GROUP@@a';

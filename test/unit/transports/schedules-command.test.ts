@@ -5,10 +5,10 @@ import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
+import { slowTest } from '../../support/sweeps.js';
 import { ask, cleanups, client, post, SECRET, send } from '../../support/transports/http.js';
 
 const TOKEN = 'a token of some length';

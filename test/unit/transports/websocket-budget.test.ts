@@ -2,8 +2,8 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { MessageBudget } from '../../../src/transports/websocket/message-budget.js';
+import { slowTest } from '../../support/sweeps.js';
 import { cleanups, PEER, SNAPSHOT } from '../../support/transports/http.js';
 import { dialed, introduction, peer } from '../../support/transports/websocket.js';
 
@@ -45,11 +45,15 @@ slowTest.each([
   },
 );
 
-slowTest('a WebSocket message no longer counts toward the memory limit once it has been handled', async () => {
-  const reply = { ...SNAPSHOT, voteFor: LONG };
-  const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
-  for (let sent = 0; sent < 70; sent++) expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);
-});
+slowTest(
+  'a WebSocket message no longer counts toward the memory limit once it has been handled',
+  async () => {
+    const reply = { ...SNAPSHOT, voteFor: LONG };
+    const [a, b] = [await peer(OPTIONS), await peer(OPTIONS, async () => reply)];
+    for (let sent = 0; sent < 70; sent++)
+      expect(await a.ask(b.ip, { type: 'read', key: LONG })).toEqual(reply);
+  },
+);
 
 test('when unread WebSocket replies exceed the memory limit, a node disconnects one slow client and keeps serving other peers', async () => {
   const reply = { ...SNAPSHOT, voteFor: LONG };

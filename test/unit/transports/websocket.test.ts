@@ -4,7 +4,6 @@ import { connect, createServer as createTcpServer, type Socket } from 'node:net'
 import { setImmediate as turn } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../support/sweeps.js';
 import { WebSocket, WebSocketServer } from 'ws';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Receive } from '../../../src/runtime/transport.js';
@@ -13,6 +12,7 @@ import type { RaftReply } from '../../../src/wire/replies.js';
 import { fakeTimers } from '../../support/fake-timers.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
+import { slowTest } from '../../support/sweeps.js';
 import {
   answerPeer,
   cleanups,
@@ -418,24 +418,27 @@ describe('A WebSocket connection', () => {
   });
 });
 
-slowTest('A burst of WebSocket messages is handled in order, at most 250 per event loop iteration', async () => {
-  let [inTurn, most] = [0, 0];
-  const b = await peer({}, async () => {
-    most = Math.max(most, ++inTurn);
-    setImmediate(() => {
-      inTurn = 0;
+slowTest(
+  'A burst of WebSocket messages is handled in order, at most 250 per event loop iteration',
+  async () => {
+    let [inTurn, most] = [0, 0];
+    const b = await peer({}, async () => {
+      most = Math.max(most, ++inTurn);
+      setImmediate(() => {
+        inTurn = 0;
+      });
+      return SNAPSHOT;
     });
-    return SNAPSHOT;
-  });
-  const { socket } = await dialed(b.ip, introduction(b.ip));
-  const numbers = Array.from({ length: 3_000 }, (_, q) => q);
-  const answered: number[] = [];
-  socket.on('message', (data) => answered.push(JSON.parse(String(data)).a));
-  for (const q of numbers) socket.send(JSON.stringify({ q, m: PEER }));
-  await vi.waitFor(() => expect(answered).toHaveLength(numbers.length), PATIENCE_MS);
-  expect(answered).toEqual(numbers);
-  expect(most).toBe(250);
-});
+    const { socket } = await dialed(b.ip, introduction(b.ip));
+    const numbers = Array.from({ length: 3_000 }, (_, q) => q);
+    const answered: number[] = [];
+    socket.on('message', (data) => answered.push(JSON.parse(String(data)).a));
+    for (const q of numbers) socket.send(JSON.stringify({ q, m: PEER }));
+    await vi.waitFor(() => expect(answered).toHaveLength(numbers.length), PATIENCE_MS);
+    expect(answered).toEqual(numbers);
+    expect(most).toBe(250);
+  },
+);
 
 describe('WebSocketTransport', () => {
   test('also serves the HTTP GET endpoints', async () => {

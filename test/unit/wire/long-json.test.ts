@@ -139,10 +139,13 @@ slowTest.each([
   expect(() => read(tooMuch, Infinity)).toThrow(SyntaxError);
 });
 
-slowTest('readLongJson does not count long strings or escaped quotes toward its limit on short strings', () => {
-  for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
-    expect(() => read(text, Infinity)).not.toThrow();
-});
+slowTest(
+  'readLongJson does not count long strings or escaped quotes toward its limit on short strings',
+  () => {
+    for (const text of [`[${texts(250_001, 11)}]`, JSON.stringify(Array(130_000).fill('""'))])
+      expect(() => read(text, Infinity)).not.toThrow();
+  },
+);
 
 /** JSON with whitespace and tricky property names. */
 const json = fc

@@ -1,6 +1,5 @@
 import { RaftError, type RaftRequest } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../../support/sweeps.js';
 import { MEMBERS_KEY } from '../../../../src/core/registry/members.js';
 import type { KeysReply, ListedKey } from '../../../../src/core/registry/messages.js';
 import { A, B, C, CoreCluster, H, L, peer } from '../../../support/core/cluster.js';
@@ -20,6 +19,7 @@ import {
   show,
   tailOf,
 } from '../../../support/core/registry.js';
+import { slowTest } from '../../../support/sweeps.js';
 
 const KEEP_LITTLE = { ...LIMITS, maxHistorySize: 1_000 };
 

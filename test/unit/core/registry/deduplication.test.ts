@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import { slowTest } from '../../../support/sweeps.js';
 import type { AnswerOutput } from '../../../../src/core/outputs.js';
 import { Forwards } from '../../../../src/core/registry/forwards.js';
 import { formatResult } from '../../../support/core/registry.js';
+import { slowTest } from '../../../support/sweeps.js';
 
 /** The capacity of the outcome cache. */
 const MANY = 10_000;
@@ -85,34 +85,43 @@ test('a re-elected leader does not answer duplicate writes left over from its ea
   expect(answers).toEqual(['1 ok 1']);
 });
 
-slowTest('the write deduplicator remembers the latest 10,000 outcomes, and answers older duplicates with OUTCOME_UNKNOWN', () => {
-  const { forwards, answers } = leader();
-  serve(forwards, 1, MANY);
-  answers.length = 0;
-  forwards.isRepeated(-1, forward(1));
-  expect(answers).toEqual(['-1 ok 1']);
-  serve(forwards, MANY + 1, MANY + 2);
-  answers.length = 0;
-  for (const number of [1, 2, 3]) forwards.isRepeated(-number, forward(number));
-  expect(answers).toEqual(['-1 OUTCOME_UNKNOWN', '-2 OUTCOME_UNKNOWN', '-3 ok 3']);
-});
+slowTest(
+  'the write deduplicator remembers the latest 10,000 outcomes, and answers older duplicates with OUTCOME_UNKNOWN',
+  () => {
+    const { forwards, answers } = leader();
+    serve(forwards, 1, MANY);
+    answers.length = 0;
+    forwards.isRepeated(-1, forward(1));
+    expect(answers).toEqual(['-1 ok 1']);
+    serve(forwards, MANY + 1, MANY + 2);
+    answers.length = 0;
+    for (const number of [1, 2, 3]) forwards.isRepeated(-number, forward(number));
+    expect(answers).toEqual(['-1 OUTCOME_UNKNOWN', '-2 OUTCOME_UNKNOWN', '-3 ok 3']);
+  },
+);
 
-slowTest('evicting a write from the deduplication cache does not affect writes from other senders or later terms', () => {
-  const { forwards } = leader();
-  serve(forwards, 1, MANY + 2);
-  expect(forwards.isRepeated(-1, forward(1, 2))).toBe(false);
-  forwards.begin(6);
-  expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
-});
+slowTest(
+  'evicting a write from the deduplication cache does not affect writes from other senders or later terms',
+  () => {
+    const { forwards } = leader();
+    serve(forwards, 1, MANY + 2);
+    expect(forwards.isRepeated(-1, forward(1, 2))).toBe(false);
+    forwards.begin(6);
+    expect(forwards.isRepeated(-1, forward(1, 1, 6))).toBe(false);
+  },
+);
 
-slowTest('after the deduplication cache evicts writes out of order, a retry gets OUTCOME_UNKNOWN if its write number is at most the highest evicted number', () => {
-  const { forwards, answers } = leader();
-  for (const number of [9, 4]) serve(forwards, number, number);
-  serve(forwards, 10, MANY + 9);
-  answers.length = 0;
-  for (const number of [8, 9]) expect(forwards.isRepeated(-number, forward(number))).toBe(true);
-  expect(answers).toEqual(['-8 OUTCOME_UNKNOWN', '-9 OUTCOME_UNKNOWN']);
-});
+slowTest(
+  'after the deduplication cache evicts writes out of order, a retry gets OUTCOME_UNKNOWN if its write number is at most the highest evicted number',
+  () => {
+    const { forwards, answers } = leader();
+    for (const number of [9, 4]) serve(forwards, number, number);
+    serve(forwards, 10, MANY + 9);
+    answers.length = 0;
+    for (const number of [8, 9]) expect(forwards.isRepeated(-number, forward(number))).toBe(true);
+    expect(answers).toEqual(['-8 OUTCOME_UNKNOWN', '-9 OUTCOME_UNKNOWN']);
+  },
+);
 
 slowTest('the deduplication cache evicts nothing while its oldest write is still pending', () => {
   const { forwards, answers } = leader();

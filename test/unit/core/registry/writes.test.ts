@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest';
-import { slowTest } from '../../../support/sweeps.js';
 import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
 import { thrownBy } from '../../../support/core/helpers.js';
 import {
@@ -13,6 +12,7 @@ import {
   show,
   tailOf,
 } from '../../../support/core/registry.js';
+import { slowTest } from '../../../support/sweeps.js';
 
 /** Returns a leader of term 2 whose first batch is committed. */
 function leader(options: ConstructorParameters<typeof RegistryFixture>[0] = {}): RegistryFixture {

@@ -9,10 +9,10 @@ import {
 } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { slowTest } from '../../../support/sweeps.js';
 import type { RuntimeOptions } from '../../../../src/runtime/options/options.js';
 import { A, B, C, H, L, LEASE, TIMING } from '../../../support/constants.js';
 import { forbidUnhandledRejections } from '../../../support/promises.js';
+import { slowTest } from '../../../support/sweeps.js';
 import { HostCluster, namesOf } from '../../../support/virtual/host-cluster.js';
 import { Network, TestTransport } from '../../../support/virtual/network.js';
 import { smallNumbers } from '../../../support/virtual/node-cluster.js';
