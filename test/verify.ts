@@ -66,7 +66,8 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   frameworks: {
     about: 'the packed package in Jest, NestJS, Next.js, Bun and Deno, which are installed from npm',
-    minutes: 3,
+    needs: 'postgresql; Node 24 or micromamba for NestJS 12',
+    minutes: 6,
     commands: [tests('compat/frameworks')],
   },
   cli: { about: 'the CLI and the demo', minutes: 1, commands: [tests('integration/cli')] },
@@ -191,7 +192,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   mutation: {
     about:
-      'mutation testing of the core, the node, jobs, HTTP authentication, schedules, operator actions, replicas and fromEnv',
+      'mutation testing of the core, the node, jobs, HTTP authentication, schedules, operator actions, replicas, fromEnv and NestJS',
     minutes: 70,
     commands: ['node --import tsx test/verification/mutation/run.ts'],
   },
