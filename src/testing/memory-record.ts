@@ -9,8 +9,8 @@ import { callerOf } from '../replicas/record-client.js';
 export class MemoryRecord implements SharedRecord {
   /** The stored value. Assign to it to simulate a deletion or a restore from backup. */
   value: string | null = null;
-  /** @internal A private field would not work through a `Proxy`. */
-  readonly isolatedLabels: Set<string | undefined> = new Set();
+  /** @internal Plain data, because a private field or a `Set` would not work through a `Proxy`. */
+  declare isolatedLabels?: readonly (string | undefined)[];
 
   /**
    * Cuts off the replica with this `label`, or the node with this id, until `heal` is called. Its calls fail,
@@ -20,7 +20,8 @@ export class MemoryRecord implements SharedRecord {
    * @throws RaftError `BAD_OPTION` unless `label` is a string
    */
   isolate(label: string): void {
-    this.isolatedLabels.add(checked(label));
+    checkLabel(label);
+    this.isolatedLabels = [...(this.isolatedLabels ?? []), label];
   }
 
   /**
@@ -28,8 +29,9 @@ export class MemoryRecord implements SharedRecord {
    * @throws RaftError `BAD_OPTION` unless `label` is a string
    */
   heal(label?: string): void {
-    if (label === undefined) this.isolatedLabels.clear();
-    else this.isolatedLabels.delete(checked(label));
+    if (label !== undefined) checkLabel(label);
+    this.isolatedLabels =
+      label === undefined ? [] : (this.isolatedLabels ?? []).filter((one) => one !== label);
   }
 
   async read(options: RecordCallOptions): Promise<string | null> {
@@ -48,10 +50,9 @@ export class MemoryRecord implements SharedRecord {
 function admit({ isolatedLabels }: MemoryRecord, options: RecordCallOptions): void {
   options.signal.throwIfAborted();
   const caller = callerOf(options);
-  if (isolatedLabels.has(caller)) throw new Error(`${caller} is isolated from this MemoryRecord`);
+  if (isolatedLabels?.includes(caller)) throw new Error(`${caller} is isolated from this MemoryRecord`);
 }
 
-function checked(label: string): string {
+function checkLabel(label: string): void {
   checkOption('label', typeof label === 'string', "a replica's label", label);
-  return label;
 }

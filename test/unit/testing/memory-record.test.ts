@@ -19,6 +19,7 @@ async function start(record: MemoryRecord) {
 
 test.each([
   ['a MemoryRecord', new MemoryRecord()],
+  ['a copy of one', Object.assign(new MemoryRecord(), JSON.parse(JSON.stringify(new MemoryRecord())))],
   ['a proxy of one', new Proxy(new MemoryRecord(), {})],
 ])('a replica that is isolated from %s cannot lead until it is healed', async (_, record) => {
   record.isolate('a');
