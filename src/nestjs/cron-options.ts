@@ -49,7 +49,12 @@ export function scheduleOptionsOf(
   // `schedule` only warns about these values, and would then retry a job that did not ask for it.
   const [ignored] = ignoredOptions(result);
   if (ignored !== undefined) reject(ignored.replace(/^.*?because /, ''));
-  return { ...result, cron: withDayWildcards(cron) };
+  return { ...result, cron: withDayWildcards(withSundayAsSeven(cron)) };
+}
+
+/** With `@Cron`, a weekday step such as `1/2` counts up to 7, which is Sunday. croner stops at 6. */
+function withSundayAsSeven(cron: string): string {
+  return cron.replace(/(?<=[\s,][1-6])(?=\/\S+\s*$)/g, '-7');
 }
 
 /**

@@ -1,5 +1,6 @@
 import type { LeaderContext } from '../runtime/jobs/types.js';
 import type { ScheduleContext } from '../schedule/options.js';
+import { expectModule } from './missing-module.js';
 import type { LeaderCronOptions } from './options.js';
 
 /**
@@ -69,6 +70,7 @@ function declaredMarks(target: object): readonly Mark[] {
  */
 function marking(job: Omit<Mark, 'key'>): MethodDecorator {
   return (target, key, descriptor) => {
+    expectModule();
     const mark = { ...job, key };
     Object.defineProperty(target, MARKS, { value: [...declaredMarks(target), mark], configurable: true });
     if (typeof descriptor?.value === 'function') Reflect.defineMetadata(MARKS, mark, descriptor.value);

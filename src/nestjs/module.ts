@@ -12,6 +12,7 @@ import { RaftError } from '../core/errors.js';
 import { placeAtBothEnds } from '../workarounds/nest-hook-order.js';
 import { createElector, ELECTOR, offReason, type Settings } from './elector.js';
 import { Jobs } from './jobs.js';
+import { noteModule } from './missing-module.js';
 import { checkModuleOptions, type RaftbeatOptions } from './options.js';
 
 const SETTINGS = Symbol('raftbeat.SETTINGS');
@@ -31,17 +32,20 @@ export class RaftbeatModule {
   readonly #jobs: Jobs;
 
   static forRoot(options: RaftbeatOptions = {}): DynamicModule {
+    noteModule();
     return { ...ConfigurableModuleClass.register(options), module: RaftbeatModule };
   }
 
   /** Takes the options from other providers, such as a configuration service or a database pool. */
   static forRootAsync(options: ConfigurableModuleAsyncOptions<RaftbeatOptions>): DynamicModule {
+    noteModule();
     return { ...ConfigurableModuleClass.registerAsync(options), module: RaftbeatModule };
   }
 
   /** @internal */
   constructor(jobs: Jobs, modules: ModulesContainer) {
     this.#jobs = jobs;
+    noteModule();
     placeAtBothEnds(modules.values(), RaftbeatModule, RaftbeatShutdownModule);
   }
 

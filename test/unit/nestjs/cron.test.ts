@@ -123,6 +123,7 @@ test.each([
   ['0 0 5 * 0-6', '0 0 5 * *'],
   ['0 0 5 * */1', '0 0 5 * *'],
   ['0 0 1-30 * 1-6', '0 0 1-30 * 1-6'],
+  ['0 1/2 * * 1/2', '0 1/2 * * 1-7/2'],
   ['@weekly', '@weekly'],
 ])('%s means %s, as with @Cron', async (given, cron) => {
   const app = new Application();
