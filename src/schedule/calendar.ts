@@ -2,6 +2,7 @@ import { Cron } from 'croner';
 import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { reasonOf } from '../runtime/reason.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
+import { steadyOffsetMs } from './zone-offset.js';
 
 /**
  * Caches recently computed scheduled times for all calendars. Each computation parses the expression, and
@@ -11,6 +12,18 @@ const knownTicks = new Map<string, number>();
 const MAX_KNOWN_TICKS = 10_000;
 
 const validZones = new Set<unknown>();
+
+/**
+ * The most recently parsed expression, because a schedule that catches up searches several times in a row.
+ * Keeping one for each calendar would waste memory: every `Cron` object holds a table of 10,000 years.
+ */
+let lastParsed: { readonly cron: string; readonly timeZone: string; readonly parsed: Cron } | undefined;
+
+/** Finds the nearest match in one direction from the time `from`. The result is infinite if there is none. */
+type Search = (cron: Cron, from: number) => number;
+
+const nextMatch: Search = (cron, from) => cron.nextRun(new Date(from))?.getTime() ?? Infinity;
+const previousMatch: Search = (cron, from) => cron.previousRuns(1, new Date(from))[0]?.getTime() ?? -Infinity;
 
 /**
  * Computes the times that match a cron expression in a time zone, in ms since the epoch. The code calls such
@@ -75,16 +88,11 @@ export class Calendar {
 
   /** Yields the scheduled times later than `after`, up to and including `until`, newest first. */
   *backwards(after: number, until: number): Generator<number> {
-    let cron: Cron | undefined;
-    const previous = (before: number): number => {
-      cron ??= this.#parse();
-      return cron.previousRuns(1, new Date(before))[0]?.getTime() ?? -Infinity;
-    };
     for (let before = until + 1; before > after; ) {
       const key = `${this.id} before ${Math.ceil(before / 1_000)}`;
       const tick = Math.max(
         after,
-        remembered(key, () => previous(before)),
+        remembered(key, () => this.#search(previousMatch, before, this.timeZone)),
       );
       const gapTick = this.#gapTick(tick);
       if (gapTick < before) yield gapTick;
@@ -95,7 +103,7 @@ export class Calendar {
 
   #cronerTick(after: number, timeZone: string = this.timeZone): number {
     const key = `${this.cron} ${timeZone} after ${Math.floor(after / 1_000)}`;
-    return remembered(key, () => this.#parse(timeZone).nextRun(new Date(after))?.getTime() ?? Infinity);
+    return remembered(key, () => this.#search(nextMatch, after, timeZone));
   }
 
   #gapTick(after: number): number {
@@ -104,10 +112,26 @@ export class Calendar {
   }
 
   /**
-   * Parses the expression again on every call. Keeping the `Cron` object would waste memory, because every
-   * such object holds a table of 10,000 years.
+   * Searches in local time as if it were UTC, which avoids croner's many calls to `Intl`. Near a clock change,
+   * a local time can be skipped or repeated, so croner gets the real time zone if the search starts or ends there.
    */
-  #parse(timeZone: string = this.timeZone): Cron {
+  #search(find: Search, from: number, timeZone: string): number {
+    const startOffset = steadyOffsetMs(timeZone, from);
+    if (startOffset !== null) {
+      const local = find(this.#parsed('UTC'), from + startOffset);
+      const endOffset = Number.isFinite(local) ? steadyOffsetMs(timeZone, local) : 0;
+      if (endOffset !== null) return local - endOffset;
+    }
+    return find(this.#parsed(timeZone), from);
+  }
+
+  #parsed(timeZone: string): Cron {
+    if (lastParsed?.cron !== this.cron || lastParsed.timeZone !== timeZone)
+      lastParsed = { cron: this.cron, timeZone, parsed: this.#parse(timeZone) };
+    return lastParsed.parsed;
+  }
+
+  #parse(timeZone: string): Cron {
     try {
       return new Cron(this.cron, {
         ...zoneOption(timeZone),

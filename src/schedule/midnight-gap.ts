@@ -1,9 +1,7 @@
 // Works around a croner bug. If daylight saving time skips the last hour of a day, as in America/Nuuk, croner
 // drops a fixed time in that hour instead of moving it.
 
-const DAY_MS = 86_400_000;
-
-const formats = new Map<string, Intl.DateTimeFormat>();
+import { DAY_MS, offsetMs, steadyOffsetMs } from './zone-offset.js';
 
 /**
  * Whether `cron` has a fixed time (no wildcard or step) in the last hour of a day. The distinction matters
@@ -27,18 +25,10 @@ export function midnightGapTick(
   after: number,
   nextLocal: (localMs: number) => number,
 ): number {
-  const local = nextLocal(after + offsetMs(timeZone, after));
-  if (local === Infinity) return Infinity;
+  const local = nextLocal(after + (steadyOffsetMs(timeZone, after) ?? offsetMs(timeZone, after)));
+  if (local === Infinity || steadyOffsetMs(timeZone, local) !== null) return Infinity;
   const midnight = (Math.floor(local / DAY_MS) + 1) * DAY_MS;
   const end = midnight - offsetMs(timeZone, midnight + DAY_MS);
   const isInGap = local >= end + offsetMs(timeZone, end - 1) && end + offsetMs(timeZone, end) === midnight;
   return isInGap ? end : Infinity;
-}
-
-function offsetMs(timeZone: string, atMs: number): number {
-  const format =
-    formats.get(timeZone) ?? new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' });
-  formats.set(timeZone, format);
-  const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(format.format(atMs)) ?? [];
-  return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
 }
