@@ -1,6 +1,6 @@
 // Measures how a cluster handles thousands of schedules that are due at the same moment. The schedules are
-// stored in the registry. In the first run, the schedules fire on time. In the second run, they catch up
-// after all nodes were stopped.
+// stored in the registry. By default, each has its own expression, and they catch up after all nodes were
+// stopped. With --one-expression, they share one, and first fire on time.
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { tmpdir } from 'node:os';
@@ -10,33 +10,66 @@ import { freeAddresses } from '../support/ports.js';
 import { directoryOfRun, limitRun } from './bounds.js';
 import type { Result, Setup } from './burst/member.js';
 import { Machine } from './report.js';
+import { describe, rangeOf } from './statistics.js';
+
+const DAY_MS = 86_400_000;
 
 const { values } = parseArgs({
   options: {
     schedules: { type: 'string', default: '10000' },
+    rounds: { type: 'string', default: '5' },
+    'one-expression': { type: 'boolean', default: false },
+    'catch-up-at': { type: 'string', default: '2027-01-07T12:00:00Z' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-burst.json') },
   },
 });
-limitRun(240_000);
+const rounds = Number(values.rounds);
+const isDistinct = !values['one-expression'];
+limitRun((rounds + 1) * 120_000);
 
 const machine = new Machine();
 const directory = directoryOfRun();
 const members = await freeAddresses(3);
 const children: ChildProcess[] = [];
 try {
-  // The schedules are due daily at 03:00 Berlin time. Each node shifts its wall clock to start at the given
-  // time. In the first run, the clocks reach 03:00 soon after the election. The second run starts three days
-  // later, so the schedules must catch up.
-  const firing = await run('2027-01-04T01:59:40Z');
-  const catchingUp = await run('2027-01-07T12:00:00Z');
-  console.table({ firing, 'catching up': catchingUp });
+  // Each node shifts its wall clock to start at the given time. In the first run, the clocks reach 03:00 in
+  // Berlin soon after the election. Each later run follows an outage of at least three days.
+  const first = await run(Date.parse('2027-01-04T01:59:45Z'), isDistinct);
+  const firing = isDistinct ? [] : [first];
+  const catchingUp: Result[] = [];
+  for (let round = 0; round < rounds; round++)
+    catchingUp.push(await run(Date.parse(values['catch-up-at']) + round * 3 * DAY_MS, false));
+  if (!isDistinct) print('firing', firing, 5);
+  print('catching up', catchingUp, 10);
   machine.report(values.json, { firing, catchingUp });
 } finally {
   for (const child of children) child.kill('SIGKILL');
 }
 
-async function run(startsAt: string) {
-  const setup: Setup = { schedules: Number(values.schedules), offsetMs: Date.parse(startsAt) - Date.now() };
+function print(title: string, results: readonly Result[], lastStartSeconds: number): void {
+  const range = (pick: (result: Result) => number) => rangeOf(results.map(pick));
+  console.log(`${title}: median (range) of ${results.length}`);
+  console.table({
+    'CPU per run on all nodes, ms': describe(range(({ cpuMs, runs }) => cpuMs / runs)),
+    'longest turn, ms': describe(
+      range(({ longestTurnMs }) => longestTurnMs),
+      { max: 100 },
+    ),
+    'last start, s late': describe(
+      range(({ lastStartMs }) => lastStartMs / 1_000),
+      { max: lastStartSeconds },
+    ),
+    'schedule(), ms': describe(
+      range(({ registrationMs }) => registrationMs),
+      { max: 0.5 },
+    ),
+  });
+}
+
+/** Starts the cluster, and returns the combined result of its nodes. */
+async function run(startsAtMs: number, onlyStores: boolean): Promise<Result> {
+  const offsetMs = startsAtMs - Date.now();
+  const setup: Setup = { schedules: Number(values.schedules), isDistinct, onlyStores, offsetMs };
   const cluster = members.map((address) =>
     fork(new URL('burst/member.mjs', import.meta.url), [JSON.stringify(setup)], {
       env: {
@@ -51,15 +84,13 @@ async function run(startsAt: string) {
     cluster.map(async (child) => (await once(child, 'message'))[0]),
   );
   await Promise.all(cluster.map((child) => child.kill('SIGKILL') && once(child, 'exit')));
-  const highest = (pick: (result: Result) => number): number =>
-    Number(Math.max(...results.map(pick)).toFixed(2));
-  const total = (field: 'runs' | 'cpuMs'): number => results.reduce((sum, result) => sum + result[field], 0);
+  const highest = (field: keyof Result): number => Math.max(...results.map((result) => result[field]));
+  const total = (field: keyof Result): number => results.reduce((sum, result) => sum + result[field], 0);
   return {
     runs: total('runs'),
-    'CPU per run on all nodes, ms': Number((total('cpuMs') / total('runs')).toFixed(3)),
-    'longest turn, ms (target 50)': highest(({ longestTurnMs }) => longestTurnMs),
-    'last start, s late (target 5)': highest(({ lastStartMs }) => lastStartMs / 1_000),
-    'schedule(), ms (target 0.5)': highest(({ registrationMs }) => registrationMs),
-    'with a new expression': highest(({ validationMs }) => validationMs),
+    cpuMs: total('cpuMs'),
+    longestTurnMs: highest('longestTurnMs'),
+    lastStartMs: highest('lastStartMs'),
+    registrationMs: highest('registrationMs'),
   };
 }

@@ -5,9 +5,11 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { freeAddresses } from '../support/ports.js';
 import { Worker } from '../support/worker.js';
+import { alternate } from './alternate.js';
 import { directoryOfRun, limitRun } from './bounds.js';
 import { startLoad } from './busy/load.js';
 import type { ServiceCalls, ServiceOptions } from './busy/service.js';
+import { describe, median, ratioOf } from './statistics.js';
 
 interface Service {
   readonly address: string;
@@ -79,15 +81,9 @@ async function measureThroughput(leader: Service): Promise<void> {
       return load.stop();
     };
     for (const service of [leader, plain]) await rate(service, 1_500); // Warms up the JIT.
-    let [withRaft, without] = [0, 0];
-    const rounds = Number(values.rounds);
-    for (let round = 0; round < rounds; round++) {
-      if (round % 2 === 0) without += await rate(plain);
-      withRaft += await rate(leader);
-      if (round % 2 === 1) without += await rate(plain);
-    }
+    const [withRaft = [], without = []] = await alternate([leader, plain], Number(values.rounds), rate);
     console.log(
-      `throughput, ${about}: ${(withRaft / without).toFixed(3)} of ${Math.round(without / rounds)} requests/s without raftbeat`,
+      `throughput, ${about}: ${describe(ratioOf(withRaft, without))} of ${Math.round(median(without))} requests/s without raftbeat`,
     );
   }
   await stop([plain]);

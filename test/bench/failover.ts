@@ -3,88 +3,74 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { directoryOfRun } from './bounds.js';
-import type { Candidate, Failover, Pause } from './failover/candidate.js';
-import { candidates } from './failover/candidates.js';
+import type { Candidate, Failover, Trials } from './failover/candidate.js';
+import { candidateSets } from './failover/candidates.js';
 import { Machine } from './report.js';
+import { describe, median, rangeOf } from './statistics.js';
 
+/** The time limit per trial. */
+const TRIAL_MS = 20_000;
+
+const sets = candidateSets(directoryOfRun());
 const { values } = parseArgs({
   options: {
-    trials: { type: 'string', default: '20' },
-    minutes: { type: 'string', default: '10' },
+    trials: { type: 'string', default: '10' },
+    crashes: { type: 'string' },
+    pauses: { type: 'string', default: '5' },
+    sets: { type: 'string', default: Object.keys(sets).join() },
     only: { type: 'string', default: '' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-failover.json') },
   },
 });
-const trials = Number(values.trials);
-/** No trial starts after this deadline. */
-const until = performance.now() + 60_000 * Number(values.minutes);
-
-/** The time limit per trial. */
-const TRIAL_MS = 60_000;
-
-const directory = directoryOfRun();
-
-interface Row {
-  readonly name: string;
-  readonly what: 'SIGKILL' | 'resign' | 'SIGSTOP';
-  readonly timeoutMs: number;
-  readonly samples: readonly Failover[];
-  /** The duration of split brain in each trial, in ms. */
-  readonly overlaps: readonly number[];
-}
 
 const machine = new Machine();
-const all = candidates(directory).filter(({ name }) => name.includes(values.only));
-const rows: Row[] = [];
-for (const [at, candidate] of all.entries()) {
-  const share = (until - performance.now()) / (all.length - at);
-  rows.push(...(await measure(candidate, performance.now() + share)));
+const rows: Trials[] = [];
+for (const set of values.sets.split(',')) {
+  const candidates = sets[set]?.filter(({ name }) => name.includes(values.only));
+  if (candidates === undefined) throw new Error(`unknown set '${set}'; choose from ${Object.keys(sets)}`);
+  rows.push(...(await measure(candidates)));
 }
 console.table(rows.map(asTableRow));
+console.log("After an uncaught error, from the end of the job's step to the next job: median (range)");
+console.table(rows.filter(({ crashes }) => crashes.length > 0).map(asCrashRow));
 machine.report(values.json, { rows });
 process.exit();
 
-/**
- * Runs at most `trials` trials of each kind of failover. The SIGKILL trials get half of the time, because
- * they take longest.
- */
-async function measure(candidate: Candidate, deadline: number): Promise<readonly Row[]> {
-  const { name, timeoutMs } = candidate;
-  const resign: Failover[] = [];
-  const pauses: Pause[] = [];
-  const kill: Failover[] = [];
-  await candidate.start();
-  const begun = performance.now();
-  try {
-    await repeat(candidate.resign, begun + (deadline - begun) / 4, resign);
-    await repeat(candidate.pause?.bind(candidate), begun + (deadline - begun) / 2, pauses);
-    await repeat(() => candidate.kill(), deadline, kill);
-  } catch (error) {
-    console.warn(`${name}: ${error}; keeping the completed trials`);
-  }
-  await candidate.end();
-  const row = { name, timeoutMs, samples: [], overlaps: [] };
-  const made: readonly Row[] = [
-    { ...row, what: 'SIGKILL', samples: kill },
-    { ...row, what: 'resign', samples: resign },
-    {
-      ...row,
-      what: 'SIGSTOP',
-      samples: pauses.flatMap(({ failover }) => failover ?? []),
-      overlaps: pauses.map(({ overlapMs }) => overlapMs),
-    },
-  ];
-  return made.filter(({ samples, overlaps: times }) => samples.length + times.length > 0);
+/** Runs a fixed number of trials of each kind, however long they take, so that no row is missing. */
+async function measure(candidates: readonly Candidate[]): Promise<readonly Trials[]> {
+  const running = new Map(candidates.map((candidate) => [candidate, noTrials(candidate)]));
+  const results = [...running.values()];
+  const forAll = (run: (candidate: Candidate, trials: Trials) => Promise<void>) =>
+    Promise.all(
+      [...running].map(([candidate, trials]) =>
+        run(candidate, trials).catch((error) => {
+          console.warn(`${candidate.name}: ${error}; keeping the completed trials`);
+          running.delete(candidate);
+          if (candidate.name.startsWith('raftbeat')) process.exitCode = 1;
+        }),
+      ),
+    );
+  await forAll((candidate) => candidate.start());
+  await forAll(async (candidate, { kills, crashes, handovers }) => {
+    await repeat(() => candidate.kill(), Number(values.trials), kills);
+    await repeat(candidate.crash, Number(values.crashes ?? values.trials), crashes);
+    await repeat(candidate.resign, Number(values.trials), handovers);
+  });
+  // Pauses come last, because polling for overlap would slow down the other trials.
+  await forAll((candidate, { pauses }) =>
+    repeat(candidate.pause?.bind(candidate), Number(values.pauses), pauses),
+  );
+  await Promise.all(candidates.map((candidate) => candidate.end()));
+  return results;
+}
+
+function noTrials({ name, timeoutMs, crashTarget }: Candidate): Trials {
+  return { name, timeoutMs, crashTarget, kills: [], crashes: [], handovers: [], pauses: [] };
 }
 
 /** @throws Error if a trial times out */
-async function repeat<T>(
-  trial: (() => Promise<T>) | undefined,
-  deadline: number,
-  results: T[],
-): Promise<void> {
-  while (trial !== undefined && results.length < trials && performance.now() < deadline)
-    results.push(await ended(trial()));
+async function repeat<T>(trial: (() => Promise<T>) | undefined, count: number, results: T[]): Promise<void> {
+  while (trial !== undefined && results.length < count) results.push(await ended(trial()));
 }
 
 /** Rejects if a trial exceeds the time limit, because some of the compared systems occasionally hang. */
@@ -96,29 +82,31 @@ async function ended<T>(trial: Promise<T>): Promise<T> {
   return Promise.race([trial, tooLong]).finally(() => clearTimeout(timer));
 }
 
-function asTableRow({ name, what, timeoutMs, samples, overlaps }: Row): object {
-  const led = samples.map(({ ledMs }) => ledMs);
-  const known = samples.flatMap(({ knownMs }) => (knownMs === null ? [] : [knownMs]));
-  const split = samples.filter(({ terms }) => terms !== null && terms > 1).length;
+function asTableRow({ name, timeoutMs, kills, handovers, pauses }: Trials): object {
+  const led = (failovers: readonly Failover[]): number[] => failovers.map(({ ledMs }) => ledMs);
   return {
     name,
-    what,
-    trials: Math.max(samples.length, overlaps.length),
-    failovers: samples.length,
-    'leads: p50 ms': round(quantile(led, 0.5)),
-    'all know: p50 ms': round(quantile(known, 0.5)),
-    'p95 ms': round(quantile(known.length > 0 ? known : led, 0.95)),
-    'max ms': round(quantile(known.length > 0 ? known : led, 1)),
-    'p50 / timeout': round(quantile(known.length > 0 ? known : led, 0.5) / timeoutMs, 2),
-    'p95 / timeout': round(quantile(known.length > 0 ? known : led, 0.95) / timeoutMs, 2),
-    'more than one term': split,
-    'overlap: max ms': round(Math.max(...overlaps), 1),
+    timeout: timeoutMs,
+    kills: kills.length,
+    'failover ms: median (range)': describe(rangeOf(led(kills))),
+    'all know, ms': round(median(kills.flatMap(({ knownMs }) => knownMs ?? []))),
+    'more than one term': kills.filter(({ terms }) => terms !== null && terms > 1).length,
+    'handover ms': round(median(led(handovers))),
+    'pauses with failover': `${pauses.filter(({ failover }) => failover !== null).length} of ${pauses.length}`,
+    'overlap: max ms': round(Math.max(...pauses.map(({ overlapMs }) => overlapMs)), 1),
   };
 }
 
-function quantile(values: readonly number[], share: number): number {
-  const sorted = values.toSorted((a, b) => a - b);
-  return sorted[Math.ceil(share * sorted.length) - 1] ?? sorted[0] ?? Number.NaN;
+function asCrashRow({ name, timeoutMs, crashTarget, crashes }: Trials): object {
+  const timeouts = crashes.map((ms) => ms / timeoutMs);
+  const target = crashTarget === undefined ? undefined : { max: crashTarget };
+  return {
+    name,
+    crashes: crashes.length,
+    overlaps: crashes.filter((ms) => ms < 0).length,
+    timeouts: describe(rangeOf(timeouts), target),
+    'over the target': target === undefined ? '' : timeouts.filter((each) => each > target.max).length,
+  };
 }
 
 /** Rounds a number, or returns an empty cell for a missing value. */

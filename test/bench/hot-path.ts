@@ -8,8 +8,9 @@ import { inputs, others } from './hot-path/cases.js';
 import { membersOf } from './hot-path/cores.js';
 import { bytesPerPair } from './hot-path/heap.js';
 import { liferaft } from './hot-path/liferaft.js';
-import { bytesPerCall, type Case, median, rounds } from './hot-path/rounds.js';
+import { bytesPerCall, type Case, rounds } from './hot-path/rounds.js';
 import { Machine } from './report.js';
+import { describe, type Estimate, median, ratioOf } from './statistics.js';
 
 const FEW = 3;
 const MANY = 51;
@@ -51,7 +52,7 @@ console.table(
   rows.map((row) => ({
     input: row.name,
     'calls/s': row.callsPerSecond.toLocaleString('en'),
-    'times liferaft': row.timesLiferaft?.toFixed(1) ?? '',
+    'times liferaft': row.timesLiferaft === null ? '' : describe(row.timesLiferaft),
     'bytes/call': row.bytesPerCall,
     [`bytes/call, ${MANY} members`]: row.bytesPerCallOfMany ?? '',
   })),
@@ -61,10 +62,10 @@ console.log(
 );
 machine.report(values.json, { rows, heap });
 
-/** Returns a case's throughput relative to its liferaft equivalent, as the median over all rounds. */
-function timesRival(at: number): number | null {
+/** Returns a case's throughput relative to its liferaft equivalent. */
+function timesRival(at: number): Estimate | null {
   const other = rivals.get(cases[at] as Case);
   if (other === undefined) return null;
   const theirs = rates[cases.indexOf(other)] ?? [];
-  return median((rates[at] ?? []).map((rate, round) => rate / (theirs[round] as number)));
+  return ratioOf(rates[at] ?? [], theirs);
 }

@@ -3,8 +3,8 @@ import { spawnSync } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { median } from './registry/load.js';
 import { Machine } from './report.js';
+import { describe, median, ratioOf } from './statistics.js';
 
 const { values } = parseArgs({
   options: {
@@ -23,11 +23,11 @@ const cases = [
 for (let run = 0; run < Number(values.runs); run++)
   for (const one of cases) one.times.push(msOf(one.imports));
 
-const [least = 0] = cases.map(({ times }) => median(times));
+const [first = []] = cases.map(({ times }) => times);
 const rows = cases.map(({ imports, times }) => ({
   imports: imports.join(', '),
   ms: Number(median(times).toFixed(1)),
-  'relative to the first': Number((median(times) / least).toFixed(2)),
+  'relative to the first': times === first ? '' : describe(ratioOf(times, first)),
 }));
 console.table(rows);
 machine.report(values.json, { rows });

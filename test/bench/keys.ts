@@ -10,8 +10,9 @@ import { MemoryNetwork, MemoryStore, RaftNode, type RaftStore, type StoredDatum 
 import { FileStore } from 'raftbeat/file';
 import { directoryOfRun } from './bounds.js';
 import type { Opening } from './keys/open.js';
-import { median, VALUE_BYTES } from './registry/load.js';
+import { VALUE_BYTES } from './registry/load.js';
 import { Machine } from './report.js';
+import { median } from './statistics.js';
 
 const { values } = parseArgs({
   options: {

@@ -6,8 +6,8 @@ import { directoryOfRun, limitRun } from './bounds.js';
 import { type Connected, connected } from './large/connected.js';
 import type { Cluster } from './large/counted-simulation.js';
 import { simulated, type Trial } from './large/simulated.js';
-import { median, quantile } from './registry/load.js';
 import { Machine } from './report.js';
+import { median, quantile } from './statistics.js';
 
 const { values } = parseArgs({
   options: {

@@ -5,10 +5,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { directoryOfRun, limitRun } from './bounds.js';
 import { version } from './etcd.js';
-import { median } from './registry/load.js';
 import { Machine } from './report.js';
 import { measure, type Rest } from './rest/measure.js';
 import { sides } from './rest/sides.js';
+import { median } from './statistics.js';
 
 const { values } = parseArgs({
   options: {

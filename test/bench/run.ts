@@ -57,11 +57,15 @@ const PARTS: Readonly<Record<string, Part>> = {
   schedules: {
     programs: ['schedules', 'schedules/member'],
     needs: [['pg_lsclusters', 'postgresql']],
-    short: ['--warm-up', '5', '--seconds', '5', '--ticks', '3'],
+    short: ['--rounds', '5', '--ticks', '3'],
   },
-  burst: { programs: ['burst', 'burst/member'], needs: [], short: ['--schedules', '1000'] },
+  burst: { programs: ['burst', 'burst/member'], needs: [], short: ['--schedules', '1000', '--rounds', '1'] },
   history: { programs: ['history'], needs: [], short: ['--schedules', '1000'] },
-  overhead: { programs: ['overhead', 'overhead/service'], needs: [], short: ['--rounds', '3'] },
+  overhead: {
+    programs: ['overhead', 'overhead/service'],
+    needs: [],
+    short: ['--processes', '1', '--rounds', '10'],
+  },
   replicas: {
     programs: ['replicas'],
     needs: [POSTGRES],
@@ -72,7 +76,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     programs: ['failover', ...MEMBERS],
     needs: [ETCD, POSTGRES, ['redis-server']],
     needsRecordServers: true,
-    short: ['--trials', '1', '--minutes', '1'],
+    short: ['--trials', '1', '--pauses', '1'],
   },
 };
 

@@ -9,24 +9,24 @@ import { parseArgs } from 'node:util';
 import { freeAddresses } from '../support/ports.js';
 import { startPostgres } from '../support/servers/postgres.js';
 import { directoryOfRun, limitRun } from './bounds.js';
-import { median } from './registry/load.js';
 import { Machine } from './report.js';
 import type { Command, Setup } from './schedules/member.js';
+import { describe, median, ratioOf, sum } from './statistics.js';
+
+/** A whole number of heartbeat intervals, so that every round includes the same work. */
+const ROUND_MS = 2_000;
+const WARM_UP_MS = 5_000;
 
 const { values } = parseArgs({
   options: {
-    // The warm-up is long because V8 performs a one-time heap compaction up to two minutes after a process
-    // goes idle. That startup cost must not count as idle cost.
-    'warm-up': { type: 'string', default: '130' },
-    seconds: { type: 'string', default: '60' },
+    rounds: { type: 'string', default: '30' },
     ticks: { type: 'string', default: '10' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-schedules.json') },
   },
 });
-const warmUpMs = Number(values['warm-up']) * 1_000;
-const idleMs = Number(values.seconds) * 1_000;
+const rounds = Number(values.rounds);
 const tickingMs = Number(values.ticks) * 2_000;
-limitRun(warmUpMs + idleMs + tickingMs + 120_000);
+limitRun(rounds * ROUND_MS + tickingMs + 180_000);
 
 const machine = new Machine();
 const directory = directoryOfRun();
@@ -35,7 +35,9 @@ const children: ChildProcess[] = [];
 const postgres = await startPostgres();
 try {
   // All clusters run at the same time, so that other load on the machine affects them alike.
-  const [registry, postgresql] = await Promise.all([compare(undefined), compare(postgres.url)]);
+  const pairs = await Promise.all([startPair(undefined), startPair(postgres.url)]);
+  await sleep(WARM_UP_MS);
+  const [registry, postgresql] = await Promise.all([compare(...pairs[0]), compare(...pairs[1])]);
   console.table({ registry: registry.idle, postgresql: postgresql.idle });
   console.table({ registry: registry.lateness, postgresql: postgresql.lateness });
   machine.report(values.json, { registry, postgresql });
@@ -44,12 +46,14 @@ try {
   await postgres.end();
 }
 
-async function compare(databaseUrl: string | undefined) {
-  const [small, large] = await Promise.all([
+function startPair(databaseUrl: string | undefined): Promise<[ChildProcess[], ChildProcess[]]> {
+  return Promise.all([
     startCluster({ idleSchedules: 1, databaseUrl }),
     startCluster({ idleSchedules: 1_000, databaseUrl }),
   ]);
-  await sleep(warmUpMs);
+}
+
+async function compare(small: readonly ChildProcess[], large: readonly ChildProcess[]) {
   const [one, thousand] = await Promise.all([cpuMsOf(small), cpuMsOf(large)]);
   const samples = await ask<Record<string, number[]>>(small, { measure: 'latenessMs', ms: tickingMs });
   const lateness = ['raftbeat', 'croner'].flatMap((side) => {
@@ -61,9 +65,9 @@ async function compare(databaseUrl: string | undefined) {
   });
   return {
     idle: {
-      'CPU ms, 1 schedule': one,
-      'CPU ms, 1,000 schedules': thousand,
-      'ratio (target 1.2)': Number((thousand / one).toFixed(2)),
+      'CPU ms, 1 schedule': Math.round(sum(one)),
+      'CPU ms, 1,000 schedules': Math.round(sum(thousand)),
+      ratio: describe(ratioOf(thousand, one), { max: 1.2 }),
     },
     lateness: Object.fromEntries(lateness),
   };
@@ -73,6 +77,9 @@ async function startCluster(setup: Setup): Promise<ChildProcess[]> {
   const members = addresses.splice(0, 3);
   const cluster = members.map((address) =>
     fork(new URL('schedules/member.mjs', import.meta.url), [JSON.stringify(setup)], {
+      // V8 compacts the heap once, up to two minutes after a process goes idle, which would dwarf the idle
+      // cost. The members collect their garbage during the warm-up instead.
+      execArgv: ['--expose-gc', '--no-memory-reducer'],
       env: {
         RAFTBEAT_ADDRESS: address,
         RAFTBEAT_MEMBERS: members.join(),
@@ -85,9 +92,12 @@ async function startCluster(setup: Setup): Promise<ChildProcess[]> {
   return cluster;
 }
 
-async function cpuMsOf(cluster: readonly ChildProcess[]): Promise<number> {
-  const perNode = await ask<number>(cluster, { measure: 'cpuMs', ms: idleMs });
-  return Math.round(perNode.reduce((sum, ms) => sum + ms));
+/** Returns the CPU time of the whole cluster in each round. */
+async function cpuMsOf(cluster: readonly ChildProcess[]): Promise<number[]> {
+  const samples: number[] = [];
+  while (samples.length < rounds)
+    samples.push(sum(await ask<number>(cluster, { measure: 'cpuMs', ms: ROUND_MS })));
+  return samples;
 }
 
 function ask<T>(cluster: readonly ChildProcess[], command: Command): Promise<T[]> {

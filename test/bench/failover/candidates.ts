@@ -4,73 +4,64 @@ import { startPostgres } from '../../support/servers/postgres.js';
 import { REDIS, Server } from '../../support/servers/server.js';
 import type { Candidate } from './candidate.js';
 import { EtcdServers } from './etcd-servers.js';
-import { Processes, program, type Service } from './processes.js';
+import { Processes, type ProcessesOptions, program, type Service } from './processes.js';
 
 /** The timings used by every compared system whose timings are configurable. */
 const SLOW = { heartbeatMs: 100, leaderTimeoutMs: 1_000 };
 const LEASE_MS = 1_000;
 
-/** Returns all candidates, with their files in `directory`. */
-export function candidates(directory: string): readonly Candidate[] {
-  const raftbeat = { program: program('raftbeat'), directory, resigns: true };
+/**
+ * Returns all candidates, with their files in `directory`. The candidates of one set run at the same time,
+ * because they spend most of a trial waiting.
+ */
+export function candidateSets(directory: string): Readonly<Record<string, readonly Candidate[]>> {
+  const create = (name: string, member: string, rest: Partial<ProcessesOptions>): Candidate =>
+    new Processes({ name, program: program(member), directory, timeoutMs: LEASE_MS, ...rest });
+  const handsOver = { resigns: true, crashes: true };
+  const node = (name: string, options: object, timeoutMs: number = LEASE_MS): Candidate =>
+    create(`raftbeat, ${name}`, 'raftbeat', {
+      ...handsOver,
+      crashTarget: 0.05,
+      timeoutMs,
+      options: { ...options, hasJob: true },
+    });
+  const replica = (name: string, service: () => Promise<Service>): Candidate =>
+    create(`raftbeat, replica on ${name}`, 'replica', {
+      ...handsOver,
+      crashTarget: 0.25,
+      service,
+      options: { leaderTimeoutMs: LEASE_MS },
+    });
   const release = { ...SLOW, releaseOnDisconnect: true };
   const websocket = { transport: 'websocket' };
   const liferaft = { heartbeat: '100 ms', 'election min': '500 ms', 'election max': '1000 ms' };
-  const byRedis = { timeoutMs: LEASE_MS, directory, options: { leaseMs: LEASE_MS }, service: redis };
-  const byPostgres = { timeoutMs: LEASE_MS, directory, service: postgres, resigns: true };
-  return [
-    new Processes({ ...raftbeat, name: 'raftbeat', timeoutMs: 1_000, options: SLOW }),
-    new Processes({ ...raftbeat, name: 'raftbeat, lan', timeoutMs: 500, options: { preset: 'lan' } }),
-    new Processes({ ...raftbeat, name: 'raftbeat, release', timeoutMs: 1_000, options: release }),
-    new Processes({
-      ...raftbeat,
-      name: 'raftbeat, websocket',
-      timeoutMs: 1_000,
-      options: { ...SLOW, ...websocket },
-    }),
-    new Processes({
-      ...raftbeat,
-      name: 'raftbeat, websocket, lan',
-      timeoutMs: 500,
-      options: { preset: 'lan', ...websocket },
-    }),
-    new Processes({
-      ...raftbeat,
-      name: 'raftbeat, websocket, release',
-      timeoutMs: 1_000,
-      options: { ...release, ...websocket },
-    }),
-    new EtcdServers(`${directory}/servers`),
-    new Processes({
-      name: 'etcd3 Election',
-      timeoutMs: 1_000,
-      program: program('etcd-election'),
-      directory,
-      options: { ttlSeconds: 1 },
-      service: () => etcd(`${directory}/election`),
-      resigns: true,
-    }),
-    new Processes({
-      name: 'liferaft',
-      timeoutMs: 500,
-      program: program('liferaft'),
-      directory,
-      options: liferaft,
-    }),
-    new Processes({ ...byRedis, name: 'redlock', program: program('redlock') }),
-    new Processes({ ...byRedis, name: 'safe-redis-leader', program: program('safe-redis') }),
-    ...Object.entries({ PostgreSQL: postgres, Kubernetes: kubernetes, MongoDB: mongo }).map(
-      ([name, service]) =>
-        new Processes({
-          ...byPostgres,
-          service,
-          name: `Replica, ${name}`,
-          program: program('replica'),
-          options: { leaderTimeoutMs: LEASE_MS },
-        }),
-    ),
-    new Processes({ ...byPostgres, name: 'advisory lock, PostgreSQL', program: program('advisory-lock') }),
-  ];
+  const byRedis = { options: { leaseMs: LEASE_MS }, service: redis };
+  return {
+    main: [
+      node('HTTP', SLOW),
+      replica('PostgreSQL', postgres),
+      create('redlock', 'redlock', { ...byRedis, crashes: true }),
+      create('PostgreSQL advisory lock', 'advisory-lock', { ...handsOver, service: postgres }),
+    ],
+    nodes: [
+      node('HTTP, lan', { preset: 'lan' }, 500),
+      node('HTTP, release', release),
+      node('WebSocket', { ...SLOW, ...websocket }),
+      node('WebSocket, lan', { preset: 'lan', ...websocket }, 500),
+      node('WebSocket, release', { ...release, ...websocket }),
+    ],
+    replicas: [replica('Kubernetes', kubernetes), replica('MongoDB', mongo)],
+    rivals: [
+      new EtcdServers(`${directory}/servers`),
+      create('etcd3 Election', 'etcd-election', {
+        options: { ttlSeconds: 1 },
+        service: () => etcd(`${directory}/election`),
+        resigns: true,
+      }),
+      create('liferaft', 'liferaft', { timeoutMs: 500, options: liferaft }),
+      create('safe-redis-leader', 'safe-redis', byRedis),
+    ],
+  };
 }
 
 async function postgres(): Promise<Service> {

@@ -7,15 +7,17 @@ const election = new Etcd3({ hosts: options.hosts }).election('bench', options.t
 let leads = false;
 
 function campaign(): ReturnType<typeof election.campaign> {
-  const own = election.campaign(ip);
-  own.on('elected', () => {
+  const started = election.campaign(ip);
+  started.on('elected', () => {
     leads = true;
   });
-  own.on('error', () => {
+  started.on('error', () => {
     leads = false;
-    setTimeout(campaign, 100);
+    setTimeout(() => {
+      own = campaign();
+    }, 100);
   });
-  return own;
+  return started;
 }
 
 let own: ReturnType<typeof campaign> | null = null;

@@ -1,4 +1,5 @@
 import { serve } from '../../support/worker.js';
+import type { Job } from './job.js';
 import { type Belief, Beliefs, type Heard, Leaders, nowMs } from './watch.js';
 
 /** Adapts an election library to the benchmark. */
@@ -10,6 +11,7 @@ export interface Program {
    * Resolves when all of the process's connections are open. If omitted, the process is ready immediately.
    */
   readonly isReady?: () => Promise<unknown>;
+  readonly job?: Job | undefined;
   readonly resign?: () => Promise<unknown>;
   /**
    * Registers a callback that receives the term of each new leader. Terms must increase. Omit this function
@@ -37,10 +39,10 @@ export function memberArguments() {
 
 /** Exposes the leadership state of `program` to the parent process. */
 export function serveMember(program: Program, directory: string): void {
-  serve(callsOf(program), directory);
+  serve(callsOf(program, directory), directory);
 }
 
-function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
+function callsOf({ start, leads, isReady, job, resign, onLeader, told }: Program, directory: string) {
   const leaders = new Leaders();
   const beliefs = new Beliefs(leads);
   onLeader?.((term) => leaders.heard(term));
@@ -59,6 +61,7 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
     isReady: async () => {
       await isReady?.();
     },
+    crash: async () => job?.crash(directory),
     /** Starts a handover and returns its start time. */
     resign: async () => {
       const at = nowMs();
@@ -68,7 +71,7 @@ function callsOf({ start, leads, isReady, resign, onLeader, told }: Program) {
     /**
      * Waits until this process becomes the leader at a time later than `at`, and resolves with that time.
      */
-    leadsAfter: (at: number): Promise<number> => beliefs.beginsAfter(at),
+    leadsAfter: (at: number): Promise<number> => job?.startsAfter(at) ?? beliefs.beginsAfter(at),
     /**
      * Waits until this process has learned of a leader at a time later than `at`. Resolves with null if the
      * library does not notify followers.

@@ -1,14 +1,18 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { freeAddresses } from '../../../src/cli/demo/addresses.js';
+import { freeAddresses } from '../../support/ports.js';
 import { Worker } from '../../support/worker.js';
 import type { Candidate, Failover, Pause } from './candidate.js';
+import { stepEndMs } from './job.js';
 import type { MemberCalls } from './member.js';
+import { inTurn } from './turns.js';
 import { type Belief, nowMs } from './watch.js';
 
 /** The minimum period of stable leadership before each trial. */
 const CALM_MS = 300;
 /** How long to observe a paused process after it resumes. */
 const WATCH_MS = 300;
+/** A failover that takes longer is waiting for a timeout, so other candidates may use the machine meanwhile. */
+const FAST_FAILOVER_MS = 80;
 
 interface Member {
   readonly ip: string;
@@ -36,6 +40,9 @@ export interface ProcessesOptions {
   /** Starts the coordination service. The result includes extra settings that are added to `options`. */
   readonly service?: () => Promise<Service>;
   readonly resigns?: boolean;
+  /** Whether the program has a `Job`, for trials with an uncaught error. */
+  readonly crashes?: boolean;
+  readonly crashTarget?: number;
   /** Command-line options for `node`. */
   readonly execArgv?: readonly string[];
 }
@@ -50,6 +57,8 @@ export class Processes implements Candidate {
   readonly name: string;
   readonly timeoutMs: number;
   readonly resign?: () => Promise<Failover>;
+  readonly crash?: () => Promise<number>;
+  readonly crashTarget: number | undefined;
   readonly #options: ProcessesOptions;
   #members: Member[] = [];
   #service: Service | null = null;
@@ -58,6 +67,8 @@ export class Processes implements Candidate {
     this.name = options.name;
     this.timeoutMs = options.timeoutMs;
     this.#options = options;
+    this.crashTarget = options.crashTarget;
+    if (options.crashes === true) this.crash = () => this.#crash();
     if (options.resigns === true) this.resign = () => this.#resign();
   }
 
@@ -74,25 +85,26 @@ export class Processes implements Candidate {
   }
 
   async kill(): Promise<Failover> {
-    const leader = await this.#calm();
-    const at = nowMs();
-    leader.worker.kill();
-    const failover = await this.#next(leader, at);
-    await leader.worker.killed();
-    leader.worker = this.#newWorker(
-      leader.ip,
-      this.#members.map(({ ip }) => ip),
-    );
-    await leader.worker.ask('start');
+    const leader = await this.#calm(CALM_MS + Math.random() * this.timeoutMs);
+    const { next } = await inTurn(async () => {
+      const at = nowMs();
+      leader.worker.kill();
+      const next = this.#next(leader, at);
+      await Promise.race([next, delay(FAST_FAILOVER_MS)]);
+      return { next };
+    });
+    const failover = await next;
+    await this.#restart(leader);
     return failover;
   }
 
   async pause(): Promise<Pause> {
+    await this.#watch();
     const leader = await this.#calm();
     const { pid } = leader.worker;
     const at = nowMs();
     process.kill(pid, 'SIGSTOP');
-    const failover = await Promise.race([this.#next(leader, at), delay(5 * this.timeoutMs, null)]);
+    const failover = await Promise.race([this.#next(leader, at), delay(4 * this.timeoutMs, null)]);
     await delay(this.timeoutMs / 2);
     const awakeAt = nowMs();
     process.kill(pid, 'SIGCONT');
@@ -113,15 +125,53 @@ export class Processes implements Candidate {
 
   async #resign(): Promise<Failover> {
     const leader = await this.#calm();
-    return this.#next(leader, await leader.worker.ask('resign'));
+    return inTurn(async () => this.#next(leader, await leader.worker.ask('resign')));
   }
 
-  /** Waits for stable leadership, then for a random point in the heartbeat interval. Returns the leader. */
-  async #calm(): Promise<Member> {
-    await this.#leader();
+  async #crash(): Promise<number> {
+    // raftbeat does not hand over after a crash within one timeout of the election.
+    const electedAt = await (await this.#leader()).worker.ask('leadsAfter', 0);
+    const remainingMs = Math.max(0, electedAt + this.timeoutMs - nowMs());
+    const leader = await this.#calm(remainingMs + Math.random() * CALM_MS);
+    const others = this.#members.filter((member) => member !== leader);
+    const gapMs = await inTurn(async () => {
+      const at = nowMs();
+      await leader.worker.ask('crash');
+      const startedAt = await Promise.any(others.map(({ worker }) => worker.ask('leadsAfter', at)));
+      await leader.worker.ended();
+      return startedAt - stepEndMs(this.#options.directory, leader.worker.pid);
+    });
+    await this.#restart(leader);
+    return gapMs;
+  }
+
+  async #watch(): Promise<void> {
     await Promise.all(this.#members.map(({ worker }) => worker.ask('watch')));
+  }
+
+  async #restart(member: Member): Promise<void> {
+    await member.worker.killed();
+    await inTurn(() => {
+      member.worker = this.#newWorker(
+        member.ip,
+        this.#members.map(({ ip }) => ip),
+      );
+      return member.worker.ask('leads');
+    });
+    await member.worker.ask('start');
+  }
+
+  /**
+   * Waits for stable leadership, and returns the leader.
+   *
+   * @param waitMs a further wait. It must be random, so that trials cover the whole heartbeat interval
+   */
+  async #calm(waitMs: number = CALM_MS + Math.random() * CALM_MS): Promise<Member> {
+    await this.#leader();
+    // A job reports its own start, which saves the cost of polling.
+    if (this.crash === undefined) await this.#watch();
     await Promise.all(this.#members.map(({ worker }) => worker.ask('isReady')));
-    await delay(CALM_MS + Math.random() * CALM_MS);
+    await delay(waitMs);
     return this.#leader();
   }
 

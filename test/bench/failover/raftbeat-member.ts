@@ -5,12 +5,13 @@ import { FileStore } from 'raftbeat/file';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { BareTransport } from './bare-transport.js';
+import { Job } from './job.js';
 import { memberArguments, serveMember } from './member.js';
 
 const POLL_MS = 5;
 
 const { ip, ips, directory, options } = memberArguments();
-const { transport: kind = 'http', ...others } = options;
+const { transport: kind = 'http', hasJob, ...others } = options;
 const transports = { http: HttpTransport, websocket: WebSocketTransport, tcp: BareTransport };
 const transport = watched(new transports[kind as keyof typeof transports]());
 let holds = false;
@@ -51,6 +52,8 @@ const raft = new RaftNode({
 raft.on('leaderLost', () => {
   holds = false;
 });
+// Every pause and restart causes warnings.
+raft.on('warning', () => {});
 raft.on('error', (error) => {
   console.error(`${ip}: ${error.message}`);
   process.exit(1);
@@ -66,6 +69,7 @@ serveMember(
     isReady: async () => {
       while (options.releaseOnDisconnect === true && !holds && !raft.isLeader()) await delay(POLL_MS);
     },
+    job: hasJob ? Job.on(raft) : undefined,
     resign: () => raft.resign(),
     onLeader: (heard) => raft.on('makeLeader', ({ term }) => heard(term)),
     told: () => ({ beats, beatBytes: bytesOf(lastBeat?.beat), answerBytes: bytesOf(lastBeat?.answer) }),

@@ -2,6 +2,7 @@
 import { createRequire } from 'node:module';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';
+import { Job } from './job.js';
 import { memberArguments, serveMember } from './member.js';
 
 interface Lock {
@@ -18,17 +19,17 @@ const { directory, options } = memberArguments();
 const redis = new Redis(options.port);
 redis.on('error', () => {});
 const redlock = new Redlock([redis], { retryCount: 0 });
-let leads = false;
+let lock: Lock | null = null;
+const job = new Job((step) => step.then(() => lock?.unlock()));
 
 async function campaign(): Promise<never> {
   for (;;) {
-    let lock = await redlock.lock('bench', options.leaseMs).catch(() => null);
-    leads = lock !== null;
+    lock = await redlock.lock('bench', options.leaseMs).catch(() => null);
+    if (lock !== null) job.start();
     while (lock !== null) {
       await delay(options.leaseMs / 2);
       lock = await lock.extend(options.leaseMs).catch(() => null);
     }
-    leads = false;
     await delay(RETRY_MS);
   }
 }
@@ -38,7 +39,8 @@ serveMember(
     start: async () => {
       void campaign();
     },
-    leads: () => leads,
+    leads: () => lock !== null,
+    job,
   },
   directory,
 );

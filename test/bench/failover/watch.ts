@@ -10,7 +10,7 @@ export interface Belief {
 }
 
 /** Lets callers wait for something that happens after a given moment. */
-class Later<T extends { readonly at: number }> {
+export class Later<T extends { readonly at: number }> {
   #newest: T | null = null;
   #waiting: { readonly after: number; readonly resolve: (what: T) => void }[] = [];
 

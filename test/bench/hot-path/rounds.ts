@@ -1,3 +1,5 @@
+import { median } from '../statistics.js';
+
 /**
  * A microbenchmark. Each case has its own loop, so that JIT feedback from one case does not affect another.
  */
@@ -57,8 +59,4 @@ export async function bytesPerCall({ prepare, run }: Case): Promise<number> {
     await new Promise(setImmediate);
   }
   return Math.round(median(samples));
-}
-
-export function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? Number.NaN;
 }

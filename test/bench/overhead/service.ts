@@ -1,60 +1,66 @@
 // An HTTP service whose handler does nothing but await, with or without raftbeat.
+import { executionAsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
-import { createServer } from 'node:http';
+import { createServer, request } from 'node:http';
 import type { AddressInfo } from 'node:net';
-import { endWithParent } from '../../support/parent.js';
+import { serve } from '../../support/worker.js';
 
 export interface Setup {
-  readonly variant: 'leader' | 'job' | 'schedules' | 'afterRun' | 'replica';
-  readonly ip: string;
+  readonly work: 'none' | 'job' | 'schedules' | 'afterRun';
+  /** The cluster, whose first member is this process. A replica has no members. */
   readonly members: readonly string[];
 }
 
-export interface Usage {
-  readonly cpuMicroseconds: number;
-  readonly requests: number;
-}
+// A process can become slower for good after a full garbage collection that finds no `process.nextTick` entry.
+// Whether that happens is a matter of chance, so every process keeps one entry alive.
+process.nextTick(() => Object.assign(globalThis, { keptTick: executionAsyncResource() }));
 
-endWithParent();
-const setup: Setup | null = JSON.parse(process.argv[2] ?? '');
-if (setup !== null) await join(setup);
+let isLeader = (): boolean => true;
 
-let requests = 0;
 const server = createServer(async (_request, response) => {
   for (let step = 0; step < 20; step++) await step;
-  requests++;
   response.end('ok');
 });
-await once(server.listen(0, '127.0.0.1'), 'listening');
-process.on('message', (message) => {
-  if (message === 'collect') for (let round = 0; round < 3; round++) globalThis.gc?.();
-  const { user, system } = process.cpuUsage();
-  process.send?.({ cpuMicroseconds: user + system, requests } satisfies Usage);
-});
-process.send?.((server.address() as AddressInfo).port);
 
-async function join({ variant, ip, members }: Setup): Promise<void> {
-  const { RaftNode } = await import('raftbeat');
-  const { HttpTransport } = await import('raftbeat/http');
+const calls = {
+  join,
+  /** Sends as many requests as a leader's heartbeats, without raftbeat. */
+  poll: async (url: string): Promise<void> => {
+    const post = () => request(url, { method: 'POST' }, (response) => response.resume()).end('{}');
+    setInterval(post, 500);
+  },
+  listen: async (): Promise<number> => {
+    await once(server.listen(0, '127.0.0.1'), 'listening');
+    server.keepAliveTimeout = 600_000;
+    return (server.address() as AddressInfo).port;
+  },
+  collect: async (): Promise<void> => {
+    for (let round = 0; round < 3; round++) globalThis.gc?.();
+  },
+  cpuMicroseconds: async (): Promise<number> => {
+    if (!isLeader()) throw new Error('the measured process lost leadership');
+    const { user, system } = process.cpuUsage();
+    return user + system;
+  },
+};
+export type ServiceCalls = typeof calls;
+serve(calls);
+
+async function join({ work, members }: Setup): Promise<void> {
+  const { createNode } = await import('./node.js');
   const { controlSchedule, schedule } = await import('raftbeat/schedule');
   const { Replica } = await import('raftbeat/replicas');
   const { MemoryRecord } = await import('raftbeat/testing');
-  const record = variant === 'replica' ? new MemoryRecord() : undefined;
-  const raft = record
-    ? new Replica({ record: new MemoryRecord() })
-    : new RaftNode({
-        ip,
-        members: members.map((member, at) => ({ ip: member, priority: at === 0 ? 1 : 0 })),
-        transport: new HttpTransport({ secret: 'only for this measurement' }),
-        preset: 'service',
-        registry: true,
-      }).on('warning', () => {});
+  const [ip] = members;
+  const record = ip === undefined ? new MemoryRecord() : undefined;
+  const raft = ip === undefined ? new Replica({ record: new MemoryRecord() }) : createNode(ip, members);
   await raft.start();
   await raft.waitForLeader();
-  if (variant === 'job') void raft.whileLeader(({ signal }) => once(signal, 'abort'));
-  if (variant === 'leader' || variant === 'job') return;
+  isLeader = () => raft.isLeader();
+  if (work === 'job') void raft.whileLeader(({ signal }) => once(signal, 'abort'));
+  if (work === 'none' || work === 'job') return;
   const distantMonth = ((new Date().getUTCMonth() + 6) % 12) + 1;
   for (let at = 0; at < 100; at++)
     void schedule(raft, { name: `idle ${at}`, cron: `${at % 60} 3 1 ${distantMonth} *`, record }, () => {});
-  if (variant === 'afterRun' && raft.isLeader()) await controlSchedule(raft, 'idle 0').runNow();
+  if (work === 'afterRun') await controlSchedule(raft, 'idle 0').runNow();
 }

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { quantile } from '../statistics.js';
 
 /** The stored size of each value, including the two JSON quotes. */
 export const VALUE_BYTES = 100;
@@ -50,17 +51,4 @@ export async function load(write: (key: string) => Promise<unknown>, { writers, 
     max: quantile(latencies, 1),
     errors,
   };
-}
-
-/** Returns the `q` quantile of a sorted array, or NaN if the array is empty. */
-export function quantile(sorted: readonly number[], q: number): number {
-  return sorted[Math.max(0, Math.ceil(q * sorted.length) - 1)] ?? Number.NaN;
-}
-
-/** Returns the median. The input need not be sorted. */
-export function median(numbers: readonly number[]): number {
-  return quantile(
-    [...numbers].sort((a, b) => a - b),
-    0.5,
-  );
 }

@@ -1,7 +1,8 @@
 import { fileURLToPath } from 'node:url';
 import { Worker } from '../../support/worker.js';
+import { describe, median, ratioOf } from '../statistics.js';
 import type { EtcdCalls } from './etcd-side.js';
-import { type Load, median } from './load.js';
+import type { Load } from './load.js';
 import { RaftbeatCluster } from './raftbeat.js';
 
 export const SIDES = ['leader', 'follower', 'etcd'] as const;
@@ -16,7 +17,7 @@ export interface Sample extends Load {
   readonly writers: number;
 }
 
-const ROUNDS = 3;
+const ROUNDS = 8;
 /** The fraction of the time spent writing. The rest is for setup and teardown. */
 const SHARE = 0.8;
 const ETCD = fileURLToPath(new URL('registry/etcd-side.mjs', import.meta.url));
@@ -59,8 +60,11 @@ export async function rounds(
 export function summary(samples: readonly Sample[]): readonly Record<string, string | number>[] {
   return WRITERS.flatMap((writers) =>
     SIDES.map((side) => {
-      const of = (one: Side, what: keyof Load): number =>
-        median(samples.filter((it) => it.writers === writers && it.side === one).map((it) => it[what]));
+      const all = (one: Side, what: keyof Load): number[] =>
+        samples.filter((it) => it.writers === writers && it.side === one).map((it) => it[what]);
+      const of = (one: Side, what: keyof Load): number => median(all(one, what));
+      const toEtcd = (what: keyof Load): string =>
+        side === 'etcd' ? '' : describe(ratioOf(all(side, what), all('etcd', what)));
       const errors = samples
         .filter((it) => it.writers === writers && it.side === side)
         .reduce((sum, it) => sum + it.errors, 0);
@@ -70,8 +74,8 @@ export function summary(samples: readonly Sample[]): readonly Record<string, str
         'ops/s': Math.round(of(side, 'opsPerSecond')),
         'p50 ms': of(side, 'p50').toFixed(2),
         'p99 ms': of(side, 'p99').toFixed(2),
-        'ops/s : etcd': (of(side, 'opsPerSecond') / of('etcd', 'opsPerSecond')).toFixed(2),
-        'p99 : etcd': (of(side, 'p99') / of('etcd', 'p99')).toFixed(2),
+        'ops/s : etcd': toEtcd('opsPerSecond'),
+        'p99 : etcd': toEtcd('p99'),
         errors,
       };
     }),

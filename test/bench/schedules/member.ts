@@ -18,6 +18,8 @@ export interface Command {
   readonly ms: number;
 }
 
+const MAX_IDLE_CPU_MS = 50;
+
 endWithParent();
 const { idleSchedules, databaseUrl }: Setup = JSON.parse(process.argv[2] ?? '');
 const record = databaseUrl
@@ -31,6 +33,10 @@ for (let at = 0; at < idleSchedules; at++) {
 }
 await raft.start();
 await raft.waitForLeader();
+// Storing the new schedules is not an idle cost, so wait until this process has finished with them.
+do await sleep(1_000);
+while ((await cpuMs(2_000)) > MAX_IDLE_CPU_MS);
+globalThis.gc?.();
 process.on('message', async ({ measure, ms }: Command) =>
   process.send?.(await { cpuMs, latenessMs }[measure](ms)),
 );
