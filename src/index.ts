@@ -41,6 +41,11 @@ export type { Timing } from './core/timing.js';
 export { MemoryGroupStore } from './host/group-store.js';
 export type { RaftNodeOptions } from './node/options.js';
 export type { Elector, ListenerMethod } from './runtime/elector.js';
+export type { RaftWarning } from './runtime/health/warnings.js';
+export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
+export { outsideJob } from './runtime/jobs/running-jobs.js';
+export type { PresetName, RuntimeOptions } from './runtime/options/options.js';
+export type { StopArgument, StopOptions } from './runtime/options/stop-options.js';
 export type {
   AnyKind,
   LogFields,
@@ -49,12 +54,7 @@ export type {
   LooseMessageLogger,
   MessageLogger,
   WithAnyLogger,
-} from './runtime/health/logger.js';
-export type { RaftWarning } from './runtime/health/warnings.js';
-export type { JobOptions, LeaderContext, WaitOptions } from './runtime/jobs/job-runner.js';
-export { outsideJob } from './runtime/jobs/running-jobs.js';
-export type { PresetName, RuntimeOptions } from './runtime/options.js';
-export type { StopArgument, StopOptions } from './runtime/stop-options.js';
+} from './runtime/reporting/logger.js';
 export { MemoryStore } from './runtime/store/memory-store.js';
 export { MemoryNetwork, MemoryTransport } from './transports/memory.js';
 
@@ -122,8 +122,8 @@ export type {
 export { RaftPeer } from './core/peer.js';
 export { RaftPeerSet, type RaftPeerSetOptions } from './core/peer-set.js';
 export type { Dues } from './core/peer-table.js';
-export type { ChangeWait } from './core/registry/change-queue.js';
 export type { DatumChange, Datums } from './core/registry/datums.js';
+export type { ChangeWait } from './core/registry/member-changes.js';
 export type { MemberChange, StoredMember } from './core/registry/members.js';
 export { Registry, type RegistryHost, type RegistryOptions } from './core/registry/registry.js';
 export type { Addressed } from './core/registry/replication.js';

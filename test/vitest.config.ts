@@ -1,5 +1,4 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { availableParallelism } from 'node:os';
 import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
@@ -17,7 +16,10 @@ const alias = Object.entries<{ default?: string }>(exports).flatMap(([subpath, t
 const FOLDERS = ['unit', 'docs', 'smoke'];
 const QUICK = FOLDERS.map((folder) => `test/${folder}/**/*.test.ts`);
 
-/** Files that mock a module need isolation, or the mock would leak into other files in the worker. */
+/**
+ * Files that mock or reset modules need isolation. Otherwise a mock would leak into the worker's other files,
+ * and a reset would make them load and optimize the library again.
+ */
 const MOCKING: readonly string[] = FOLDERS.flatMap((folder) =>
   readdirSync(new URL(folder, import.meta.url), { recursive: true, encoding: 'utf8' }).map(
     // Globs need forward slashes, even on Windows.
@@ -25,7 +27,9 @@ const MOCKING: readonly string[] = FOLDERS.flatMap((folder) =>
   ),
 )
   .filter((path) => path.endsWith('.test.ts'))
-  .filter((path) => /^vi\.mock\(/m.test(readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')));
+  .filter((path) =>
+    /^vi\.mock\(|vi\.resetModules\(/m.test(readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')),
+  );
 
 export default defineConfig({
   resolve: { alias },
@@ -33,8 +37,7 @@ export default defineConfig({
     root: fileURLToPath(new URL('..', import.meta.url)),
     silent: 'passed-only',
     setupFiles: ['test/support/setup.ts'],
-    // Use more workers than cores, because many tests wait for timers and sockets.
-    maxWorkers: availableParallelism() + 2,
+    // The commands set `--maxWorkers`. A value here would be inherited by the projects, and override the flag.
     maxConcurrency: 4,
     expect: { requireAssertions: true, poll: { timeout: 120_000 } },
     // The timeouts are generous, so that only a hang times out, even on a slow machine.

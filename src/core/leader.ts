@@ -1,5 +1,5 @@
 import { backOff, postponeElection, scheduleCampaign } from './election-timer.js';
-import { isLeader } from './leadership.js';
+import { holdsLease } from './leadership.js';
 import { Lease } from './lease.js';
 import type { Beat, BeatReply, DatumKey } from './messages.js';
 import { refusal, send, snapshot } from './outgoing.js';
@@ -45,7 +45,7 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
  * until that save completes.
  */
 export function sendData(core: Core, isBeat: boolean): void {
-  if (core.registry === null || core.self.state !== 'LEADER') return;
+  if (core.registry === null || !core.peers.isProtocolLeader) return;
   for (const { to, data } of core.registry.messages(core.peers.others, isBeat, core.state.now)) {
     send(core, to, { ...newBeat(core), data });
   }
@@ -54,18 +54,18 @@ export function sendData(core: Core, isBeat: boolean): void {
 /** Extends the lease, commits what a quorum now holds, and continues replication and membership changes. */
 export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): void {
   core.peers.update(reportedBy(from, reply));
-  if (core.self.state !== 'LEADER' || reply.requestTerm !== core.self.term) return;
+  if (!core.peers.isProtocolLeader || reply.requestTerm !== core.self.term) return;
   const { sentAt, data } = reply;
   const counts = replyCounts(core, from, reply);
   if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);
   core.registry?.onHeartbeatReply(from, reply, counts, core.state.lease.timeOf(core.state.now));
   if (data !== undefined) commit(core);
   // Stop if this node has stepped down because the commit removed it from the cluster.
-  if (core.self.state !== 'LEADER') return;
+  if (!core.peers.isProtocolLeader) return;
   leadOnceLeased(core);
   if (
-    isLeader(core, core.state.now) &&
-    core.registry?.advanceMembers(from, sentAt ?? -Infinity, core.self.term)
+    holdsLease(core, core.state.now) &&
+    core.registry?.memberChanges.advance(from, sentAt ?? -Infinity, core.self.term)
   )
     activateMembers(core);
   if (data !== undefined) sendData(core, false);
@@ -79,7 +79,7 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
  */
 export function tickLeader(core: Core): void {
   if (core.state.now >= core.state.heartbeatDue) beat(core);
-  if (core.state.now >= changeDue(core) && core.registry?.changeQueue.retry(core.self.term, true))
+  if (core.state.now >= changeDue(core) && core.registry?.memberChanges.retry(core.self.term, true))
     activateMembers(core);
   if (core.registry?.interim.mustStepDown(core.state.now)) stepDown(core);
 }
@@ -88,7 +88,7 @@ export function tickLeader(core: Core): void {
  * Returns the deadline of the queued membership change, at which the leader must append or reject the change.
  */
 export function changeDue(core: Core): number {
-  return core.registry?.changeQueue.queued?.until ?? Infinity;
+  return core.registry?.memberChanges.queued?.until ?? Infinity;
 }
 
 /**
@@ -99,7 +99,7 @@ export function requestChange(core: Core, registry: Registry, write: MembersWrit
   const { lease, now } = core.state;
   const wait = { since: lease.timeOf(now), until: now + core.timing.leaderTimeoutMs };
   registry.changeMembers(write, write.term, wait);
-  if (registry.changeQueue.queued?.write === write) beat(core);
+  if (registry.memberChanges.queued?.write === write) beat(core);
   else activateMembers(core);
   startReadRound(core);
 }
@@ -121,7 +121,7 @@ function activateMembers(core: Core): void {
 export function startReadRound(core: Core): void {
   const { lease, now } = core.state;
   const needs = core.registry?.needsBeat(lease.majoritySentAt, lease.timeOf(now)) === true;
-  if (needs && core.self.state === 'LEADER') beat(core);
+  if (needs && core.peers.isProtocolLeader) beat(core);
 }
 
 export function lostFollower(core: Core, ip: string): void {
@@ -136,6 +136,7 @@ export function lostFollower(core: Core, ip: string): void {
 export function commit(core: Core): void {
   const voters = core.peers.voters.map(({ ip }) => ip);
   if (core.registry?.commit(voters, core.self.ip) !== true) return;
+  // A leader that removes itself has already drained its jobs, in `NodeDriver.changeMembers`.
   if (isRemoved(core)) retire(core);
   core.state.heartbeatDue = Math.min(
     core.state.heartbeatDue,
@@ -154,7 +155,7 @@ function leadOnceLeased(core: Core): void {
 }
 
 export function checkLease(core: Core): void {
-  if (core.self.state === 'LEADER' && core.state.now >= core.state.lease.stepDownDue) leaseEnded(core);
+  if (core.peers.isProtocolLeader && core.state.now >= core.state.lease.stepDownDue) leaseEnded(core);
 }
 
 /**
@@ -189,7 +190,7 @@ export function handOver(core: Core, target: string): string {
 }
 
 export function checkLeads(core: Core, term: number = core.self.term): void {
-  if (core.peers.role !== 'LEADER' || core.self.term !== term)
+  if (!core.peers.isApplicationLeader || core.self.term !== term)
     throw refusal(core, 'NOT_LEADER', `${core.self.ip} is not the leader`);
 }
 

@@ -124,9 +124,19 @@ export class RaftPeerSet extends OutputBuffer {
     return this.state.lastLeader;
   }
 
+  /** @internal Whether this node is in the leader role, even as an interim leader or without a lease. */
+  get isProtocolLeader(): boolean {
+    return this.self.state === 'LEADER';
+  }
+
+  /** @internal Like `isProtocolLeader`, but false for an interim leader, which serves no application calls. */
+  get isApplicationLeader(): boolean {
+    return this.role === 'LEADER';
+  }
+
   /** @internal Whether this node is an interim leader (section 4, interim leader). */
   get isInterimLeader(): boolean {
-    return this.state.isInterim && this.self.state === 'LEADER';
+    return this.state.isInterim && this.isProtocolLeader;
   }
 
   /** @internal This node's role as the application sees it. An interim leader appears as a candidate. */
@@ -307,6 +317,9 @@ export class RaftPeerSet extends OutputBuffer {
    * Sets the leader and emits `makeLeader` if the leader's id or term is new (D8). Then fetches the state of
    * former leaders, and updates the last known state of the new leader. These are the steps of
    * `RaftPeerSet.makeLeader` in Nacos.
+   *
+   * The core calls this method for a received heartbeat. The winner of an election does not call it, and emits
+   * the same event through `announceLeader` when it gains its first lease.
    *
    * @throws RaftError `UNKNOWN_PEER`, in which case nothing has changed
    */

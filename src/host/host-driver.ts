@@ -9,10 +9,10 @@ import { leaseMs } from '../core/timing.js';
 import { suspendAwareNow } from '../runtime/clock.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { notRunning, toRaftError } from '../runtime/errors.js';
-import type { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { Input } from '../runtime/mailbox.js';
+import type { Counters } from '../runtime/reporting/counters.js';
 import { RpcClient } from '../runtime/rpc-client.js';
 import { decodeRequest } from '../wire/decode.js';
 import { errorReply } from '../wire/error-reply.js';
@@ -341,7 +341,7 @@ export class HostDriver implements RunningHost {
 
   /** Schedules the core's next deadline. A group that is saving is rescheduled when the save completes. */
   #schedule(groupDriver: GroupDriver): void {
-    const deadlines = groupDriver.core.peers.self.state === 'LEADER' ? this.#leases : this.#elections;
+    const deadlines = groupDriver.core.peers.isProtocolLeader ? this.#leases : this.#elections;
     if (groupDriver.deadlines !== deadlines) groupDriver.deadlines?.delete(groupDriver);
     groupDriver.deadlines = deadlines;
     groupDriver.isIdle = false;

@@ -13,10 +13,10 @@ import { CoreElection } from '../runtime/core-election.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { Dispatcher } from '../runtime/dispatcher.js';
 import { notRunning, stored, toRaftError } from '../runtime/errors.js';
-import type { Counters } from '../runtime/health/counters.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
 import type { Election } from '../runtime/jobs/types.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
+import type { Counters } from '../runtime/reporting/counters.js';
 import { RpcClient } from '../runtime/rpc-client.js';
 import type { HoldReply } from '../wire/replies.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';
@@ -132,7 +132,7 @@ export class NodeDriver extends Mailbox {
    * so that a leader of another cluster rejects the call.
    */
   founderField(leader: string): { readonly founder?: Founder } {
-    const founder = this.core.registry?.founder.expectedOf(leader);
+    const founder = this.core.registry?.soleFounder.expectedOf(leader);
     return founder === undefined ? {} : { founder };
   }
 
@@ -142,7 +142,7 @@ export class NodeDriver extends Mailbox {
    *   store
    */
   checkFounder(founder: Founder): void {
-    if (this.core.registry?.founder.isOriginalCluster(founder))
+    if (this.core.registry?.soleFounder.isOriginalCluster(founder))
       throw new RaftError('NOT_LEADER', `${this.options.ip} lost its store and founded a second cluster`);
   }
 
@@ -210,7 +210,7 @@ export class NodeDriver extends Mailbox {
     if (!this.options.releaseOnDisconnect)
       throw new RaftError('UNSUPPORTED', 'releaseOnDisconnect is not enabled on this node');
     if (!peers.contains(request.ip)) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${request.ip}`);
-    if (peers.role !== 'LEADER')
+    if (!peers.isApplicationLeader)
       throw new RaftError('NOT_LEADER', 'only the leader accepts releaseOnDisconnect requests');
     return this.#disconnectWatch.received({ ...request, ip: peers.spelled(request.ip) }, gone);
   }
@@ -340,5 +340,5 @@ export class NodeDriver extends Mailbox {
 const tick = (core: RaftCore, now: number): void => core.tick(now);
 
 function tickIfLeader(core: RaftCore, now: number): void {
-  if (core.peers.self.state === 'LEADER') core.tick(now);
+  if (core.peers.isProtocolLeader) core.tick(now);
 }

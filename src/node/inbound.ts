@@ -1,15 +1,15 @@
 import { detached } from '../runtime/async-context.js';
-import type { Counters } from '../runtime/health/counters.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
+import type { Counters } from '../runtime/reporting/counters.js';
 import type { Receive } from '../runtime/transport.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';
 import { RaftController, type Watch } from './controller.js';
 import type { NodeDriver } from './driver.js';
+import type { NodeWarnings } from './node-warnings.js';
 import type { RegistryClient } from './registry/client.js';
-import type { NodeWarnings } from './warnings.js';
 
 const debug = createDebug('raftbeat:node');
 
@@ -44,7 +44,7 @@ function createWatch({ driver, monitor, counters, warnings, jobs, metrics }: Inb
     },
     metrics: () => redactJobErrors(metrics()),
     isUnknown: (raw, request) => {
-      if (core.registry?.founder.supersededBy === undefined) monitor.checkSender(request, raw);
+      if (core.registry?.soleFounder.supersededBy === undefined) monitor.checkSender(request, raw);
     },
     asked: (id, sender) => {
       monitor.onPeerRequest(id);

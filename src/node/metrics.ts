@@ -5,9 +5,9 @@ import { isPromisedTo } from '../core/promise.js';
 import type { Datums } from '../core/registry/datums.js';
 import { NO_REVISION } from '../core/revision.js';
 import type { ClusterView } from '../runtime/health/cluster-view.js';
-import type { Counters } from '../runtime/health/counters.js';
 import { stoppedHealth } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
+import type { Counters } from '../runtime/reporting/counters.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { NodeDriver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
@@ -90,7 +90,7 @@ function viewOf(
     })),
     leadingMs,
     jobFaults,
-    supersededBy: core.registry?.founder.supersededBy,
+    supersededBy: core.registry?.soleFounder.supersededBy,
     followsWithoutData: core.registry?.followsWithoutData,
     departingLeader: departingLeaderOf(core),
     interimLeader: interimLeaderOf(core),

@@ -12,10 +12,7 @@ import { detached } from '../runtime/async-context.js';
 import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
-import { Counters } from '../runtime/health/counters.js';
-import type { AnyKind } from '../runtime/health/logger.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
-import { Reporter } from '../runtime/health/reporter.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
 import {
@@ -32,16 +29,20 @@ import { isOpen } from '../runtime/open-endpoints.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
-import { isCrash, type StopArgument } from '../runtime/stop-options.js';
+import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
+import { Counters } from '../runtime/reporting/counters.js';
+import type { AnyKind } from '../runtime/reporting/logger.js';
+import { Reporter } from '../runtime/reporting/reporter.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { createCore, createPeers } from './create-core.js';
 import { type DriverHooks, NodeDriver } from './driver.js';
 import { createReceive } from './inbound.js';
 import { metricsOf } from './metrics.js';
 import { type NacosChange, NacosData } from './nacos/data.js';
+import { NodeWarnings } from './node-warnings.js';
 import { listsOnlyItself, type RaftNodeOptions, type ResolvedOptions, resolveOptions } from './options.js';
 import { type AddPeerOptions, type Published, RegistryClient, type WriteOptions } from './registry/client.js';
-import { unelectableWarning } from './registry/warnings.js';
+import { unelectableWarning } from './registry/registry-warnings.js';
 import {
   type Datum,
   type DatumListener,
@@ -51,7 +52,6 @@ import {
   Watchers,
 } from './registry/watchers.js';
 import { REPLICA_LABEL } from './replica-label.js';
-import { NodeWarnings } from './warnings.js';
 
 /** The events of a `RaftNode`. See `RaftEvents` for their order. */
 export interface RaftNodeEvents extends RaftEvents {

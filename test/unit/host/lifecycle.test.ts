@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { A, B, C, H, IN_USE, L } from '../../support/constants.js';
 import { outcome, settle } from '../../support/promises.js';
+import { RUNS_ALL } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads, type Site } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { vote } from '../../support/virtual/requests.js';
@@ -91,18 +92,21 @@ describe('RaftHost.stop()', () => {
     expect(hosts.now - from).toBeLessThanOrEqual(L);
   });
 
-  test('finishes within one election timeout even if groups keep sending requests to a stopped host', async () => {
-    const hosts = new HostCluster();
-    await hosts.spread();
-    const [site, gone] = [hosts.site(A), hosts.site(C)];
-    await hosts.stop(gone);
-    for (let at = 0; at < 2_000; at++) site.raft.group(`only here ${at}`);
-    await hosts.advance(2 * L);
-    expect(leads(site.raft)).not.toEqual([]);
-    const from = hosts.now;
-    await hosts.stop(site);
-    expect(hosts.now - from).toBeLessThanOrEqual(L);
-  });
+  test.runIf(RUNS_ALL)(
+    'finishes within one election timeout even if groups keep sending requests to a stopped host',
+    async () => {
+      const hosts = new HostCluster();
+      await hosts.spread();
+      const [site, gone] = [hosts.site(A), hosts.site(C)];
+      await hosts.stop(gone);
+      for (let at = 0; at < 2_000; at++) site.raft.group(`only here ${at}`);
+      await hosts.advance(2 * L);
+      expect(leads(site.raft)).not.toEqual([]);
+      const from = hosts.now;
+      await hosts.stop(site);
+      expect(hosts.now - from).toBeLessThanOrEqual(L);
+    },
+  );
 
   test('is idempotent, is safe before start(), and allows a restart', async () => {
     const hosts = new HostCluster();
@@ -132,24 +136,27 @@ describe('with leadership balancing', () => {
     expect(hosts.now - from).toBeLessThan(6 * L);
   });
 
-  test('a restarted host regains its share of groups even if many other groups lack a quorum', async () => {
-    const hosts = new HostCluster([A, B, C], { groups: 40 });
-    for (const { ip, raft, store } of hosts.sites) {
-      for (let at = 0; at < 300; at++) {
-        store.states.set(`only ${ip} ${at}`, IN_USE);
-        raft.group(`only ${ip} ${at}`);
+  test.runIf(RUNS_ALL)(
+    'a restarted host regains its share of groups even if many other groups lack a quorum',
+    async () => {
+      const hosts = new HostCluster([A, B, C], { groups: 40 });
+      for (const { ip, raft, store } of hosts.sites) {
+        for (let at = 0; at < 300; at++) {
+          store.states.set(`only ${ip} ${at}`, IN_USE);
+          raft.group(`only ${ip} ${at}`);
+        }
       }
-    }
-    await hosts.start();
-    const site = hosts.site(A);
-    await hosts.until(() => hosts.isEven(), 20 * L);
-    await hosts.stop(site);
-    await hosts.until(() => hosts.isEven(others(hosts, site)), 20 * L);
-    await site.raft.start();
-    const from = hosts.now;
-    await hosts.until(() => hosts.isEven(), 20 * L);
-    expect(hosts.now - from).toBeLessThan(8 * L);
-  });
+      await hosts.start();
+      const site = hosts.site(A);
+      await hosts.until(() => hosts.isEven(), 20 * L);
+      await hosts.stop(site);
+      await hosts.until(() => hosts.isEven(others(hosts, site)), 20 * L);
+      await site.raft.start();
+      const from = hosts.now;
+      await hosts.until(() => hosts.isEven(), 20 * L);
+      expect(hosts.now - from).toBeLessThan(8 * L);
+    },
+  );
 
   test('transfers stop once the groups are evenly spread', async () => {
     const hosts = new HostCluster([A, B, C], { groups: 40 });

@@ -1,13 +1,15 @@
 import { describe, expect, test } from 'vitest';
-import type { Run } from '../../../src/schedule/state.js';
+import type { Run } from '../../../src/schedule/state/state.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import { delay, fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, fault, KINDS, Service } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, fault, Service } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { sweep } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('nodes'))('for schedules on %s,', (kind) => {
   describe('a run that fails', () => {
     test('stays in the health report of every node until a later run succeeds', async () => {
       const service = await elected(kind);
@@ -26,7 +28,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
   });
 });
 
-describe.each(['groups', 'replicas'] as const)('for schedules on %s with a record,', (kind) => {
+describe.each(sweep(['groups', 'replicas'] as const))('for schedules on %s with a record,', (kind) => {
   test('a schedule that is registered during a database outage catches up on missed runs after the outage', async () => {
     const service = new Service(kind);
     service.isRecordDown = true;

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
 import {
   hang,
   iso,
@@ -8,12 +9,13 @@ import {
   untilAborted,
   wallMs,
 } from '../../support/schedules/schedule-cluster.js';
-import { EVERY_MINUTE, elected, type Job, KINDS } from '../../support/schedules/service.js';
+import { EVERY_MINUTE, elected, type Job } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
+import { sweep } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
-describe.each(KINDS)('for schedules on %s,', (kind) => {
+describe.each(kindsOr('replicas'))('for schedules on %s,', (kind) => {
   describe('during a rolling deploy,', () => {
     /** Replaces the leader `count` times, four seconds apart, while a ten-second run is in progress. */
     async function deploy(count: number, options = {}, obeysSignal = true, serviceOptions = {}) {
@@ -50,7 +52,7 @@ describe.each(KINDS)('for schedules on %s,', (kind) => {
       },
     );
 
-    test.each([0, 1])(
+    test.each(sweep([0, 1]))(
       'a handover does not count as a failed attempt, even with handoverMs: %d',
       async (handoverMs) => {
         expect((await deploy(5, {}, true, { handoverMs })).attempts).toEqual([1, 2, 3, 4, 5, 6]);

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test, vi } from 'vitest';
 import { readLongJson } from '../../../src/wire/long-json.js';
 import { FUZZ } from '../../stress/fuzz/hostile.js';
+import { sweepOr } from '../../support/sweeps.js';
 
 /**
  * Padding for short inputs, which is needed because the parser limits the number of arrays relative to the
@@ -33,7 +34,10 @@ function outcome(parse: () => unknown): unknown {
 }
 
 describe('with any chunk size, readLongJson', () => {
-  const lengths = Array.from({ length: 80 }, (_, at) => at);
+  const lengths = sweepOr(
+    Array.from({ length: 80 }, (_, at) => at),
+    [0, 1, 2, 3, 5, 8, 13, 79],
+  );
 
   test.each([
     '1',
@@ -113,10 +117,7 @@ test('readLongJson treats __proto__ as an ordinary property', () => {
   expect(fields(read(text, 1)[0])).toEqual(fields(JSON.parse(text)));
 });
 
-const texts = (count: number, length: number): string =>
-  Array(count)
-    .fill(`"${'x'.repeat(length)}"`)
-    .join();
+const texts = (count: number, length: number): string => `,"${'x'.repeat(length)}"`.repeat(count).slice(1);
 const named = (length: number): string => `{"${'n'.repeat(length)}":0}`;
 
 test.each([

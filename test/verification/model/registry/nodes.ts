@@ -104,7 +104,7 @@ export class RegistryNodes {
     const { peers, state } = core;
     const { self } = peers;
     const { datums, state: kept } = registryOf(core);
-    if (state.saving !== state.durable || state.learner !== undefined)
+    if (state.saving !== state.durable || state.learnerId !== undefined)
       throw new Error('the registry model supports neither pending saves nor learners');
     checkDerived(datums);
     return {
@@ -162,7 +162,7 @@ export class RegistryNodes {
         state.progress.set(this.#name(at), {
           ...known,
           busyUntil: Number.NEGATIVE_INFINITY,
-          isLearner: false,
+          isExcluded: false,
         });
     for (const { seq, id, result: kept, isBatched } of leads.waiting) {
       const result = typeof kept === 'string' ? new RaftError(kept as 'CONFLICT', kept) : kept;

@@ -1,0 +1,111 @@
+import type { RaftError } from '../../core/errors.js';
+import type { LeaderLostEvent, MakeLeaderEvent } from '../../core/events.js';
+import { createDebug } from '../../workarounds/esbuild/debug.js';
+import type { Clock } from '../clock.js';
+import { errorField } from '../errors.js';
+import type { RaftWarning } from '../health/warnings.js';
+import { HiddenGetter } from '../hidden-getter.js';
+import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
+import { StderrFallback } from './stderr-fallback.js';
+
+const debug = createDebug('raftbeat:node');
+
+export interface ReporterOptions {
+  readonly ip: string;
+  readonly clock: Pick<Clock, 'now'>;
+  readonly logger?: Logger | undefined;
+}
+
+/** Logs a line about a schedule. Lines about attempts are rate-limited, for each schedule separately. */
+export type ScheduleLog = (schedule: string, message: string, attempt?: AttemptFields) => void;
+
+/** The log fields of a warning or an error that concerns an attempt of a scheduled run. */
+export const ATTEMPT_FIELDS: HiddenGetter<AttemptFields | undefined> = new HiddenGetter('attempt fields');
+
+/**
+ * Logs leader changes, warnings and errors. A warning or an error that reaches neither a logger nor a
+ * listener goes to stderr. The owner calls `report` from its `emit`, so emitting the event is all it takes to
+ * report a problem.
+ */
+export class Reporter {
+  readonly #ip: string;
+  readonly #log: LogWriter | null;
+  readonly #stderr: StderrFallback;
+
+  constructor({ ip, clock, logger }: ReporterOptions) {
+    this.#ip = ip;
+    this.#log = logger === undefined ? null : new LogWriter(logger, clock);
+    this.#stderr = new StderrFallback(ip);
+  }
+
+  /**
+   * A function that logs a line about a schedule. It is undefined if there is no logger, so that callers can
+   * skip composing the message.
+   */
+  get scheduleLog(): ScheduleLog | undefined {
+    const log = this.#log;
+    if (log === null) return undefined;
+    return (schedule, message, attempt) => {
+      const fields: LogFields = { node: this.#ip, event: 'schedule', schedule, ...attempt };
+      if (attempt === undefined) log.write('info', fields, `raftbeat: ${message}`);
+      else log.writeLimited('info', fields, `raftbeat: ${message}`);
+    };
+  }
+
+  /** @param group the name of the group that emitted the event, on a host */
+  report(event: string, payload: unknown, hasListener: boolean, group?: string): void {
+    if (event === 'warning' || event === 'error')
+      this.#reportProblem(event, payload as RaftWarning | RaftError, hasListener, group);
+    else if (event === 'makeLeader' || event === 'leaderLost')
+      this.#logLeaderChange(event, payload as MakeLeaderEvent | LeaderLostEvent, group);
+  }
+
+  #reportProblem(
+    event: 'warning' | 'error',
+    problem: RaftWarning | RaftError,
+    hasListener: boolean,
+    group: string | undefined,
+  ): void {
+    const { code, message } = problem;
+    debug('%s: %s %s', event, code, message);
+    const fallBack = (): void => {
+      if (!hasListener) this.#stderr.print(event, problem);
+    };
+    const fields = {
+      ...this.#fields(event, group),
+      code,
+      ...ATTEMPT_FIELDS.of(problem),
+      ...stackOf(problem),
+    };
+    if (this.#log === null) fallBack();
+    else
+      this.#log.writeLimited(event === 'error' ? 'error' : 'warn', fields, `raftbeat: ${message}`, fallBack);
+  }
+
+  #logLeaderChange(
+    event: 'makeLeader' | 'leaderLost',
+    { leader, term }: MakeLeaderEvent | LeaderLostEvent,
+    group: string | undefined,
+  ): void {
+    if (this.#log === null) return;
+    const fields = { ...this.#fields(event, group), leader: leader.ip, term };
+    const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
+    // Rate-limit the logging of leader changes only for the groups of a host. One host failure changes the
+    // leader of thousands of groups, whereas a node has few changes.
+    if (group === undefined) this.#log.write('info', fields, message);
+    else this.#log.writeLimited('info', fields, `${message} of group ${group}`);
+  }
+
+  #fields(event: LogFields['event'], group: string | undefined): LogFields {
+    return { node: this.#ip, event, ...(group === undefined ? {} : { group }) };
+  }
+}
+
+/**
+ * Returns the stack trace of the problem's cause. The cause itself is never logged, because database and
+ * broker clients attach credentials to their error objects.
+ */
+function stackOf(problem: RaftWarning | RaftError): Pick<LogFields, 'stack'> {
+  const stack = errorField((problem as RaftError).cause, 'stack');
+  return stack === undefined ? {} : { stack };
+}

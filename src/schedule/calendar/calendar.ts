@@ -1,0 +1,191 @@
+import { Cron } from 'croner';
+import { checkOption, RaftError, shortText } from '../../core/errors.js';
+import { reasonOf } from '../../runtime/reason.js';
+import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
+import { steadyOffsetMs } from './zone-offset.js';
+
+/**
+ * Caches recently computed scheduled times for all calendars. Each computation parses the expression, and
+ * thousands of schedules can share one expression.
+ */
+const knownTicks = new Map<string, number>();
+const MAX_KNOWN_TICKS = 10_000;
+
+const validZones = new Set<unknown>();
+
+/**
+ * The most recently parsed expression, because a schedule that catches up searches several times in a row.
+ * Keeping one for each calendar would waste memory: every `Cron` object holds a table of 10,000 years.
+ */
+let lastParsed: { readonly cron: string; readonly timeZone: string; readonly parsed: Cron } | undefined;
+
+/** Finds the nearest match in one direction from the time `from`. The result is infinite if there is none. */
+type Search = (cron: Cron, from: number) => number;
+
+const nextMatch: Search = (cron, from) => cron.nextRun(new Date(from))?.getTime() ?? Infinity;
+const previousMatch: Search = (cron, from) => cron.previousRuns(1, new Date(from))[0]?.getTime() ?? -Infinity;
+
+/**
+ * Computes the times that match a cron expression in a time zone, in ms since the epoch. The code calls such
+ * a scheduled time a tick.
+ */
+export class Calendar {
+  readonly cron: string;
+  readonly timeZone: string;
+  /** The cron expression and time zone as one string, which identifies this calendar in the stored state. */
+  readonly id: string;
+  readonly #mayHitMidnightGap: boolean;
+  #cached = { after: 0, next: 0 };
+
+  /**
+   * Validates the expression and the time zone.
+   * @throws RaftError `BAD_OPTION` if either is invalid, or `UNSUPPORTED` if croner is too old
+   */
+  constructor(cron: string, timeZone: string) {
+    if (validZones.size === 0) checkCronerVersion();
+    // croner reads any string with a colon as a single date.
+    const isExpression = typeof cron === 'string' && !cron.includes(':');
+    checkOption('cron', isExpression, 'a cron expression with five or six fields', cron);
+    checkOption(
+      'timeZone',
+      validZones.has(timeZone) || isTimeZone(timeZone),
+      "an IANA time zone such as 'Europe/Berlin'",
+      timeZone,
+    );
+    validZones.add(timeZone);
+    this.cron = cron.trim().replaceAll(/\s+/g, ' ');
+    this.timeZone = timeZone;
+    this.id = `${this.cron} ${timeZone}`;
+    this.#mayHitMidnightGap = timeZone !== 'UTC' && hasFixedLateTime(this.cron);
+    checkOption('cron', this.#cronerTick(0) < Infinity, 'an expression that matches an existing date', cron);
+  }
+
+  /**
+   * Returns the calendar for the cron expression and time zone in a stored `id`, or null if `id` is missing
+   * or this version cannot parse it.
+   */
+  static fromId(id: string | undefined): Calendar | null {
+    const [, cron = '', timeZone = ''] = /^(.+) (\S+)$/.exec(id ?? '') ?? [];
+    try {
+      return id === undefined ? null : new Calendar(cron, timeZone);
+    } catch {
+      return null;
+    }
+  }
+
+  /** Returns the first scheduled time that is later than `after`, or Infinity if there is none. */
+  next(after: number): number {
+    if (after < this.#cached.after || after >= this.#cached.next)
+      this.#cached = { after, next: Math.min(this.#cronerTick(after), this.#gapTick(after)) };
+    return this.#cached.next;
+  }
+
+  /** Returns up to `count` scheduled times later than `after`. */
+  upcoming(after: number, count: number): readonly number[] {
+    const tick = count === 0 ? Infinity : this.next(after);
+    return tick === Infinity ? [] : [tick, ...this.upcoming(tick, count - 1)];
+  }
+
+  /** Yields the scheduled times later than `after`, up to and including `until`, newest first. */
+  *backwards(after: number, until: number): Generator<number> {
+    for (let before = until + 1; before > after; ) {
+      const key = `${this.id} before ${Math.ceil(before / 1_000)}`;
+      const tick = Math.max(
+        after,
+        remembered(key, () => this.#search(previousMatch, before, this.timeZone)),
+      );
+      const gapTick = this.#gapTick(tick);
+      if (gapTick < before) yield gapTick;
+      if (tick > after) yield tick;
+      before = tick;
+    }
+  }
+
+  #cronerTick(after: number, timeZone: string = this.timeZone): number {
+    const key = `${this.cron} ${timeZone} after ${Math.floor(after / 1_000)}`;
+    return remembered(key, () => this.#search(nextMatch, after, timeZone));
+  }
+
+  #gapTick(after: number): number {
+    if (!this.#mayHitMidnightGap) return Infinity;
+    return midnightGapTick(this.timeZone, after, (localMs) => this.#cronerTick(localMs, 'UTC'));
+  }
+
+  /**
+   * Searches in local time as if it were UTC, which avoids croner's many calls to `Intl`. Near a clock change,
+   * a local time can be skipped or repeated, so croner gets the real time zone if the search starts or ends there.
+   */
+  #search(find: Search, from: number, timeZone: string): number {
+    const startOffset = steadyOffsetMs(timeZone, from);
+    if (startOffset !== null) {
+      const local = find(this.#parsed('UTC'), from + startOffset);
+      const endOffset = Number.isFinite(local) ? steadyOffsetMs(timeZone, local) : 0;
+      if (endOffset !== null) return local - endOffset;
+    }
+    return find(this.#parsed(timeZone), from);
+  }
+
+  #parsed(timeZone: string): Cron {
+    if (lastParsed?.cron !== this.cron || lastParsed.timeZone !== timeZone)
+      lastParsed = { cron: this.cron, timeZone, parsed: this.#parse(timeZone) };
+    return lastParsed.parsed;
+  }
+
+  #parse(timeZone: string): Cron {
+    try {
+      return new Cron(this.cron, {
+        ...zoneOption(timeZone),
+        mode: '5-or-6-parts',
+        // Accepts steps such as 0/5.
+        sloppyRanges: true,
+        // Without this option, '30 2,14 * * *' would run twice at 2:30 when daylight saving time ends.
+        fixedTimeRule: 'no-wildcard',
+      });
+    } catch (cause) {
+      throw new RaftError('BAD_OPTION', `cron: cannot parse ${shortText(this.cron)}: ${reasonOf(cause)}`, {
+        cause,
+      });
+    }
+  }
+}
+
+/**
+ * Returns the cached scheduled time for `key`, or computes and caches it. Times in keys are rounded to
+ * seconds, because scheduled times fall on whole seconds.
+ */
+function remembered(key: string, compute: () => number): number {
+  const tick = knownTicks.get(key) ?? compute();
+  if (knownTicks.size >= MAX_KNOWN_TICKS) knownTicks.clear();
+  knownTicks.set(key, tick);
+  return tick;
+}
+
+/**
+ * Checks croner's version at run time. The peer dependency has to accept any version, or npm would refuse to
+ * install raftbeat in applications that use an older croner.
+ */
+function checkCronerVersion(): void {
+  if (new Cron('* * * * *').options.fixedTimeRule === undefined)
+    throw new RaftError(
+      'UNSUPPORTED',
+      'raftbeat/schedule requires croner 11.0.1 or later; run `npm install croner@latest`',
+    );
+}
+
+function isTimeZone(zone: unknown): boolean {
+  // croner would treat an empty string as the host's time zone.
+  if (typeof zone !== 'string' || zone === '') return false;
+  try {
+    return new Cron('* * * * *', zoneOption(zone)).nextRun(new Date(0)) !== null;
+  } catch {
+    return false;
+  }
+}
+
+/**
+ * Passes UTC to croner as a fixed offset. That avoids `Intl`, which accounts for most of the cost of
+ * computing a scheduled time.
+ */
+function zoneOption(timezone: string): { utcOffset: number } | { timezone: string } {
+  return timezone === 'UTC' ? { utcOffset: 0 } : { timezone };
+}

@@ -1,0 +1,72 @@
+import { Calendar } from '../calendar/calendar.js';
+import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.js';
+import type { Registration } from '../registration.js';
+import type { State } from '../state/state.js';
+import { runsOf } from './reports.js';
+
+/**
+ * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. The
+ * follower must report these runs, because only the follower knows that they were due.
+ *
+ * The follower delays its report until a leader has stored the same cron expression and time zone. This delay
+ * prevents false reports from a node whose schedule differs from the leader's only because it is outdated.
+ */
+export class AdoptionWatch {
+  readonly #schedule: Registration;
+  /**
+   * The stored state and this node's next scheduled time, as they were just before a leader stored this
+   * node's cron expression and time zone.
+   */
+  #before: { readonly state: State; readonly nextDueMs: number } | null = null;
+
+  constructor(schedule: Registration) {
+    this.#schedule = schedule;
+  }
+
+  check(): void {
+    const { calendar, history, reports } = this.#schedule;
+    const { state } = history;
+    const [current] = state.definitions;
+    const before = this.#before;
+    this.#before = current?.id === calendar.id ? null : { state, nextDueMs: history.nextDueMs };
+    if (before === null || current?.id !== calendar.id) return;
+    const lost = [
+      ...this.#passedOver(before.state),
+      ...this.#tooEarly(before.nextDueMs, current.firstSeenAtMs),
+    ];
+    if (lost.length === 0) return;
+    const runs = runsOf({ firstMs: Math.min(...lost), lastMs: Math.max(...lost) });
+    reports.lostLocally(
+      'SCHEDULE_SKIPPED',
+      `skipped the missed ${runs}; the leader got this schedule, or this definition of it, only afterwards`,
+      ({ lastSuccessAtMs }) => lastSuccessAtMs !== state.lastSuccessAtMs,
+    );
+  }
+
+  /**
+   * A follower can get a new cron expression or time zone before the leader does. The leader does not run the
+   * job for the scheduled times that pass in between. Returns the first and last of those times.
+   */
+  #tooEarly(firstMs: number, countedFromMs: number): readonly number[] {
+    if (firstMs > countedFromMs) return [];
+    const [lastMs = firstMs] = this.#schedule.calendar.backwards(firstMs, countedFromMs);
+    return [firstMs, lastMs];
+  }
+
+  /**
+   * Returns the scheduled times that the leader missed because it was still using the previous cron
+   * expression or time zone. Their runs are lost, because a leader never starts a run that was due before an
+   * already recorded run.
+   */
+  #passedOver({ definitions, cursorMs }: State): readonly number[] {
+    const { calendar, history } = this.#schedule;
+    const previous = Calendar.fromId(definitions[0]?.id);
+    if (previous === null) return [];
+    const replacedAtMs = definitions.find(({ id }) => id === calendar.id)?.replacedAtMs ?? 0;
+    const after = Math.max(history.registeredAtMs, definitions[0]?.firstSeenAtMs ?? 0, replacedAtMs);
+    const ticks: number[] = [];
+    for (const tick of calendar.backwards(after, cursorMs))
+      if (ticks.push(tick) === MAX_COMPARED_TICKS) break;
+    return ticks.filter((tick) => previous.next(tick - 1) !== tick);
+  }
+}

@@ -1,0 +1,39 @@
+import { REPEAT_MS } from '../../runtime/jobs/idle-warnings.js';
+import type { Registration } from '../registration.js';
+import type { Attempt } from '../running/attempt.js';
+
+/**
+ * Warns about an attempt that still hangs after its node has become a follower. While the node is the leader,
+ * `IdleWarnings` warns instead.
+ */
+export class HungWatch {
+  readonly #schedule: Registration;
+  readonly #graceMs: number;
+  /** When the next warning is due, on the monotonic clock. */
+  #due: number | null = null;
+
+  constructor(schedule: Registration, graceMs: number) {
+    this.#schedule = schedule;
+    this.#graceMs = graceMs;
+  }
+
+  /** Emits the warning if it is due, and returns the number of ms until the next check. */
+  check(attempt: Attempt | null, isLeader: boolean): number {
+    const { clock, leaderTerm, reports } = this.#schedule;
+    const fault = attempt?.fault ?? null;
+    // Do not warn while there is no leader. The same outage, such as a database failure, may be delaying both
+    // the election and the job.
+    if (fault === null || isLeader || leaderTerm() === null) {
+      this.#due = null;
+      const msUntilHung = attempt?.msUntilHung ?? 0;
+      return msUntilHung > 0 ? msUntilHung : Infinity;
+    }
+    const now = clock.now();
+    this.#due ??= now + this.#graceMs;
+    if (now >= this.#due) {
+      this.#due = now + REPEAT_MS;
+      reports.hung(fault);
+    }
+    return this.#due - now;
+  }
+}

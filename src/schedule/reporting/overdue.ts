@@ -1,0 +1,109 @@
+import { reasonOf } from '../../runtime/reason.js';
+import type { Registration } from '../registration.js';
+import type { State } from '../state/state.js';
+import { iso } from './reports.js';
+
+/** A run that the leader should start at `fromMs` or later. */
+interface Due {
+  readonly scheduledAtMs: number;
+  readonly fromMs: number;
+}
+
+/**
+ * A run that is due, but that the leader of `term` has not started. `since` is the time at which this node
+ * first noticed the delay, on the monotonic clock.
+ */
+interface Suspicion {
+  readonly scheduledAtMs: number;
+  readonly attempt: number | undefined;
+  readonly term: number;
+  readonly since: number;
+  isReported: boolean;
+}
+
+/**
+ * Reports a due run that does not start. The check is active on nodes that cannot start the run themselves:
+ * on followers, and on a leader whose previous run has not ended. Only a follower can notice that the leader
+ * lacks the schedule. Nothing is reported while there is no leader, because `NO_LEADER` covers that case.
+ */
+export class OverdueWatch {
+  readonly #schedule: Registration;
+  #suspicion: Suspicion | null = null;
+
+  constructor(schedule: Registration) {
+    this.#schedule = schedule;
+  }
+
+  /** Resets the watch. Call this method when this node is free to start the next run itself. */
+  reset(): void {
+    this.#suspicion = null;
+  }
+
+  /**
+   * Reports the next run if it is overdue.
+   * @param isBlocked whether this node is the leader and is still running an attempt
+   * @param refresh reads the state, because the copy in this process may be stale
+   * @returns the wall-clock time at which to check again, unless the state changes
+   */
+  async check(isBlocked: boolean, refresh: () => Promise<unknown>): Promise<number> {
+    const { clock, failoverMs, reports } = this.#schedule;
+    const untilMs = this.#updateSuspicion(isBlocked);
+    const suspicion = this.#suspicion;
+    if (suspicion?.isReported !== true) reports.onTime();
+    if (suspicion === null || suspicion.isReported || clock.now() - suspicion.since < failoverMs)
+      return untilMs;
+    const reason = await refresh().then(
+      () =>
+        isBlocked
+          ? 'the previous run has not ended'
+          : 'the leader lacks this schedule, has another definition of it, or is blocked',
+      (cause) => `this node cannot read its state, so the leader may have started it: ${reasonOf(cause)}`,
+    );
+    const nextMs = this.#updateSuspicion(isBlocked);
+    if (this.#suspicion !== suspicion) return nextMs;
+    suspicion.isReported = true;
+    reports.delayed(
+      'SCHEDULE_OVERDUE',
+      `is overdue with the run for ${iso(suspicion.scheduledAtMs)}; ${reason}`,
+    );
+    return nextMs;
+  }
+
+  /** Updates which run is suspected of being overdue, and returns the wall-clock time of the next check. */
+  #updateSuspicion(isBlocked: boolean): number {
+    const { clock, failoverMs, history, leaderTerm } = this.#schedule;
+    const now = clock.wallNow();
+    const term = leaderTerm();
+    const due = this.#due(history.state, term, isBlocked);
+    const known = this.#suspicion;
+    this.#suspicion = null;
+    // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on
+    // followers.
+    if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
+    if (due === null || term === null) return now + failoverMs;
+    const { scheduledAtMs } = due;
+    const attempt = history.state.run?.attempt;
+    const isSame = known?.scheduledAtMs === scheduledAtMs && known.attempt === attempt && known.term === term;
+    this.#suspicion = isSame
+      ? known
+      : { scheduledAtMs, attempt, term, since: clock.now(), isReported: false };
+    const leftMs = this.#suspicion.since + failoverMs - clock.now();
+    return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
+  }
+
+  /**
+   * Returns the next run that the leader should start. Returns null on a follower while the leader is running
+   * an attempt, because that leader reports its own delays.
+   */
+  #due({ run, requestedRunAtMs }: State, term: number | null, isBlocked: boolean): Due | null {
+    if (run?.result === 'running' && !isBlocked) {
+      const isAbandoned = run.term !== undefined && run.term !== term;
+      return isAbandoned ? { scheduledAtMs: run.scheduledAtMs, fromMs: 0 } : null;
+    }
+    if (run !== null && run.retryAtMs !== null)
+      return { scheduledAtMs: run.scheduledAtMs, fromMs: run.retryAtMs };
+    if (requestedRunAtMs !== undefined) return { scheduledAtMs: requestedRunAtMs, fromMs: 0 };
+    const tick = this.#schedule.history.nextDueMs;
+    return { scheduledAtMs: tick, fromMs: tick };
+  }
+}

@@ -1,0 +1,44 @@
+import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../../wire/metrics-reply.js';
+import type { Registration } from '../registration.js';
+import { recentOf } from '../state/recent.js';
+import type { Run, State } from '../state/state.js';
+import { durationOf } from './reports.js';
+
+export function statusOf({ name, calendar, history, reports }: Registration): ScheduleStatus {
+  const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = history.state;
+  const lastDurationMs = lastDurationOf(history.state);
+  const next = history.nextDueMs;
+  return {
+    name,
+    cron: calendar.cron,
+    timeZone: calendar.timeZone,
+    lastRun: run && runStatusOf(run),
+    lastSuccessAtMs,
+    nextRunAtMs: next === Infinity ? null : next,
+    ...(pausedAtMs !== undefined && { pausedAtMs }),
+    ...(requestedRunAtMs !== undefined && { requestedRunAtMs }),
+    ...(loss !== undefined && { lostRuns: { firstMs: loss.firstMs, lastMs: loss.lastMs } }),
+    ...(lastDurationMs !== null && { lastDurationMs }),
+    attemptCounts: reports.counts,
+  };
+}
+
+/** Ignores interrupted attempts, because after a crash their end is unknown. */
+function lastDurationOf(state: State): number | null {
+  const isComplete = ({
+    result,
+    finishedAtMs,
+  }: Pick<ScheduleAttempt | Run, 'result' | 'finishedAtMs'>): boolean =>
+    finishedAtMs !== null && result !== 'interrupted';
+  const last = state.run !== null && isComplete(state.run) ? state.run : recentOf(state).findLast(isComplete);
+  return last === undefined ? null : durationOf(last);
+}
+
+function runStatusOf({
+  attemptId: _id,
+  term: _term,
+  handovers: _handovers,
+  ...status
+}: Run): ScheduleRunStatus {
+  return status;
+}

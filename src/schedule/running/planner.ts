@@ -1,0 +1,336 @@
+import type { Clock } from '../../runtime/clock.js';
+import type { LeaderContext } from '../../runtime/jobs/types.js';
+import { Backlog } from '../calendar/backlog.js';
+import { Calendar } from '../calendar/calendar.js';
+import { missedRuns } from '../calendar/missed-runs.js';
+import type { Registration } from '../registration.js';
+import { iso } from '../reporting/reports.js';
+import { withRun } from '../state/outcomes.js';
+import {
+  isUnfinished,
+  type Loss,
+  type Run,
+  type Runs,
+  randomId,
+  resumeAfter,
+  type State,
+  withDefinition,
+} from '../state/state.js';
+import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
+
+/** The interval between warnings that a schedule's stored time is in the future. */
+const SKEW_CHECK_MS = 60_000;
+
+/**
+ * A schedule state to store by compare-and-swap. The runner calls `report` and starts the attempt in `claim`
+ * only after the write is known to have succeeded.
+ */
+export interface Transition {
+  readonly state: State;
+  readonly report?: () => void;
+  /** The attempt that this write marks as running, and that this node then starts. */
+  readonly claim?: Run;
+}
+
+/** A decision to wait until a wall-clock time. Nothing is due before that time, unless the state changes. */
+export interface Wait {
+  readonly untilMs: number;
+}
+
+/**
+ * Chooses the next state transition of one schedule while this node is not running the schedule's job. A new
+ * planner is created each time this node becomes the leader.
+ */
+export class Planner {
+  readonly leader: LeaderContext;
+  readonly #schedule: Registration;
+  readonly #clock: Clock;
+  readonly #backlog: Backlog;
+  /** The prefix of the id of every attempt that this planner creates. */
+  readonly #id: string = randomId();
+  #claims = 0;
+  /**
+   * The `cursorMs` that this node first read after it became the leader, and the wall-clock time of that
+   * read.
+   */
+  #inherited: { readonly cursorMs: number; readonly atMs: number } | null = null;
+  /**
+   * The wall-clock interval during which the failover to this leader may have been in progress. Runs that
+   * were due in this interval do not count as missed. It grows while further runs queue behind them.
+   */
+  #failover: { readonly from: number; readonly until: number } | null = null;
+  /** Whether this planner has ever found no run due, which means that the failover delays no more runs. */
+  #hasCaughtUp = false;
+  /** When this planner first saw that an attempt waits for its retry, on the monotonic clock. */
+  #backoff: { readonly attemptId: string; readonly since: number } | null = null;
+  #reportedAttemptId: string | null = null;
+
+  constructor(schedule: Registration, leader: LeaderContext) {
+    this.#schedule = schedule;
+    this.leader = leader;
+    this.#clock = schedule.clock;
+    this.#backlog = new Backlog(schedule.calendar, Math.max(1, schedule.maxCatchUp), schedule.clock);
+  }
+
+  /**
+   * Whether this node has been the leader ever since this planner first read the state. If so, no other node
+   * of the cluster can have started a run.
+   */
+  get hasSeenAll(): boolean {
+    return this.#inherited !== null && !this.leader.signal.aborted;
+  }
+
+  /**
+   * Detects and reports a run that was started by another service that uses the same shared record. A former
+   * leader never starts a new run during this leader's lease. A new run that this leader did not start must
+   * therefore come from outside the cluster. Call this method with every state that is read.
+   */
+  onRead({ cursorMs, run }: State): void {
+    this.#inherited ??= { cursorMs, atMs: this.#clock.wallNow() };
+    if (run === null || cursorMs <= this.#inherited.cursorMs || run.startedAtMs < this.#inherited.atMs)
+      return;
+    const wasExecuted = run.result === 'succeeded' || run.result === 'failed' || run.result === 'timedOut';
+    if (!wasExecuted || this.#isOwn(run) || run.attemptId === this.#reportedAttemptId || !this.hasSeenAll)
+      return;
+    this.#reportedAttemptId = run.attemptId;
+    this.#schedule.reports.lostLocally(
+      'SCHEDULE_CONFLICT',
+      `lost the run for ${iso(run.scheduledAtMs)} to a process outside this cluster, which has a schedule of the same name in the same record; give each service its own record`,
+      (state) => state.run?.result === 'succeeded' && this.#isOwn(state.run),
+    );
+  }
+
+  async next(state: State): Promise<Transition | Wait> {
+    const { calendar, history } = this.#schedule;
+    const now = this.#clock.wallNow();
+    if (history.resetAtMs !== null) return this.#restore(state, history.resetAtMs);
+    const after = resumeAfter(state, calendar.id);
+    if (after === null) return this.#redefine(state, now);
+    const { run, requestedRunAtMs } = state;
+    if (isUnfinished(run)) return this.#resume(state, run, now);
+    if (requestedRunAtMs !== undefined)
+      return this.#claim(
+        { ...state, requestedRunAtMs: undefined },
+        { scheduledAtMs: requestedRunAtMs, attempt: 0, isManual: true },
+      );
+    return state.pausedAtMs === undefined ? this.#nextTick(state, after, now) : { untilMs: Infinity };
+  }
+
+  /**
+   * Returns the write that replaces the stored cron expression and time zone with this node's. Runs that were
+   * still due under the previous schedule are reported as skipped.
+   */
+  #redefine(state: State, now: number): Transition {
+    const { calendar, history } = this.#schedule;
+    const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
+    const previous = Calendar.fromId(state.definitions[0]?.id);
+    if (previous === null) return write;
+    const resumesAfter = resumeAfter(write.state, calendar.id) ?? now;
+    const missed = missedRuns(
+      { calendar: previous, after: resumeAfter(state, previous.id) ?? now },
+      { calendar, after: resumesAfter },
+      Math.max(resumesAfter, history.registeredAtMs),
+    );
+    return missed === null ? write : this.#skipRuns(write, missed, 'the schedule has changed since');
+  }
+
+  /**
+   * Rebuilds a state that was lost while this leader was executing `run`. The new state includes `run`, so
+   * that the next leader can retry the run.
+   */
+  restoreDuring(state: State, cursorMs: number, run: Run): Transition {
+    return { state: withRun(this.#restored(state, cursorMs), run, this.#schedule.calendar) };
+  }
+
+  /** Reports the run that was unfinished when the state was lost, and the runs that may have started since. */
+  #restore(state: State, cursorMs: number): Transition {
+    const { calendar, history } = this.#schedule;
+    const { unfinishedMs } = history;
+    const reason = 'its state was deleted, so the outcome is unknown';
+    const write = { state: this.#restored(state, cursorMs) };
+    const unseen = calendar.next(Math.max(history.recordedUntilMs, this.#countsFromMs));
+    if (unfinishedMs === null) return this.#skip(write, unseen, cursorMs, reason);
+    if (unseen <= cursorMs && calendar.next(unfinishedMs) === unseen)
+      return this.#skip(write, unfinishedMs, cursorMs, reason);
+    // A manual run can have any time, so one range could include runs that have completed or will be caught up.
+    const lost = this.#lose(write, { firstMs: unfinishedMs, lastMs: unfinishedMs }, reason, true);
+    return this.#skip(lost, unseen, cursorMs, reason);
+  }
+
+  /**
+   * Rebuilds the state after a deletion or a restore from backup, so that no leader repeats a run or forgets
+   * a run that was already due.
+   */
+  #restored(state: State, cursorMs: number): State {
+    const { calendar, history } = this.#schedule;
+    const now = Math.floor(this.#clock.wallNow());
+    const { pausedAtMs, resumedAtMs } = history.beforeReset;
+    return {
+      ...withDefinition(state, calendar.id, this.#countsFromMs, now),
+      cursorMs,
+      // Drop any run that came from a backup, because it ended long ago.
+      run: null,
+      resumedAtMs: pausedAtMs === undefined ? resumedAtMs : now,
+    };
+  }
+
+  /**
+   * The time at which this node's cron expression and time zone took effect. By default, this is when this
+   * node registered the schedule. If the stored state was deleted or overwritten, the lost state may have had
+   * the same expression and time zone with an earlier `firstSeenAtMs`. That earlier time is then used
+   * instead.
+   */
+  get #countsFromMs(): number {
+    const { calendar, history } = this.#schedule;
+    const [current] = history.beforeReset.definitions;
+    return Math.min(history.registeredAtMs, current?.id === calendar.id ? current.firstSeenAtMs : Infinity);
+  }
+
+  /** Continues a run that was interrupted or has failed. */
+  #resume(state: State, run: Run, now: number): Transition | Wait {
+    const { calendar, reports, history } = this.#schedule;
+    const success = history.successOf(run);
+    if (success !== null) return { state: withRun(state, success, calendar) };
+    const { nextDueMs } = history;
+    const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
+    const end = (ended: Run, what: string): Transition => ({
+      state: withRun(state, ended, calendar),
+      report: () => reports.attemptEnded(ended, limit, what),
+    });
+    if (run.retryAtMs === null)
+      return end(failedRun(this.#schedule, run, 'interrupted', { now, nextDueMs }), 'has no recorded result');
+    // Give up if the attempt limit has been lowered since the retry was planned.
+    if (run.attempt >= limit) return end({ ...run, retryAtMs: null }, 'did not succeed');
+    const isRequested = state.requestedRunAtMs !== undefined;
+    const waitMs = this.#backoffLeftMs(run, run.retryAtMs - now, isRequested ? 0 : nextDueMs - now);
+    if (waitMs > 0) return { untilMs: now + Math.ceil(waitMs) };
+    // An operator who asks for the run that waits for a configured delay means this retry, not a further run.
+    const isSameRun = this.#schedule.retryDelaysMs.length > 0 && state.requestedRunAtMs === run.scheduledAtMs;
+    return this.#claim(isSameRun ? { ...state, requestedRunAtMs: undefined } : state, run);
+  }
+
+  /**
+   * Returns the time until `run` may be retried. It is also measured on this node's clock, because the stored
+   * times are too late if the node that stored them had a fast clock.
+   *
+   * @param storedMs the time until the stored `retryAtMs`
+   * @param otherRunMs the time until another run is due, which cuts the wait down to the default delay
+   */
+  #backoffLeftMs(run: Run, storedMs: number, otherRunMs: number): number {
+    const clock = this.#clock;
+    if (this.#backoff?.attemptId !== run.attemptId)
+      this.#backoff = { attemptId: run.attemptId, since: clock.now() };
+    const seenMs = clock.now() - this.#backoff.since;
+    const waitedMs = Math.max(seenMs, clock.wallNow() - (run.finishedAtMs ?? Infinity));
+    const cutMs = Math.max(otherRunMs, defaultDelayMs(run) - waitedMs);
+    return Math.min(storedMs, retryDelayMs(this.#schedule, run) - seenMs, cutMs);
+  }
+
+  async #nextTick(state: State, after: number, now: number): Promise<Transition | Wait> {
+    const { calendar, history, failoverMs } = this.#schedule;
+    this.#failover ??= { from: Math.max(now - failoverMs, history.registeredAtMs), until: now };
+    const first = calendar.next(after);
+    if (after - now > failoverMs) return this.#waitOutSkew(after, now);
+    this.#hasCaughtUp ||= first > now;
+    if (first > now) return { untilMs: first };
+    if (this.#isQueuedByFailover(state, first, now))
+      this.#failover = { ...this.#failover, until: Math.max(this.#failover.until, first) };
+    const { from, until } = this.#failover;
+    const isDueToFailover = first > Math.max(from, state.resumedAtMs ?? 0) && first <= until;
+    const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
+    const advanced = { ...state, cursorMs: tick };
+    const advice =
+      tick <= (state.resumedAtMs ?? 0)
+        ? 'the schedule was paused, and catchUp allows no more'
+        : 'raise catchUp to run more of them';
+    if (!isDueToFailover && this.#isTooLate(state, tick, now))
+      return this.#skip({ state: advanced }, first, tick, advice);
+    return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);
+  }
+
+  /**
+   * Whether the run scheduled for the time `tick` is late only because the failover delayed the previous run.
+   * A run that needed a retry, or took longer than the time between the two, would have delayed it anyway.
+   */
+  #isQueuedByFailover({ run }: State, tick: number, now: number): boolean {
+    if (this.#hasCaughtUp || this.#failover === null || run?.attempt !== 1) return false;
+    const { scheduledAtMs, startedAtMs, finishedAtMs } = run;
+    const wasDelayed = scheduledAtMs > this.#failover.from && scheduledAtMs <= this.#failover.until;
+    const wasShort = (finishedAtMs ?? now) - startedAtMs < tick - scheduledAtMs;
+    return wasDelayed && wasShort && now - tick <= this.#schedule.failoverMs;
+  }
+
+  /**
+   * Whether the run scheduled for the time `tick` is too late to start under `catchUp: 'none'`. Time spent
+   * waiting for a manual run does not count as lateness. Neither does a retry after a configured delay, because
+   * such a delay can last until the next run is due.
+   */
+  #isTooLate({ run, resumedAtMs = 0 }: State, tick: number, now: number): boolean {
+    const { maxCatchUp, failoverMs, retryDelaysMs } = this.#schedule;
+    const isExcuse = run !== null && (run.isManual === true || (run.attempt > 1 && retryDelaysMs.length > 0));
+    const couldStartAt = Math.max(tick, isExcuse ? (run.finishedAtMs ?? 0) : 0);
+    return maxCatchUp === 0 && (tick <= resumedAtMs || now - couldStartAt > failoverMs);
+  }
+
+  /**
+   * Extends `write` to record and report that the runs due from `first` to `until` are skipped. Returns
+   * `write` unchanged if there are no such runs.
+   */
+  #skip(write: Transition, first: number, until: number, reason: string): Transition {
+    if (until < first) return write;
+    const [last = first] = this.#schedule.calendar.backwards(first, until);
+    return this.#skipRuns(write, { firstMs: first, lastMs: last }, reason);
+  }
+
+  /** Runs that were due during a pause are not a fault, so they get only a warning. */
+  #skipRuns(write: Transition, runs: Runs, reason: string): Transition {
+    const { pausedAtMs, resumedAtMs = 0 } = write.state;
+    return this.#lose(write, runs, reason, pausedAtMs === undefined && runs.lastMs > resumedAtMs);
+  }
+
+  #lose(write: Transition, runs: Runs, reason: string, isFault: boolean): Transition {
+    const loss: Loss = { cause: 'skipped', ...runs, clearedFromMs: this.#clock.wallNow() + 1 };
+    const report = (): void => {
+      write.report?.();
+      this.#schedule.reports.skipped(loss, reason);
+    };
+    return { ...write, state: isFault ? { ...write.state, loss } : write.state, report };
+  }
+
+  /**
+   * Handles a stored time that is ahead of this node's clock: logs a warning and returns a decision to wait.
+   * Either this clock is slow or the clock that stored the time was fast, and only an operator can tell
+   * which. The planner does not move `cursorMs` back, because that would repeat finished runs if this clock
+   * is slow.
+   */
+  #waitOutSkew(storedMs: number, now: number): Wait {
+    const { reports, failoverMs } = this.#schedule;
+    reports.delayed(
+      'SCHEDULE_CLOCK_SKEW',
+      `will not run until after its stored time ${iso(storedMs)}, but this node's clock reads ${iso(now)}; correct the clock or, if it is right, reset the schedule with deleteState()`,
+    );
+    return { untilMs: Math.min(storedMs - failoverMs, now + SKEW_CHECK_MS) };
+  }
+
+  /** Returns the write that marks the attempt after `previous` as running on this leader. */
+  #claim(
+    state: State,
+    previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>,
+  ): Transition {
+    const claim: Run = {
+      ...previous,
+      attemptId: `${this.#id}:${++this.#claims}`,
+      attempt: previous.attempt + 1,
+      term: this.leader.fencingToken,
+      result: 'running',
+      startedAtMs: this.#clock.wallNow(),
+      finishedAtMs: null,
+      retryAtMs: null,
+    };
+    return { state: { ...state, run: claim }, claim };
+  }
+
+  #isOwn({ attemptId }: Run): boolean {
+    return String(attemptId).startsWith(this.#id);
+  }
+}

@@ -1,0 +1,420 @@
+// Runs one schedule. On the leader, each arrow is a compare-and-swap:
+//
+//    run is due, or runNow() ──> running ──> succeeded
+//                                 ^   └────> failed | timedOut | interrupted ──> (no attempts left: wait for the next run)
+//                                 └──── after backoff ────┘
+//
+// If leadership ends after an attempt is recorded but before it starts, the attempt becomes `pending` and
+// does not count.
+//
+// Every due run either completes, or is reported by an event and in `health.jobFaults`:
+// - The leader reports failed and skipped runs, and stores their times so that every node's health shows them
+//   (`Planner`, `Attempt`).
+// - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`).
+// - A node whose own attempt hangs reports that attempt (`HungWatch`).
+import { RaftError, type RaftErrorCode } from '../../core/errors.js';
+import type { LeaderContext, RunningAttempt, Task, TaskHooks } from '../../runtime/jobs/types.js';
+import type { JobFault } from '../../wire/metrics-reply.js';
+import type { Registration } from '../registration.js';
+import { AdoptionWatch } from '../reporting/adoption.js';
+import { HungWatch } from '../reporting/hung-watch.js';
+import { OverdueWatch } from '../reporting/overdue.js';
+import { withOutcome } from '../state/outcomes.js';
+import { withRecent } from '../state/recent.js';
+import {
+  decodeState,
+  INITIAL,
+  isSameWrite,
+  isState,
+  type Run,
+  randomId,
+  type State,
+} from '../state/state.js';
+import { Attempt } from './attempt.js';
+import { Planner, type Transition } from './planner.js';
+import { Sleeper } from './timers.js';
+
+/**
+ * The number of consecutive write conflicts at which an error is reported. A smaller number of conflicts is
+ * normal around a failover, when the former leader records its result.
+ */
+const MAX_QUIET_CONFLICTS = 3;
+
+const PREDECESSOR_POLL_MS = 100;
+
+/**
+ * How long the runner may wait for an unresponsive database after the node has stopped. The process cannot
+ * exit during that wait.
+ */
+const STOPPED_STEP_MS = 5_000;
+
+const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures - 1), 5_000);
+
+/**
+ * Executes one `schedule` call. All work happens in a single loop, so the job runs in the async context of
+ * that call.
+ */
+export class Runner implements Task {
+  readonly #schedule: Registration;
+  readonly #hooks: TaskHooks;
+  readonly #sleeper: Sleeper;
+  readonly #overdue: OverdueWatch;
+  readonly #hung: HungWatch;
+  readonly #adoption: AdoptionWatch;
+  /** Null unless this node is the leader. */
+  #planner: Planner | null = null;
+  #attempt: Attempt | null = null;
+  /** The state that the next write is based on, or null if it has to be read again. */
+  #state: State | null = null;
+  /** The state that the store last passed to `#onChange`. */
+  #announced: State | null = null;
+  /**
+   * Whether this runner may call the job. False while an earlier `schedule` call with the same name may still
+   * be running its job.
+   */
+  #hasTurn = false;
+  #isWriting = false;
+  /** The last write whose outcome is unknown. */
+  #inDoubt: Transition | null = null;
+  /** How many calls to `#step` in a row have failed, and since when. */
+  #failures: { count: number; readonly since: number } | null = null;
+  /**
+   * Whether this node, after losing leadership, has stopped trying to store the result of its job attempt.
+   * The node tries to store the result again if it is re-elected.
+   */
+  #hasGivenUp = false;
+  #releaseHandover: (() => void) | null = null;
+  #isInStep = false;
+  #cancelStepLimit: (() => void) | null = null;
+
+  constructor(schedule: Registration, hooks: TaskHooks) {
+    this.#schedule = schedule;
+    this.#hooks = hooks;
+    this.#sleeper = new Sleeper(schedule.clock, schedule.shared.timer, schedule.shared.pacer);
+    this.#overdue = new OverdueWatch(schedule);
+    this.#adoption = new AdoptionWatch(schedule);
+    this.#hung = new HungWatch(schedule, hooks.options.handoverMs);
+  }
+
+  /**
+   * Runs the schedule until it is closed. Errors are reported instead of thrown, because a rejection would
+   * end the `schedule` call.
+   */
+  async run(): Promise<void> {
+    const { name, signal, shared, store } = this.#schedule;
+    // Listen on a derived signal: Node warns about more than ten listeners, and many schedules may share one
+    // signal.
+    const cancelled = signal && AbortSignal.any([signal]);
+    const close = (): void => this.close();
+    if (signal?.aborted === true) return;
+    cancelled?.addEventListener('abort', close);
+    store.watch((value) => this.#onChange(value));
+    // Wait for any aborted schedule of the same name, because its job may still be running.
+    while (!this.#isClosed && shared.runners.has(name)) {
+      this.#sleeper.reset();
+      await this.#sleep({ forMs: PREDECESSOR_POLL_MS });
+    }
+    if (!this.#isClosed) {
+      shared.runners.set(name, this);
+      this.#hasTurn = true;
+      await shared.pacer.turn();
+      while (!this.#isClosed || this.#hasUnsaved || this.#attempt?.isSettled === false) await this.#tryStep();
+      shared.runners.delete(name);
+    }
+    cancelled?.removeEventListener('abort', close);
+  }
+
+  update(): void {
+    this.#attempt?.checkLeadership();
+    this.#sleeper.wake();
+  }
+
+  close(): void {
+    this.#schedule.end();
+    this.#sleeper.wakeNow();
+    this.#attempt?.checkLeadership();
+    this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
+    this.#limitStep();
+  }
+
+  /**
+   * Describes the hung job that blocks this schedule, or returns null if there is none.
+   *
+   * The application can call `schedule` more than once with the same name. Only the most recent of those
+   * schedules reports the hung job, even if an earlier schedule started the job. The earlier schedules return
+   * null.
+   */
+  fault(): JobFault | null {
+    // Return early in the common case, because every heartbeat calls this for what may be thousands of
+    // schedules.
+    if (this.#hasTurn && this.#attempt === null) return null;
+    const { name, shared } = this.#schedule;
+    const fault = shared.runners.get(name)?.hungFault ?? null;
+    return shared.registrations.get(name) === this.#schedule ? fault : null;
+  }
+
+  runFault(): JobFault | null {
+    const { reports, history } = this.#schedule;
+    return this.#isClosed || this.fault() !== null ? null : reports.fault(history.state);
+  }
+
+  runningAttempt(): RunningAttempt | null {
+    return this.#attempt?.running ?? null;
+  }
+
+  get hungFault(): JobFault | null {
+    return this.#attempt?.fault ?? null;
+  }
+
+  get #isClosed(): boolean {
+    return this.#schedule.isOver();
+  }
+
+  get #leader(): LeaderContext | null {
+    return this.#isClosed ? null : this.#hooks.leadership();
+  }
+
+  /**
+   * Whether a result still has to be recorded. Results are recorded even after leadership ends, so that the
+   * next leader does not repeat a finished run.
+   */
+  get #hasUnsaved(): boolean {
+    return !this.#hasGivenUp && (this.#inDoubt !== null || (this.#attempt?.unsaved ?? null) !== null);
+  }
+
+  async #tryStep(): Promise<void> {
+    this.#sleeper.reset();
+    this.#isInStep = true;
+    this.#limitStep();
+    try {
+      const untilMs = await this.#step();
+      this.#endStep();
+      this.#failures = null;
+      this.#holdHandover();
+      await (untilMs === null ? this.#schedule.shared.pacer.turn() : this.#sleep({ untilMs }));
+    } catch (cause) {
+      this.#endStep();
+      await this.#backOff(cause);
+    }
+  }
+
+  /**
+   * After the node has stopped, limits how long the runner waits for the store. Closing the store makes its
+   * pending calls reject with `NOT_RUNNING`.
+   */
+  #limitStep(): void {
+    const { clock, store } = this.#schedule;
+    if (this.#isInStep && this.#isClosed && !this.#hooks.isRunning())
+      this.#cancelStepLimit ??= clock.setTimer(() => store.close(), STOPPED_STEP_MS);
+  }
+
+  #endStep(): void {
+    this.#isInStep = false;
+    this.#cancelStepLimit?.();
+    this.#cancelStepLimit = null;
+  }
+
+  /**
+   * Makes one state transition and returns null. If there is nothing to do, returns the wall-clock time to
+   * sleep until. The first of these exits that applies ends the step:
+   *
+   * 1. A follower with nothing to store only watches. This comes before the read, so that it costs no query.
+   * 2. The state was deleted under this leader's attempt: store the attempt again. Exit 3 would otherwise find
+   *    no run to update, and drop its result.
+   * 3. A write in doubt took effect, or the attempt has an update: record it. This comes before exit 4, because
+   *    a former leader must still store its result, or the next leader repeats the run.
+   * 4. A former leader has nothing left to store. The state shows that any write in doubt failed, so forget it.
+   * 5. The job is still running: watch it. The planner would take it for a crashed attempt, and retry it.
+   * 6. Nothing is due: sleep. After a store failure, step once more first, which clears the fault.
+   * 7. Write what the planner chose, unless leadership changed while it was planning.
+   */
+  async #step(): Promise<number | null> {
+    const planner = this.#currentPlanner();
+    if (planner === null && !this.#hasUnsaved) return this.#watch(false);
+    const state = this.#state ?? (await this.#read());
+    if (planner !== null && (await this.#restoreAttempt(planner, state))) return null;
+    if (await this.#recordAttempt(state)) return null;
+    if (planner === null) {
+      this.#inDoubt = null;
+      return null;
+    }
+    if (this.#attempt !== null) return this.#watch(true);
+    this.#overdue.reset();
+    if (this.#failures === null) this.#schedule.reports.onTime();
+    // Pass `state` to the history again, because the history may have seen another version in the meantime.
+    // The next write replaces `state`, so the write must be planned from `state`.
+    this.#observe(state);
+    this.#adoption.check();
+    const next = await planner.next(state);
+    if ('untilMs' in next) return this.#failures === null ? next.untilMs : null;
+    if (this.#leader === planner.leader) await this.#write(next);
+    return null;
+  }
+
+  #currentPlanner(): Planner | null {
+    const leader = this.#leader;
+    if (leader === (this.#planner?.leader ?? null)) return this.#planner;
+    this.#planner = leader && new Planner(this.#schedule, leader);
+    this.#state = null;
+    this.#failures = null;
+    if (leader !== null) this.#hasGivenUp = false;
+    return this.#planner;
+  }
+
+  /**
+   * Stores the current attempt again if the state was deleted while it ran. Returns whether it wrote
+   * anything.
+   */
+  async #restoreAttempt(planner: Planner, state: State): Promise<boolean> {
+    const run = this.#attempt?.runUnder(planner.leader) ?? null;
+    if (run === null) return false;
+    this.#observe(state);
+    const { resetAtMs } = this.#schedule.history;
+    if (resetAtMs !== null) await this.#write(planner.restoreDuring(state, resetAtMs, run));
+    return resetAtMs !== null;
+  }
+
+  /**
+   * Records the progress of the attempt. An earlier write may have taken effect even though its reply was
+   * lost. If `state` shows that this happened, this method handles that write as a success. Otherwise it
+   * stores any unsaved update to the attempt. Returns false if there was nothing to do.
+   */
+  async #recordAttempt(state: State): Promise<boolean> {
+    const attempt = this.#attempt;
+    if (this.#inDoubt?.state.writeId === state.writeId) {
+      await this.#onWritten(this.#inDoubt);
+      return true;
+    }
+    const next = attempt?.unsaved ? withOutcome(state, attempt.unsaved, this.#schedule.calendar) : null;
+    if (next === null && this.#schedule.history.resetAtMs !== null) attempt?.onStateDeleted();
+    if (next !== null) await this.#write({ state: next });
+    else if (attempt?.isSettled === true) this.#attempt = null;
+    else attempt?.onSaved();
+    return next !== null;
+  }
+
+  async #watch(isBlocked: boolean): Promise<number | null> {
+    const { clock } = this.#schedule;
+    if (this.#isClosed && this.#attempt?.isSettled !== false) return null;
+    // Set no timer unless the node is running, because a timer would keep the process alive.
+    if (!this.#hooks.isRunning()) return Infinity;
+    if (!this.#isClosed) this.#adoption.check();
+    const untilMs = this.#isClosed ? Infinity : await this.#overdue.check(isBlocked, () => this.#read());
+    const forMs = this.#hung.check(this.#attempt, this.#hooks.leadership() !== null);
+    return Math.min(untilMs, clock.wallNow() + Math.ceil(forMs));
+  }
+
+  async #read(): Promise<State> {
+    this.#state = this.#announced = null;
+    const state = decodeState(await this.#schedule.store.read());
+    this.#observe(state);
+    this.#planner?.onRead(state);
+    // Do not cache the result if `#onChange` received a different version during the read, because that
+    // version may be newer.
+    if (isSameWrite(this.#announced ?? state, state)) this.#state = state;
+    // Yield to the pacer, because thousands of reads can complete at once.
+    await this.#schedule.shared.pacer.turn();
+    return state;
+  }
+
+  #observe(state: State): void {
+    this.#schedule.history.observe(state, this.#planner?.hasSeenAll === true);
+  }
+
+  async #write(next: Transition): Promise<void> {
+    const { currentHistoryMode, instance } = this.#schedule;
+    const own = next.claim === undefined ? (this.#attempt?.notesOn(next.state.run) ?? null) : { instance };
+    const state = withRecent({ ...next.state, writeId: randomId() }, currentHistoryMode(), own);
+    const write = { ...next, state };
+    // Set `#state` before writing, so that `#onChange` recognizes this write. If someone else's write
+    // follows, `#onChange` clears `#state`.
+    this.#state = write.state;
+    this.#isWriting = true;
+    this.#holdHandover();
+    try {
+      await this.#schedule.store.write(write.state);
+      await this.#onWritten(write);
+    } catch (cause) {
+      this.#state = null;
+      if (!hasCode(cause, 'CONFLICT')) this.#inDoubt = write;
+      throw cause;
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+
+  async #onWritten({ report, claim }: Transition): Promise<void> {
+    report?.();
+    if (claim !== undefined) await this.#start(claim);
+    this.#inDoubt = null;
+  }
+
+  async #start(claim: Run): Promise<void> {
+    const schedule = this.#schedule;
+    // Wait for the pacer before starting the run. One commit can release thousands of runs at once, and
+    // starting them all in one event loop turn would let the lease expire.
+    await schedule.shared.pacer.turn();
+    const leader = this.#leader;
+    const onChange = (): void => {
+      this.#hasGivenUp = false;
+      this.#holdHandover();
+      this.#sleeper.wake();
+    };
+    this.#attempt = new Attempt(claim, { schedule, hooks: this.#hooks, onChange });
+    if (leader !== null && leader.fencingToken === claim.term) this.#attempt.start(leader);
+    else this.#attempt.cancel();
+  }
+
+  /** Wakes the loop if someone else, such as an operator, has changed the state. */
+  #onChange(value: unknown): void {
+    const state = value === undefined ? INITIAL : value;
+    if (isState(state)) {
+      this.#announced = state;
+      this.#observe(state);
+      if (this.#state !== null && isSameWrite(this.#state, state)) {
+        // Keep the stored copy, because the store may have shortened its history.
+        this.#state = state;
+        return;
+      }
+    }
+    this.#state = null;
+    this.#sleeper.wake();
+  }
+
+  async #backOff(cause: unknown): Promise<void> {
+    const { clock, reports } = this.#schedule;
+    this.#failures ??= { count: 0, since: clock.now() };
+    const { since } = this.#failures;
+    const count = ++this.#failures.count;
+    const forMs = storeDelayMs(count);
+    if (this.#planner === null) {
+      this.#hasGivenUp =
+        hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= since + this.#hooks.options.handoverMs;
+      if (this.#hasGivenUp) reports.outcomeNotRecorded(cause);
+    } else if (this.#leader !== null && !(hasCode(cause, 'CONFLICT') && count < MAX_QUIET_CONFLICTS))
+      reports.stateUnavailable(cause);
+    this.#holdHandover();
+    if (!this.#hasGivenUp) await this.#sleep({ forMs });
+  }
+
+  /**
+   * Makes a leadership handover wait until all updates to the schedule's state are stored. A handover already
+   * waits for the job function itself.
+   */
+  #holdHandover(): void {
+    if (this.#isWriting || this.#hasUnsaved) this.#releaseHandover ??= this.#hooks.running.hold();
+    else {
+      this.#releaseHandover?.();
+      this.#releaseHandover = null;
+    }
+  }
+
+  #sleep(time: { readonly untilMs: number } | { readonly forMs: number }): Promise<void> {
+    if ((this.fault() ?? this.runFault()) !== null) this.#hooks.onFault();
+    return 'forMs' in time ? this.#sleeper.for(time.forMs) : this.#sleeper.until(time.untilMs);
+  }
+}
+
+function hasCode(cause: unknown, code: RaftErrorCode): boolean {
+  return cause instanceof RaftError && cause.code === code;
+}

@@ -1,0 +1,243 @@
+import { RaftError } from '../../core/errors.js';
+import type { SharedRecord } from '../../replicas/record.js';
+import { RecordClient } from '../../replicas/record-client.js';
+import type { Clock } from '../../runtime/clock.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { withEntries } from './recent.js';
+import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.js';
+import type { State } from './state.js';
+import type { StateStore } from './store.js';
+
+const CALL_TIMEOUT_MS = 10_000;
+
+/**
+ * A warning is emitted if one shared record stores more schedules than this. Each write replaces the whole
+ * record, which is about 250 kB at this size.
+ */
+const MAX_SCHEDULES = 500;
+
+/**
+ * A shared record of up to this many characters is polled at the base interval. A larger record is polled
+ * proportionally less often.
+ */
+const POLL_SIZE = 100_000;
+const MIN_POLL_MS = 1_000;
+const MAX_POLL_MS = 60_000;
+
+/** An open `StateStore`. */
+interface User {
+  readonly name: string;
+  listener?: (value: unknown) => void;
+}
+
+interface StateUpdate {
+  readonly name: string;
+  readonly expected: unknown;
+  readonly state: State | undefined;
+}
+
+interface Batch {
+  readonly writes: StateUpdate[];
+  /** Resolves with the writes that took effect. */
+  readonly done: Promise<ReadonlySet<StateUpdate>>;
+}
+
+/**
+ * Stores the states of all schedules that share a record as one JSON document. Only one read or write of the
+ * record runs at a time, and concurrent requests are batched. All the schedules together therefore use at
+ * most one pooled connection.
+ */
+export class RecordStore {
+  readonly #record: SharedRecord;
+  readonly #client: RecordClient;
+  readonly #clock: Clock;
+  readonly #pollMs: number;
+  readonly #warn: (warning: RaftWarning) => void;
+  readonly #users = new Set<User>();
+  #text: string | null = null;
+  #states: ReadonlyMap<string, unknown> = new Map();
+  #tail: Promise<unknown> = Promise.resolve();
+  #queuedRead: Promise<void> | null = null;
+  #queuedWrites: Batch | null = null;
+  /** The next `LARGE_RECORD` warning is emitted when the number of schedules exceeds this limit. */
+  #limit = MAX_SCHEDULES;
+  #wasSwapRejected = false;
+  #cancelPoll: () => void = () => {};
+  #hasWarnedOfResult = false;
+
+  constructor(
+    record: SharedRecord,
+    clock: Clock,
+    pollMs: number,
+    warn: (warning: RaftWarning) => void,
+    instance: string,
+  ) {
+    this.#record = record;
+    const onNonBoolean = (result: unknown): void => this.#warnOfResult(result);
+    this.#client = new RecordClient(record, { clock, timeoutMs: CALL_TIMEOUT_MS, instance, onNonBoolean });
+    this.#clock = clock;
+    this.#pollMs = Math.max(pollMs, MIN_POLL_MS);
+    this.#warn = warn;
+  }
+
+  open(name: string): StateStore {
+    const user: User = { name };
+    this.#users.add(user);
+    this.#client.reopen();
+    if (this.#users.size === 1) this.#poll();
+    let expected: unknown;
+    return {
+      watch: (listener) => {
+        user.listener = listener;
+        if (this.#states.has(name)) listener(this.#states.get(name));
+      },
+      read: async () => {
+        await this.#read();
+        expected = this.#states.get(name);
+        return expected;
+      },
+      write: async (state) => {
+        await this.#write({ name, expected, state });
+        expected = state;
+      },
+      close: () => {
+        if (!this.#users.delete(user) || this.#users.size > 0) return;
+        this.#cancelPoll();
+        this.#client.close(new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped'));
+      },
+    };
+  }
+
+  /**
+   * Reads the shared record periodically, so that the leader sees an operator's requests and followers see
+   * the status. Failed reads are ignored, because the leader reports outages when it next writes.
+   */
+  #poll(): void {
+    const intervalMs = this.#pollMs * Math.max(1, (this.#text?.length ?? 0) / POLL_SIZE);
+    this.#cancelPoll = this.#clock.setTimer(() => this.#poll(), Math.min(intervalMs, MAX_POLL_MS));
+    this.#read().catch(() => {});
+  }
+
+  #read(): Promise<void> {
+    this.#queuedRead ??= this.#enqueue(() => {
+      this.#queuedRead = null;
+      return this.#load();
+    });
+    return this.#queuedRead;
+  }
+
+  async #write(write: StateUpdate): Promise<void> {
+    const writes: StateUpdate[] = [];
+    this.#queuedWrites ??= { writes, done: this.#enqueue(() => this.#flush(writes)) };
+    this.#queuedWrites.writes.push(write);
+    if (!(await this.#queuedWrites.done).has(write))
+      throw new RaftError('CONFLICT', 'the record rejected the compare-and-swap');
+  }
+
+  async #flush(writes: readonly StateUpdate[]): Promise<ReadonlySet<StateUpdate>> {
+    this.#queuedWrites = null;
+    for (;;) {
+      const valid = this.#validWrites(writes);
+      if (valid.length === 0) return new Set();
+      const states = new Map(this.#states);
+      for (const { name, state } of valid) {
+        if (state === undefined) states.delete(name);
+        else states.set(name, state);
+      }
+      const before = this.#text;
+      if (await this.#store(states)) return new Set(valid);
+      // The swap failed, so reload the record and retry. The leader of another group may have updated its own
+      // schedules in the same record, and such an update does not conflict with these writes.
+      await this.#load();
+      if (this.#text === before) return new Set();
+    }
+  }
+
+  /** Swaps the record. If the history may have caused a rejection, tries once more with less of it. */
+  async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
+    // Test with `in` first, because a proxy of a record may treat every property as a method.
+    const document = encodeDocument(states, 'maxBytes' in this.#record ? this.#record.maxBytes : undefined);
+    try {
+      const isStored = await this.#swap(document);
+      this.#wasSwapRejected = false;
+      return isStored;
+    } catch (cause) {
+      const fallback = fallbackDocument(document, cause, this.#text ?? '', this.#wasSwapRejected);
+      this.#wasSwapRejected = true;
+      // A mismatch is not a conflict here, because the rejected swap may have taken effect.
+      if (fallback !== null && (await this.#swap(fallback))) return true;
+      throw cause;
+    }
+  }
+
+  async #swap({ text, states }: Document): Promise<boolean> {
+    const isStored = await this.#client.swap(this.#text, text);
+    if (isStored) this.#update(text, states);
+    return isStored;
+  }
+
+  /**
+   * Returns the writes whose expected value is still current. If a batch has writes to the same schedule from
+   * both the runner and a `ScheduleControl`, only the first write is valid.
+   */
+  #validWrites(writes: readonly StateUpdate[]): readonly StateUpdate[] {
+    const valid = new Map<string, StateUpdate>();
+    for (const write of writes)
+      if (!valid.has(write.name) && isSameState(this.#states.get(write.name), write.expected))
+        valid.set(write.name, write);
+    return [...valid.values()];
+  }
+
+  async #load(): Promise<void> {
+    const text = await this.#client.read();
+    if (text !== this.#text) this.#update(text, text === null ? new Map() : decodeDocument(text));
+  }
+
+  #update(text: string | null, states: ReadonlyMap<string, unknown>): void {
+    const before = this.#states;
+    this.#text = text;
+    this.#states = states;
+    for (const { name, listener } of this.#users)
+      if (!isSameValue(before.get(name), states.get(name))) listener?.(states.get(name));
+    if (states.size <= this.#limit) return;
+    this.#limit = 2 * states.size;
+    this.#warn({
+      code: 'LARGE_RECORD',
+      message: `a record holds the state of ${states.size} schedules, and every run rewrites all of it (${text?.length} characters). Keep at most ${MAX_SCHEDULES} in one record: spread them over several, and remove unused ones with deleteState()`,
+    });
+  }
+
+  /**
+   * Runs `task` after the earlier tasks, at the end of a turn of the event loop. The delay lets schedules
+   * that are due together share one call.
+   */
+  #enqueue<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#tail
+      .then(() => new Promise<void>((resume) => this.#clock.afterMail(resume)))
+      .then(task);
+    this.#tail = result.catch(() => {});
+    return result;
+  }
+
+  /** A row count works as well as a boolean, but an object is always truthy. */
+  #warnOfResult(result: unknown): void {
+    if (typeof result !== 'object' || result === null || this.#hasWarnedOfResult) return;
+    this.#hasWarnedOfResult = true;
+    this.#warn({
+      code: 'RECORD_MISUSED',
+      message:
+        'record.swap() returned an object, which counts as stored even if nothing matched, so runs can repeat. Return a boolean, such as rowCount === 1',
+    });
+  }
+}
+
+function isSameValue(a: unknown, b: unknown): boolean {
+  return a === b || JSON.stringify(a) === JSON.stringify(b);
+}
+
+/** Ignores the history, which the write of any other schedule may have shortened. */
+function isSameState(a: unknown, b: unknown): boolean {
+  const withoutHistory = (state: unknown): unknown =>
+    Object(state).recent === undefined ? state : withEntries(state as State, []);
+  return a === b || isSameValue(withoutHistory(a), withoutHistory(b));
+}

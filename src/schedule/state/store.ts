@@ -1,0 +1,70 @@
+import type { RaftNode } from '../../node/node.js';
+import type { DatumListener } from '../../node/registry/watchers.js';
+import type { CallLimit } from '../../replicas/call-limit.js';
+import { errorField } from '../../runtime/errors.js';
+import { withEntries } from './recent.js';
+import type { State } from './state.js';
+
+/**
+ * A handle on the stored state of one schedule, used by the schedule's runner or by a `ScheduleControl`.
+ * While no state is stored, the handle reports the value undefined.
+ */
+export interface StateStore {
+  /**
+   * Calls `listener` with the value that this process already knows, if any, and then with each change.
+   * Values may be skipped or repeated.
+   */
+  watch(listener: (value: unknown) => void): void;
+  read(): Promise<unknown>;
+  /**
+   * Writes `state` if the stored value is still the one that this handle last read or wrote. Writing
+   * undefined deletes the state.
+   *
+   * @throws RaftError `CONFLICT` if nothing was written. After any other error the outcome is unknown
+   */
+  write(state: State | undefined): Promise<void>;
+  close(): void;
+}
+
+/**
+ * Keeps a schedule's state under its own registry key. The history is left out if the registry is short of
+ * space, or rejects the value for its size.
+ */
+export function inRegistry(
+  node: RaftNode,
+  name: string,
+  writes: CallLimit,
+  isHalfFull: () => boolean,
+): StateStore {
+  const key = `raftbeat/schedules/${name}`;
+  let ifTimestamp = 0;
+  let onValue: ((value: unknown) => void) | undefined;
+  const onDatum: DatumListener = (datum) => onValue?.(datum?.value);
+  const publish = async (state: State): Promise<number> =>
+    (await writes.run(() => node.publish(key, state, { ifTimestamp }))).timestamp;
+  return {
+    watch(listener) {
+      onValue = listener;
+      node.listen(key, onDatum);
+    },
+    async read() {
+      const datum = await node.readDatum(key);
+      ifTimestamp = datum?.timestamp ?? 0;
+      return datum?.value;
+    },
+    async write(state) {
+      if (state === undefined) {
+        await node.remove(key, { ifTimestamp });
+        ifTimestamp = 0;
+        return;
+      }
+      try {
+        ifTimestamp = await publish(isHalfFull() ? withEntries(state, []) : state);
+      } catch (error) {
+        if (errorField(error, 'code') !== 'TOO_LARGE' || state.recent === undefined) throw error;
+        ifTimestamp = await publish(withEntries(state, []));
+      }
+    },
+    close: () => void node.unlisten(key, onDatum),
+  };
+}
