@@ -1,8 +1,8 @@
 import { Cron } from 'croner';
 import { expect, test, vi } from 'vitest';
-import { Calendar } from '../../../src/schedule/calendar.js';
-import { hasFixedLateTime } from '../../../src/schedule/midnight-gap.js';
-import { DAY_MS, offsetMs } from '../../../src/schedule/zone-offset.js';
+import { Calendar } from '../../../src/schedule/calendar/calendar.js';
+import { hasFixedLateTime } from '../../../src/schedule/calendar/midnight-gap.js';
+import { DAY_MS, offsetMs } from '../../../src/schedule/calendar/zone-offset.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { seeds } from '../../support/sweeps.js';
 
