@@ -53,13 +53,13 @@ const VARIANTS: Readonly<Record<string, Variant>> = {
 const PROGRAM = fileURLToPath(new URL('overhead/service.mjs', import.meta.url));
 const WARM_UP_REQUESTS = 15_000;
 /** Several sets of processes start together, because the first election takes seconds. */
-const SETS_AT_ONCE = 5;
+const SETS_AT_ONCE = 4;
 const ROUND_REQUESTS = 300;
 
 const { values } = parseArgs({
   options: {
-    processes: { type: 'string', default: '30' },
-    rounds: { type: 'string', default: '50' },
+    processes: { type: 'string', default: '8' },
+    rounds: { type: 'string', default: '30' },
     only: { type: 'string', default: Object.keys(VARIANTS).join() },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-overhead.json') },
   },
@@ -113,6 +113,8 @@ async function start({ work, isReplica, polls, flags = [] }: Variant): Promise<S
   if (work !== undefined) await worker.ask('join', { work, members });
   if (polls) await worker.ask('poll', `http://127.0.0.1:${(upstream.address() as AddressInfo).port}`);
   const client = new Client(await worker.ask('listen'));
+  // The server would close connections that stay unused.
+  await client.send(ROUND_REQUESTS);
   const end = async (): Promise<void> => {
     client.close();
     await worker.killed();
@@ -122,7 +124,6 @@ async function start({ work, isReplica, polls, flags = [] }: Variant): Promise<S
 }
 
 async function warmUp({ worker, client }: Service): Promise<void> {
-  await client.send(ROUND_REQUESTS);
   // Force a full garbage collection, which every long-lived service has been through. Otherwise, some of
   // these short-lived processes would have had one by chance and others would not.
   await worker.ask('collect');
