@@ -29,7 +29,7 @@ export function sum(samples: readonly number[]): number {
   return samples.reduce((total, sample) => total + sample, 0);
 }
 
-/** Returns the median and the extremes, for a target that every sample must meet. */
+/** Returns the median and the extremes. */
 export function rangeOf(samples: readonly number[]): Estimate {
   if (samples.length < MIN_SAMPLES) return unbounded(median(samples));
   return { value: median(samples), low: Math.min(...samples), high: Math.max(...samples) };
