@@ -20,7 +20,7 @@ const ALLOWED = [
   /^LICENSE$/,
   /^CHANGELOG\.md$/,
   /^src\/docs\/[\w-]+\.(?:md|png|svg)$/,
-  /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|cjs|json|yaml|service)$/,
+  /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|[cm]js|json|yaml|service)$/,
   /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.js|\.d\.ts)$/,
   /^dist\/cjs\/(?:[\w-]+\/)*[\w-]+(?:\.cjs|\.d\.cts)$/,
 ];

@@ -66,11 +66,12 @@ test('the CI publish job runs no dev dependencies, and every GitHub action is pi
     if (uses !== undefined) expect(uses).toMatch(/^actions\/[\w-]+@[\da-f]{40}$/);
 });
 
-test('a release is published only after .ci/run and the smoke jobs have passed', () => {
+test('a release is published only after .ci/run and the macOS and Windows jobs have passed', () => {
   const { checks, pack, publish } = parse(read('.github/workflows/release.yml')).jobs;
   expect([publish.needs, pack.needs]).toEqual(['pack', 'checks']);
   const { on, jobs } = parse(read(checks.uses));
   expect(on).toHaveProperty('workflow_call');
   expect(jobs.run.steps).toContainEqual({ run: '.ci/run' });
-  expect(jobs.smoke.strategy.matrix.os).toEqual(['windows-latest', 'macos-latest']);
+  expect(jobs.laptops.strategy.matrix.os).toEqual(['windows-latest', 'macos-latest']);
+  expect(jobs.laptops.steps).toContainEqual({ run: 'npm test' });
 });
