@@ -12,6 +12,7 @@ import { HttpTransport } from 'raftbeat/http';
 import { freeAddresses } from '../src/cli/demo/addresses.js';
 import { Services } from './registry/services.js';
 
+/** How long each step may take. */
 const TIME_LIMIT_MS = 40_000;
 /** The pause between kills and restarts, which leaves time for writes. */
 const PAUSE_MS = 300;
@@ -24,6 +25,7 @@ const members = [...ips.map((ip) => ({ ip })), { ip: observer, observer: true }]
 const services = new Services(ips, members);
 const watcher = new RaftNode({ ip: observer, members, transport: new HttpTransport(), registry: true });
 let waitsFor = '';
+let stepTimer: NodeJS.Timeout | undefined;
 
 watcher.listen({ prefix: 'service/' }, (datum, key) => {
   log(datum === null ? `  ${key} is removed` : `  ${key} is ${JSON.stringify(datum.value)}`);
@@ -121,11 +123,14 @@ function succeeds(attempt: Promise<unknown>): Promise<boolean> {
 
 async function until(what: string, condition: () => Promise<boolean>): Promise<void> {
   waitsFor = what;
+  stepTimer?.refresh();
   while (!(await condition())) await delay(POLL_MS);
 }
 
 async function timeLimit(): Promise<never> {
-  await delay(TIME_LIMIT_MS);
+  await new Promise((resolve) => {
+    stepTimer = setTimeout(resolve, TIME_LIMIT_MS);
+  });
   throw new Error(`timed out waiting for ${waitsFor}`);
 }
 
