@@ -111,7 +111,7 @@ const MUTANTS: readonly Mutant[] = [
   [
     10,
     'a hung call is abandoned in time to keep the lease',
-    'record-lease',
+    'record-client',
     'clock.afterMail(timeOut)',
     '{}',
   ],
@@ -133,8 +133,8 @@ const MUTANTS: readonly Mutant[] = [
     12,
     'a replica uses the record through a dedicated connection, and closes it when it stops',
     'record-lease',
-    'this.#dedicated ?? record',
-    'record',
+    'this.#dedicated ?? options.record',
+    'options.record',
   ],
   [
     13,
