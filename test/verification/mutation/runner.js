@@ -22,9 +22,10 @@ const TESTS = {
   operations: /^unit\/(observe\/dashboard-actions|transports\/schedules-command|wire\/time)\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
-  replicas: /^unit\/(replicas\/.*|jobs\/every-elector)\.test\.ts$/,
+  // The service account tests need the real API client, which the fake server of the other files replaces.
+  replicas: /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/every-elector)\.test\.ts$/,
   env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,
-  nestjs: /^unit\/nestjs\/.*\.test\.ts$/,
+  nestjs: /^unit\/nestjs\/(?!missing-module).*\.test\.ts$/,
 };
 
 /** Tests run in tiers by duration, fastest first, because most mutants die early. */
