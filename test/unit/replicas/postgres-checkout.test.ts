@@ -1,4 +1,5 @@
 // Tests pools that wrap each checkout in a transaction, with a fake `pg` driver.
+import { EventEmitter } from 'node:events';
 import { inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type FakeClient, LendingPool } from './fake-pg.js';
@@ -62,4 +63,22 @@ test('the pool is used again after a connection with an unknown transaction has 
   pool.onRelease = (client) => client.emit('end');
   for (const _ of [1, 2]) await swap(pool);
   expect([pool.requests, pool.logins]).toEqual([2, 2]);
+});
+
+test.each([
+  ['commandComplete', 'COMMIT', 'fulfilled'],
+  ['commandComplete', 'ROLLBACK', 'rejected'],
+  ['errorMessage', 'a serialization failure', 'rejected'],
+])('after %s with %s, a write is %s', async (event, text, status) => {
+  const pool = new WrappingPool();
+  await swap(pool);
+  const connection = new EventEmitter();
+  Object.assign(pool.idle[0] as FakeClient, { connection });
+  pool.onRelease = (client) => {
+    pool.emit('acquire', new pool.Client({}));
+    connection.emit(event, { text });
+    client.status = 'I';
+  };
+  expect(await Promise.allSettled([swap(pool)])).toMatchObject([{ status }]);
+  expect(connection.eventNames()).toEqual([]);
 });
