@@ -53,6 +53,7 @@ export type {
   LoggerOption,
   LooseMessageLogger,
   MessageLogger,
+  OverloadedLogger,
   WithAnyLogger,
 } from './runtime/reporting/logger.js';
 export { MemoryStore } from './runtime/store/memory-store.js';

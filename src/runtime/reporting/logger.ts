@@ -45,28 +45,28 @@ export interface MessageLogger {
 
 /**
  * A `MessageLogger` as the constructors' parameter types declare it. In a union with `Logger`, a second set of
- * signatures would stop TypeScript from inferring the parameters of an inline `Logger`, and from allowing
- * calls such as `options.logger.info(fields, message)`.
+ * signatures would stop TypeScript from inferring the parameters of an inline `Logger`.
  */
 // biome-ignore lint/suspicious/noExplicitAny: only `any` adds no signature to a union and is still callable
-export type LooseMessageLogger = Pick<MessageLogger, 'log'> & { warn: any; error: any; [name: string]: any };
+export type LooseMessageLogger = Pick<MessageLogger, 'log'> & { warn: any; error: any };
+
+/**
+ * A `Logger` as the constructors' parameter types declare it. TypeScript infers parameters from overloads only
+ * under `noImplicitAny`. Without that flag, an inline logger needs no types, and inferring these would reject
+ * one that takes the message first.
+ */
+export interface OverloadedLogger extends Logger {
+  warn(fields: LogFields, message: string): unknown;
+  warn(fields: LogFields, message: string): void;
+  error(fields: LogFields, message: string): unknown;
+  error(fields: LogFields, message: string): void;
+}
 
 /**
  * The type of the `logger` option: a `Logger`, or either kind if `Kind` is `AnyKind`. The options interfaces
  * pass their type parameter here.
- *
- * Without `strict`, an inline logger's parameters need no types, and inferring those of `Logger` would reject
- * one that takes the message first. The last member adds a second set of signatures there, to stop inference.
  */
-export type LoggerOption<Kind> =
-  | Logger
-  | (Kind extends 'fields'
-      ? Logger
-      :
-          | LooseMessageLogger
-          | (undefined extends string
-              ? Pick<Logger, 'info'> & Record<'warn' | 'error', (...args: unknown[]) => unknown>
-              : never));
+export type LoggerOption<Kind> = unknown extends Kind ? OverloadedLogger | LooseMessageLogger : Logger;
 
 /**
  * Selects both kinds of logger. TypeScript treats `Options<any>` as assignable to `Options`, so a program can

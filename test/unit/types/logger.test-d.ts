@@ -7,6 +7,7 @@ import type {
   LoggerOption,
   LooseMessageLogger,
   MessageLogger,
+  OverloadedLogger,
   RaftNodeOptions,
   Transport,
   WithAnyLogger,
@@ -68,11 +69,17 @@ describe("a constructor's parameter type", () => {
 
   test('has a logger that can be called', () => {
     const log = ({ logger }: NodeParameter | HostParameter | ReplicaParameter, fields: LogFields) => {
-      logger?.info(fields, 'text');
+      if (logger && 'info' in logger) logger.info(fields, 'text');
       logger?.warn(fields, 'text');
       logger?.error(fields, 'text');
     };
     expectTypeOf(log).returns.toBeVoid();
+  });
+
+  test('has a logger that narrows to either kind', () => {
+    const logger = {} as NonNullable<NodeParameter['logger']>;
+    if ('info' in logger) expectTypeOf(logger).toExtend<Logger>();
+    else expectTypeOf(logger).toExtend<MessageLogger>();
   });
 
   test('lets a subclass that takes the options interface replace its base class', () => {
@@ -92,7 +99,7 @@ describe("a constructor's parameter type", () => {
 
 test('every type that an inferred options type mentions can be named in a declaration file', () => {
   expectTypeOf<NodeParameter['logger']>().toEqualTypeOf<LoggerOption<AnyKind> | undefined>();
-  expectTypeOf<LoggerOption<AnyKind>>().toEqualTypeOf<Logger | LooseMessageLogger>();
+  expectTypeOf<LoggerOption<AnyKind>>().toEqualTypeOf<OverloadedLogger | LooseMessageLogger>();
 });
 
 describe('the logger option', () => {
