@@ -20,10 +20,11 @@ export class HiddenGetter<Value> {
 
   define(target: object, get: () => Value): void {
     const box = { get };
+    // A proxy must not wrap the value of a read-only property. Accessors would add a kilobyte to each group.
     Object.defineProperties(target, {
-      [this.#symbol]: { get: () => box },
-      [this.#name]: { get: () => box },
-      [this.#legacy]: { get: () => get },
+      [this.#symbol]: { value: box, writable: true },
+      [this.#name]: { value: box, writable: true },
+      [this.#legacy]: { value: get, writable: true },
     });
   }
 
