@@ -24,9 +24,11 @@ const seconds = Number(values.seconds);
 const kills = Number(values.kills);
 /** The election timeout of the `lan` preset. */
 const TIMEOUT_MS = 500;
+/** How long the groups get to become idle before a measurement. */
+const SETTLE_MS = 5_000;
 const PROGRAM = new URL('groups/member.mjs', import.meta.url).pathname;
 /** The time limit for the whole run. */
-const LIMIT_MS = 1_000 * (60 + seconds + 30 * kills);
+const LIMIT_MS = 1_000 * (120 + seconds + 40 * kills);
 
 const directory = directoryOfRun();
 limitRun(LIMIT_MS);
@@ -46,6 +48,7 @@ await Promise.all([...hosts.values()].map((host) => host.ask('start')));
 const electedMs = (await allLed([...ips], startedAt)) - startedAt;
 const evenMs = (await even(startedAt)) - startedAt;
 const rest = await atRest();
+await even(nowMs());
 const failovers: Failover[] = [];
 for (let at = 0; at < kills; at++) failovers.push(await failover(ips[at % ips.length] as string));
 await Promise.all([...hosts.values()].map((host) => host.killed()));
@@ -61,7 +64,7 @@ async function heapOfNone(): Promise<number> {
   const all = await freeAddresses(3);
   const host = newHost(all[0] as string, all, 0);
   await host.ask('start');
-  const { heapBytes } = await host.ask('atRest');
+  const heapBytes = await host.ask('heapBytes');
   await host.killed();
   return heapBytes;
 }
@@ -95,27 +98,29 @@ async function even(since: number): Promise<number> {
 
 async function atRest() {
   const all = [...hosts.values()];
-  await delay(2_000);
-  const before = await Promise.all(all.map((host) => host.ask('atRest')));
+  await delay(SETTLE_MS);
+  const before = await Promise.all(all.map((host) => host.ask('messages')));
   const cpuBefore = all.map(({ pid }) => cpuMs(pid));
   const from = nowMs();
   await delay(1_000 * seconds);
   const ms = nowMs() - from;
   const cpuShares = all.map(({ pid }, at) => (cpuMs(pid) - (cpuBefore[at] ?? 0)) / ms);
   const resident = all.map(({ pid }) => residentBytes(pid));
-  const after = await Promise.all(all.map((host) => host.ask('atRest')));
+  const after = await Promise.all(all.map((host) => host.ask('messages')));
+  // This comes last, because a forced garbage collection can outlast the leases and start elections.
+  const heaps = await Promise.all(all.map((host) => host.ask('heapBytes')));
   return {
     cpuShares,
     residentBytes: resident,
-    heapBytesAGroup: after.map(({ heapBytes }) => (heapBytes - empty) / Math.max(1, groups)),
-    messagesASecond: after.map(({ messages }, at) => (1_000 * (messages - (before[at]?.messages ?? 0))) / ms),
+    heapBytesAGroup: heaps.map((heapBytes) => (heapBytes - empty) / Math.max(1, groups)),
+    messagesASecond: after.map((messages, at) => (1_000 * (messages - (before[at] ?? 0))) / ms),
   };
 }
 
 /** Kills and restarts a host, and measures failover and rebalancing. */
 async function failover(ip: string): Promise<Failover> {
   const others = ips.filter((one) => one !== ip);
-  await delay(1_000 + 500 * Math.random());
+  await delay(SETTLE_MS + 500 * Math.random());
   const at = nowMs();
   hostOf(ip).kill();
   const ledMs = (await allLed(others, at, ip)) - at;

@@ -51,9 +51,10 @@ const calls = {
   look: async () => ({ led: Object.fromEntries(led), allLedAt: leaderless === 0 ? allLedAt : null }),
   /** Counts the groups in which this host holds the lease. */
   leads: async () => host.groups.filter((group) => group.isLeader()).length,
-  atRest: async () => {
+  messages: async () => messages,
+  heapBytes: async () => {
     globalThis.gc?.();
-    return { heapBytes: process.memoryUsage().heapUsed, messages };
+    return process.memoryUsage().heapUsed;
   },
 };
 
