@@ -1,8 +1,9 @@
-// Runs the checks that are too slow for `npm test` or need more than Node: npm run verify -- PART...
+// Runs the checks that are too slow for `npm test` or need more than Node: npm run verify -- [--brief] PART...
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
+import { tarball } from './support/tarball.js';
 
 interface Part {
   readonly about: string;
@@ -20,7 +21,14 @@ interface Part {
   readonly isDeterministic?: boolean;
   /** Environment variables for the commands. */
   readonly env?: Readonly<Record<string, string>>;
-  readonly commands: readonly string[];
+  /** Commands that must not run beside other parts, except deterministic ones. `TARBALL` stands for the packed package. */
+  readonly commands?: readonly string[];
+  /** Test folders. Those of all chosen parts share one run, so that no worker waits for the end of a part. */
+  readonly folders?: readonly string[];
+}
+
+interface Step extends Pick<Part, 'commands' | 'env'> {
+  readonly name: string;
 }
 
 interface Outcome {
@@ -29,7 +37,7 @@ interface Outcome {
   readonly violations: readonly string[];
 }
 
-interface PartResult extends Outcome {
+interface StepResult extends Outcome {
   readonly summary: string;
 }
 
@@ -46,14 +54,19 @@ const tests = (...folders: readonly string[]): string =>
   `vitest run --config test/vitest.config.ts ${WORKERS} --project slow ${folders.map((folder) => `test/${folder}`).join(' ')}`;
 
 const PARTS: Readonly<Record<string, Part>> = {
+  types: {
+    about: 'type checks of the source, the tests and the examples',
+    minutes: 2,
+    isDeterministic: true,
+    commands: ['npm run --silent typecheck'],
+  },
   package: {
-    about: 'the published package: types, size, API reference, and use from Node and bundlers',
+    about: 'the published package: types, size, and use from Node and bundlers',
     minutes: 1,
     commands: [
-      'publint --strict',
-      'attw --pack .',
+      'publint --strict TARBALL',
+      'attw TARBALL',
       'size-limit',
-      'typedoc --options .typedoc.json --emit none',
       'node --import tsx test/compat/package/installed/run.ts',
       tests('compat/package'),
     ],
@@ -62,19 +75,19 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'installation from a tarball, from a git URL, and with the oldest supported peer dependencies',
     needs: 'git',
     minutes: 1,
-    commands: [tests('compat/install')],
+    folders: ['compat/install'],
   },
   frameworks: {
     about: 'the packed package in Jest, NestJS, Next.js, Bun and Deno, which are installed from npm',
     needs: 'postgresql; Node 24 or micromamba for NestJS 12',
     minutes: 6,
-    commands: [tests('compat/frameworks')],
+    folders: ['compat/frameworks'],
   },
-  cli: { about: 'the CLI and the demo', minutes: 1, commands: [tests('integration/cli')] },
+  cli: { about: 'the CLI and the demo', minutes: 1, folders: ['integration/cli'] },
   processes: {
     about: 'signals, exits and async context in real processes',
     minutes: 1,
-    commands: [tests('integration/processes')],
+    folders: ['integration/processes'],
   },
   sweeps: {
     about:
@@ -106,66 +119,66 @@ const PARTS: Readonly<Record<string, Part>> = {
     about: 'the example programs',
     needs: 'redis-server and postgresql for some tests',
     minutes: 1,
-    commands: [tests('integration/examples')],
+    folders: ['integration/examples'],
   },
   docs: {
     about: 'the long-running programs in the README and the manual',
     needs: 'postgresql for replicas',
     minutes: 1,
-    commands: [tests('integration/docs')],
+    folders: ['integration/docs'],
   },
   schedules: {
     about: 'cron schedules through deploys, crashes and pauses, in real processes and on virtual time',
     needs: 'postgresql for replicas',
     minutes: 1,
-    commands: [tests('integration/schedules')],
+    folders: ['integration/schedules'],
   },
   brokers: {
     about: 'the NATS and Redis transports, and DNS discovery',
     needs: 'nats-server, redis-server, dnsmasq-base',
     minutes: 1,
-    commands: [tests('integration/brokers')],
+    folders: ['integration/brokers'],
   },
   replicas: {
     about:
       'elections through a shared record: PostgreSQL with standbys and PgBouncer, real processes, and 1,000 simulated runs',
     needs: 'postgresql, pgbouncer, pm2',
     minutes: 2,
-    commands: [tests('integration/replicas', 'verification/replicas')],
+    folders: ['integration/replicas', 'verification/replicas'],
   },
   records: {
     about:
       'replicas on a Kubernetes API server, a MongoDB replica set, MariaDB and MySQL, and the Kubernetes manifests',
     needs: 'Linux, micromamba, mariadb-server-core, mariadb-client-core',
     minutes: 8,
-    commands: [tests('integration/records')],
+    folders: ['integration/records'],
   },
   browser: {
-    about: 'the status page, the playground and the documentation site',
+    about: 'the status page, the playground and the documentation site with its API reference',
     needs: 'chromium',
     minutes: 3,
-    commands: [tests('integration/browser', 'integration/playground')],
+    folders: ['integration/browser', 'integration/playground'],
   },
   disks: {
     about: 'truncated and corrupt stores, and the store contract against broken implementations',
     minutes: 1,
-    commands: [tests('integration/disks')],
+    folders: ['integration/disks'],
   },
   upgrades: {
     about: 'API, storage and wire compatibility with released versions',
     minutes: 1,
-    commands: [tests('compat/upgrades')],
+    folders: ['compat/upgrades'],
   },
   operations: {
     about: 'the runbook commands, deployment files and alert rules',
     needs: 'Linux; pm2, docker-compose and prometheus for some tests',
     minutes: 2,
-    commands: [tests('integration/operations')],
+    folders: ['integration/operations'],
   },
   security: {
     about: 'security and fuzz tests of the transports',
     minutes: 1,
-    commands: [tests('stress/security', 'stress/fuzz')],
+    folders: ['stress/security', 'stress/fuzz'],
   },
   simulation: {
     about: 'deterministic fault simulation on virtual time',
@@ -173,7 +186,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     isDeterministic: true,
     commands: [`${tests('verification/simulation')} ${LONG_TIMEOUT}`],
   },
-  traces: { about: 'replay of recorded Nacos traces', minutes: 1, commands: [tests('compat/traces')] },
+  traces: { about: 'replay of recorded Nacos traces', minutes: 1, folders: ['compat/traces'] },
   nacos: {
     about: 'mixed clusters with emulated Nacos peers, with failovers under load',
     minutes: 3,
@@ -217,7 +230,11 @@ const FORMER_NAMES: Readonly<Record<string, string>> = {
   storms: 'chaos',
 };
 
-const names = process.argv.slice(2).map((name) => FORMER_NAMES[name] ?? name);
+if (process.argv.includes('--brief')) process.env['VERIFY_BRIEF'] = 'true';
+const names = process.argv
+  .slice(2)
+  .filter((word) => word !== '--brief')
+  .map((name) => FORMER_NAMES[name] ?? name);
 const chosen = names.includes('all') ? Object.keys(PARTS) : names;
 const unknown = chosen.filter((name) => PARTS[name] === undefined);
 if (unknown.length > 0) console.error(`unknown part: ${unknown.join(', ')}`);
@@ -227,7 +244,9 @@ if (unknown.length > 0 || chosen.length === 0) {
 } else if (!(await verify(chosen))) process.exitCode = 1;
 
 function list(): void {
-  console.log('Usage: npm run verify -- PART...   ("all" runs every part)\n');
+  console.log(
+    'Usage: npm run verify -- [--brief] PART...\n"all" runs every part. --brief tries fewer seeds and versions.\n',
+  );
   for (const [name, { about, needs, minutes }] of Object.entries(PARTS))
     console.log(
       `  ${name.padEnd(12)}${`${minutes} min`.padStart(6)}  ${about}${needs === undefined ? '' : ` (needs ${needs})`}`,
@@ -237,28 +256,39 @@ function list(): void {
 /** Runs the parts, prints a summary, and returns whether all of them passed. */
 async function verify(parts: readonly string[]): Promise<boolean> {
   if (!(await run('npm run --silent build', false)).isGood) return false;
+  // Pack now, before any test uses the build.
+  tarball();
   const foreground = parts.filter((name) => PARTS[name]?.isDeterministic !== true);
   const background = parts.filter((name) => !foreground.includes(name));
-  const lanes = [runParts(foreground, false), runParts(background, foreground.length > 0)];
+  const lanes = [runSteps(stepsOf(foreground), false), runSteps(stepsOf(background), foreground.length > 0)];
   const results = (await Promise.all(lanes)).flat();
   const lines = results.flatMap(({ summary, skipped }) => [summary, ...skipped.map((line) => `  ${line}`)]);
   console.log(`\n${[...lines, ...results.flatMap(({ violations }) => violations)].join('\n')}`);
   return results.every(({ isGood }) => isGood);
 }
 
-async function runParts(parts: readonly string[], inBackground: boolean): Promise<readonly PartResult[]> {
-  const results: PartResult[] = [];
-  for (const name of parts) {
+/** Returns one step for all parts that have `folders`, and then one for each other part. */
+function stepsOf(parts: readonly string[]): readonly Step[] {
+  const sharing = parts.filter((name) => PARTS[name]?.folders !== undefined);
+  const folders = sharing.flatMap((name) => PARTS[name]?.folders ?? []);
+  const separate = parts.filter((name) => !sharing.includes(name)).map((name) => ({ name, ...PARTS[name] }));
+  return sharing.length === 0
+    ? separate
+    : [{ name: sharing.join(', '), commands: [tests(...folders)] }, ...separate];
+}
+
+async function runSteps(steps: readonly Step[], inBackground: boolean): Promise<readonly StepResult[]> {
+  const results: StepResult[] = [];
+  for (const { name, commands = [], env } of steps) {
     const start = performance.now();
     const outcomes: Outcome[] = [];
-    const { commands = [], env } = PARTS[name] ?? {};
-    for (const command of commands)
+    for (const command of commands.map((text) => text.replace('TARBALL', () => `"${tarball()}"`)))
       outcomes.push(await run(command, inBackground, `\n== ${name}: ${command}\n`, env));
     const isGood = outcomes.every((outcome) => outcome.isGood);
     const seconds = Math.round((performance.now() - start) / 1_000);
     results.push({
       isGood,
-      summary: `${name.padEnd(12)}${seconds.toString().padStart(6)} s  ${isGood ? 'passed' : 'FAILED'}`,
+      summary: `${seconds.toString().padStart(5)} s  ${isGood ? 'passed' : 'FAILED'}  ${name}`,
       skipped: [...new Set(outcomes.flatMap(({ skipped }) => skipped))],
       violations: outcomes.flatMap(({ violations }) => violations),
     });

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { LongFirst } from './support/sequencer.js';
 
 const { exports } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
 
@@ -39,6 +40,7 @@ export default defineConfig({
     setupFiles: ['test/support/setup.ts'],
     // The commands set `--maxWorkers`. A value here would be inherited by the projects, and override the flag.
     maxConcurrency: 4,
+    sequence: { sequencer: LongFirst },
     expect: { requireAssertions: true, poll: { timeout: 120_000 } },
     // The timeouts are generous, so that only a hang times out, even on a slow machine.
     testTimeout: 300_000,

@@ -11,7 +11,15 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [coverage, seeded-bugs, mutation, nacos, chaos, benchmarks]
+        part:
+          - coverage
+          - seeded-bugs
+          - mutation
+          - nacos
+          - chaos
+          - benchmarks
+          # `.ci/run` runs these with `--brief`.
+          - simulation install frameworks schedules upgrades replicas
     runs-on: ubuntu-latest
     container:
       image: node:24-bookworm

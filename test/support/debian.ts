@@ -1,4 +1,6 @@
 import { execFile } from 'node:child_process';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 
 /**
  * Returns whether a program is available. If the program is missing and `CI` is set, installs its Debian
@@ -7,11 +9,9 @@ import { execFile } from 'node:child_process';
  * @throws Error if the installed package does not provide the program
  */
 export async function isInstalled(program: string, packageName: string = program): Promise<boolean> {
+  const isProvided = process.env['CI'] !== undefined && (await installIfMissing(program, packageName));
   if (await isOnPath(program)) return true;
-  if (process.env['CI'] !== undefined && (await install(packageName))) {
-    if (await isOnPath(program)) return true;
-    throw new Error(`the Debian package ${packageName} does not provide ${program}`);
-  }
+  if (isProvided) throw new Error(`the Debian package ${packageName} does not provide ${program}`);
   process.stderr.write(
     `skipped: tests that need ${program}, which is not installed (apt-get install ${packageName})\n`,
   );
@@ -32,17 +32,15 @@ function isOnPath(program: string): Promise<boolean> {
   });
 }
 
-async function install(packageName: string): Promise<boolean> {
-  const isDone = await aptGet('install', '-y', packageName);
-  return isDone || ((await aptGet('update')) && aptGet('install', '-y', packageName));
-}
-
-/**
- * Runs apt-get and returns whether it succeeded. It waits for the dpkg lock, which another test worker may
- * hold.
- */
-function aptGet(...args: readonly string[]): Promise<boolean> {
+/** Returns whether it succeeded. It holds a lock, so that no other test worker finds a half-installed program. */
+function installIfMissing(program: string, packageName: string): Promise<boolean> {
+  const install = 'apt-get -o DPkg::Lock::Timeout=300 install -y "$1"';
+  const script = `command -v "$0" || ${install} || { apt-get update && ${install}; }`;
+  const lock = join(tmpdir(), 'raftbeat-apt.lock');
   return new Promise((resolve) => {
-    execFile('apt-get', ['-o', 'DPkg::Lock::Timeout=300', ...args], (error) => resolve(error === null));
+    // Without `--close`, a service that the package starts would inherit the lock.
+    execFile('flock', ['--close', lock, 'sh', '-c', script, program, packageName], (error) =>
+      resolve(error === null),
+    );
   });
 }

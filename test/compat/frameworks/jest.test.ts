@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
+import { versions } from '../../support/brief.js';
 import { Project } from './project.js';
 
-test.each(['29', '30'])('Jest %s runs nodes without any configuration', async (version) => {
+test.each(versions(['29', '30']))('Jest %s runs nodes without any configuration', async (version) => {
   const project = new Project();
   onTestFinished(() => project.remove());
   project.write('package.json', '{ "private": true }');

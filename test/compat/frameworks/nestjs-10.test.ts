@@ -1,3 +1,5 @@
+import { describe } from 'vitest';
+import { IS_BRIEF } from '../../support/brief.js';
 import { testNest } from './nestjs/suite.js';
 
-await testNest({ nest: 10, schedule: 4 });
+describe.skipIf(IS_BRIEF)('NestJS 10', () => testNest({ nest: 10, schedule: 4 }));

@@ -2,13 +2,11 @@ import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, until } from '../../support/runs.js';
-
-const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+import { tarball } from '../../support/tarball.js';
 
 /**
  * The environment of child processes. It turns off telemetry and update checks, and unsets the variables that
@@ -61,14 +59,7 @@ export class Project {
 
   /** Installs the raftbeat tarball, and also installs `packages` from the npm registry. */
   async install(...packages: readonly string[]): Promise<void> {
-    const tarball = await this.exec('npm', 'pack', ROOT, '--ignore-scripts', '--silent');
-    await this.exec(
-      'npm',
-      'install',
-      '--prefer-offline',
-      `./${tarball.trim().split('\n').at(-1)}`,
-      ...packages,
-    );
+    await this.exec('npm', 'install', '--prefer-offline', tarball(), ...packages);
   }
 
   bin(name: string): string {

@@ -6,9 +6,11 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
 import { isInstalled } from '../../support/debian.js';
 import { freeAddresses } from '../../support/ports.js';
+import { tarball } from '../../support/tarball.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
@@ -32,12 +34,6 @@ async function temporaryDirectory(): Promise<string> {
   const [directory, remove] = await makeDirectory();
   cleanups.push(remove);
   return directory;
-}
-
-async function tarball(): Promise<string> {
-  const directory = await temporaryDirectory();
-  await npm(ROOT, 'pack', '--ignore-scripts', '--silent', '--pack-destination', directory);
-  return join(directory, `raftbeat-${version}.tgz`);
 }
 
 /** Commits the working tree's sources to a new repository, so that uncommitted changes are tested too. */
@@ -88,10 +84,11 @@ async function installAndRun(packages: readonly string[], program: string): Prom
 }
 
 test('when the package is installed from a tarball, a program can elect a leader', async () => {
-  expect(await installAndRun([await tarball()], ELECTION)).toBe('elected');
+  expect(await installAndRun([tarball()], ELECTION)).toBe('elected');
 });
 
-test.runIf(await isInstalled('git'))(
+// This installs every development dependency again.
+test.runIf(!IS_BRIEF && (await isInstalled('git')))(
   'when the package is installed from a git URL, a program can elect a leader',
   async () => {
     expect(await installAndRun([await gitUrl()], ELECTION)).toBe('elected');
@@ -104,7 +101,7 @@ test('the package works with the lowest supported version of each optional peer 
   const lowest = Object.entries<string>({ ...peerDependencies, ...unrestricted }).map(
     ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
   );
-  expect(await installAndRun([...lowest, await tarball()], 'peers.mjs')).toBe('replicated');
+  expect(await installAndRun([...lowest, tarball()], 'peers.mjs')).toBe('replicated');
 });
 
 test.each(['6.0.0', '99.0.0-next.1'])('the package installs beside NestJS %s', async (nestVersion) => {
@@ -115,5 +112,5 @@ test.each(['6.0.0', '99.0.0-next.1'])('the package installs beside NestJS %s', a
       return directory;
     }),
   );
-  expect(await installAndRun([...stubs, await tarball()], ELECTION)).toBe('elected');
+  expect(await installAndRun([...stubs, tarball()], ELECTION)).toBe('elected');
 });

@@ -2,6 +2,7 @@ import { RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { formatReport, type SimOptions, simulate } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
+import { seedCount } from '../../support/brief.js';
 import { Previous } from '../../support/previous-release.js';
 import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.js';
 import { exploreMembership } from '../../verification/model/membership/space.js';
@@ -27,7 +28,7 @@ const allowed = ['JOB', ...LIVENESS] as const;
 /** Simulates every kind of fault and expects no violations. */
 async function expectNoViolations(seeds: number, options: Omit<SimOptions, 'seed'>): Promise<void> {
   let elections = 0;
-  for (let seed = 1; seed <= seeds; seed++) {
+  for (let seed = 1; seed <= seedCount(seeds); seed++) {
     const report = await simulate({ seed, ...options });
     const violations = report.violations.filter(({ check }) => !options.allowed?.includes(check));
     expect(violations, formatReport(report)).toEqual([]);

@@ -1,9 +1,11 @@
-// Runs 1,000 seeds and prints the total number of leaderships. It runs outside the test runner, because the
+// Runs the seeds and prints the total number of leaderships. It runs outside the test runner, because the
 // runner's module loader slows the simulation down.
+
+import { seedCount } from '../../support/brief.js';
 import { runChaos } from '../../support/replicas/chaos.js';
 
 let leaderships = 0;
-for (let seed = 1; seed <= 1_000; seed++)
+for (let seed = 1; seed <= seedCount(1_000); seed++)
   leaderships += await runChaos(seed).catch((cause) => {
     throw new Error(`seed ${seed} failed`, { cause });
   });

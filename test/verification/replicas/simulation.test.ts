@@ -2,14 +2,15 @@ import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
+import { seedCount } from '../../support/brief.js';
 import { buildProgram } from '../../support/bundled.js';
 import { compiled } from '../../support/compiled.js';
 import type { RuleName } from '../../support/replicas/rules.js';
 
-test('replicas stay safe and recover in 1,000 simulated runs with clock drift, pauses, partitions and crashes', async () => {
+test('replicas stay safe and recover in simulated runs with clock drift, pauses, partitions and crashes', async () => {
   const program = await compiled(new URL('seeds.ts', import.meta.url));
   const { stdout: leaderships } = await promisify(execFile)(process.execPath, [program]);
-  expect(Number(leaderships)).toBeGreaterThan(3_000);
+  expect(Number(leaderships)).toBeGreaterThan(3 * seedCount(1_000));
 });
 
 type Mutant = readonly [rule: number, caughtBy: RuleName, file: string, find: string, replace: string];

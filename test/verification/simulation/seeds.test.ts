@@ -1,6 +1,7 @@
 import { formatReport, type SimOptions, type SimReport, simulate } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import type { CheckName } from '../../../src/testing/sim/checks.js';
+import { seedCount } from '../../support/brief.js';
 
 const TIME_FAULTS = ['isolate', 'mute', 'deafen', 'cut', 'crash', 'drift', 'weather'] as const;
 
@@ -13,11 +14,11 @@ async function expectNoViolations(options: SimOptions): Promise<SimReport> {
 
 describe('elections violate no invariant under random faults', () => {
   test.each([
-    [1, 3_001, 10],
-    [2, 4_001, 30],
-    [3, 1, 120],
-    [5, 1_001, 60],
-    [7, 2_001, 20],
+    [1, 3_001, seedCount(10)],
+    [2, 4_001, seedCount(30)],
+    [3, 1, seedCount(120)],
+    [5, 1_001, seedCount(60)],
+    [7, 2_001, seedCount(20)],
   ])('with %i nodes (first seed %i, %i seeds)', async (peers, from, count) => {
     for (let seed = from; seed < from + count; seed++) {
       await expectNoViolations({ seed, peers });
@@ -27,11 +28,11 @@ describe('elections violate no invariant under random faults', () => {
 
 describe('the registry violates no invariant under random faults', () => {
   test.each([
-    [1, 3_001, 15],
-    [2, 4_001, 10],
-    [3, 1, 30],
-    [5, 1_001, 15],
-    [7, 2_001, 5],
+    [1, 3_001, seedCount(15)],
+    [2, 4_001, seedCount(10)],
+    [3, 1, seedCount(30)],
+    [5, 1_001, seedCount(15)],
+    [7, 2_001, seedCount(5)],
   ])('with %i nodes (first seed %i, %i seeds)', async (peers, from, count) => {
     let catchUps = 0;
     for (let seed = from; seed < from + count; seed++) {
@@ -44,11 +45,11 @@ describe('the registry violates no invariant under random faults', () => {
 
 describe('RaftHost groups violate no invariant under random faults', () => {
   test.each([
-    [1, 3_001, 5],
-    [2, 4_001, 10],
-    [3, 1, 40],
-    [5, 1_001, 20],
-    [7, 2_001, 6],
+    [1, 3_001, seedCount(5)],
+    [2, 4_001, seedCount(10)],
+    [3, 1, seedCount(40)],
+    [5, 1_001, seedCount(20)],
+    [7, 2_001, seedCount(6)],
   ])('with %i hosts (first seed %i, %i seeds)', async (peers, from, count) => {
     for (let seed = from; seed < from + count; seed++) {
       await expectNoViolations({ seed, peers, groups: 1 + (seed % 6) });

@@ -2,8 +2,9 @@ import { type FaultKind, formatReport, simulate } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { drawData } from '../../../src/testing/sim/data.js';
 import { drawFaults } from '../../../src/testing/sim/faults.js';
+import { seedCount } from '../../support/brief.js';
 
-const RUNS = 12;
+const RUNS = seedCount(12);
 const KINDS: readonly FaultKind[] = ['crash', 'cut', 'weather', 'transfer', 'clone'];
 
 test.each([3, 5])('%i nodes recover from repeated disk wipes without an operator', async (peers) => {

@@ -8,7 +8,6 @@ import {
   copyFileSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
   readFileSync,
   rmSync,
   symlinkSync,
@@ -20,6 +19,7 @@ import { fileURLToPath } from 'node:url';
 import { type BuildOptions, build } from 'esbuild';
 import { build as rolldown } from 'rolldown';
 import { freeAddresses } from '../../../support/ports.js';
+import { tarball } from '../../../support/tarball.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
 const INSTALL = ['install', '--no-audit', '--no-fund', '--silent'] as const;
@@ -64,9 +64,7 @@ async function check(name: string, action: () => Promise<string> | string, expec
 /** Creates the consumer project. */
 function install(): void {
   writeFileSync(join(folder, 'package.json'), '{ "private": true, "type": "module" }');
-  run('npm', ['pack', ROOT, '--pack-destination', folder, '--silent']);
-  const [tarball = ''] = readdirSync(folder).filter((name) => name.endsWith('.tgz'));
-  run('npm', [...INSTALL, `./${tarball}`]);
+  run('npm', [...INSTALL, tarball()]);
   // Link the optional packages. Do not run npm afterwards, because npm would prune the folders that these
   // links point to.
   for (const name of [...Object.keys(peerDependencies), '@types/node']) {
