@@ -34,7 +34,9 @@ export class HiddenGetter<Value> {
 
   of(target: unknown): Value {
     const owner = Object(target);
-    const box = owner[this.#symbol] ?? owner[this.#name];
+    // Freezing makes the property read-only, so reading it through a recursive proxy would throw.
+    const own = Object.getOwnPropertyDescriptor(owner, this.#symbol);
+    const box = own?.writable === false ? own.value : (owner[this.#symbol] ?? owner[this.#name]);
     return box?.get === undefined ? owner[this.#legacy]?.() : box.get();
   }
 }

@@ -1,0 +1,12 @@
+import { expect, test } from 'vitest';
+import { HiddenGetter } from '../../../src/runtime/hidden-getter.js';
+
+test('a hidden getter works on a frozen object behind a proxy that wraps what it reads', () => {
+  const getter = new HiddenGetter<number>('answer');
+  const owner = {};
+  getter.define(owner, () => 42);
+  const proxy = new Proxy(Object.freeze(owner), {
+    get: (target, key) => new Proxy(Reflect.get(target, key), {}),
+  });
+  expect(getter.of(proxy)).toBe(42);
+});
