@@ -18,8 +18,8 @@ const { values } = parseArgs({
 });
 const seconds = Number(values.seconds);
 const observers = Number(values.observers);
-/** The time limit for the whole run. */
-const LIMIT_MS = 2_000 * seconds + 60_000;
+/** The time limit for the whole run. One simulation with many observers can exceed `seconds`. */
+const LIMIT_MS = 2_000 * seconds + 60_000 + 300 * observers;
 const PROCESSES = 4;
 /** The maximum number of seeds per cluster. More seeds would not change the result. */
 const MOST_SEEDS = 20;
