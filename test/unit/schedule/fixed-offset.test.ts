@@ -2,7 +2,7 @@ import { Cron } from 'croner';
 import { expect, test, vi } from 'vitest';
 import { Calendar } from '../../../src/schedule/calendar/calendar.js';
 import { hasFixedLateTime } from '../../../src/schedule/calendar/midnight-gap.js';
-import { DAY_MS, offsetMs } from '../../../src/schedule/calendar/zone-offset.js';
+import { DAY_MS, offsetMs, steadyOffsetMs } from '../../../src/schedule/calendar/zone-offset.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { seeds } from '../../support/sweeps.js';
 
@@ -70,4 +70,17 @@ test('far from a clock change, croner makes no time zone lookups', () => {
   const lookup = vi.spyOn(Intl.DateTimeFormat.prototype, 'formatToParts');
   expect(catchUp('9 13 23 * * *')).toEqual(['2027-01-06T22:13:09Z', '2027-01-05T22:13:09Z'].map(Date.parse));
   expect(lookup).not.toHaveBeenCalled();
+});
+
+test('an offset is steady except within two days of a clock change, over more days than the cache holds', () => {
+  const offsets = Array.from({ length: 11_000 }, (_, day) => offsetMs('America/New_York', day * DAY_MS));
+  const wrongDays = [...offsets.keys()].slice(2, -3).filter((day) => {
+    const isSteady = new Set(offsets.slice(day - 2, day + 4)).size === 1;
+    return steadyOffsetMs('America/New_York', day * DAY_MS) !== (isSteady ? offsets[day] : null);
+  });
+  expect(wrongDays).toEqual([]);
+});
+
+test('no offset is steady near the end of the range of Date', () => {
+  expect(steadyOffsetMs('Asia/Tokyo', 8.64e15 - 2 * DAY_MS)).toBeNull();
 });
