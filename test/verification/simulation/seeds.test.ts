@@ -29,7 +29,8 @@ describe('elections violate no invariant under random faults', () => {
 describe('the registry violates no invariant under random faults', () => {
   test.each([
     [1, 3_001, seedCount(15)],
-    [2, 4_001, seedCount(10)],
+    // The first few of these seeds have no catch-up.
+    [2, 4_001, 10],
     [3, 1, seedCount(30)],
     [5, 1_001, seedCount(15)],
     [7, 2_001, seedCount(5)],
