@@ -17,7 +17,10 @@ import {
 import type { Replication } from './replication.js';
 import { type MembersWrite, noLeader, type Writes } from './writes.js';
 
-/** How many batches a node may lag behind the leader and still be promoted or readmitted as a voter. */
+/**
+ * How many committed batches a node may lack and still be promoted or readmitted as a voter. Uncommitted
+ * batches do not count, because a busy leader can always have more than this in flight.
+ */
 const MAX_LAG = 100;
 
 /** The time window in which a quorum must respond before a manual membership change is appended. */
@@ -128,7 +131,13 @@ export class MemberChanges {
     if (forward !== undefined && isDryRun !== true) this.#host.forwards.note(id, forward);
     this.#rejectOnError(change.write, true, () => {
       if (!this.#isAvailable) throw changeInProgress();
-      if (this.isReadmitting || !this.#tryAppend(change, term, false)) this.queued = change;
+      if (!this.isReadmitting) {
+        if (this.#tryAppend(change, term, false)) return;
+        // Reject a lagging node only here. Once the change is queued, another follower's reply can commit
+        // many batches just before this node acknowledges them.
+        if (this.#promotesLaggingNode(change.write.change)) throw stillCatchingUp(change.write.change.ip);
+      }
+      this.queued = change;
     });
   }
 
@@ -209,12 +218,11 @@ export class MemberChanges {
 
   /**
    * Returns the member list after a manual change.
-   * @throws RaftError `BUSY`, `BAD_TARGET`
+   * @throws RaftError `BAD_TARGET`
    */
   listAfter(change: MemberChange): readonly StoredMember[] {
     const { action, ip } = change;
-    const isPromotion = action === 'promote';
-    if (isPromotion && this.#hasOtherStore(ip))
+    if (action === 'promote' && this.#hasOtherStore(ip))
       throw new RaftError(
         'BAD_TARGET',
         `${ip} started with an empty store after it was listed; remove it and add it again`,
@@ -225,8 +233,6 @@ export class MemberChanges {
         'BAD_TARGET',
         `cannot ${action} ${ip}: it is the last voter with a priority above 0`,
       );
-    // A new voter that is far behind would delay every commit that needs it for a quorum.
-    if (isPromotion && !this.#hasCaughtUp(ip, 1)) throw stillCatchingUp(ip);
     return members;
   }
 
@@ -244,6 +250,7 @@ export class MemberChanges {
   obstacleTo(change: MemberChange, since: number, isLastChance: boolean): RaftError | null {
     const { action, ip } = change;
     const members = this.listAfter(change);
+    if (this.#promotesLaggingNode(change)) return stillCatchingUp(ip);
     if (action === 'promote') {
       const mayBeLearner = !isLastChance && !this.#replication.isResponsive(ip, since);
       if (mayBeLearner || this.#replication.isExcluded(ip) || this.#replication.get(ip)?.isRejecting)
@@ -313,8 +320,13 @@ export class MemberChanges {
     );
   }
 
+  /** A new voter that is far behind would delay every commit that needs it for a quorum. */
+  #promotesLaggingNode({ action, ip }: MemberChange): boolean {
+    return action === 'promote' && !this.#hasCaughtUp(ip, 1);
+  }
+
   #hasCaughtUp(ip: string, minSeq: number): boolean {
-    return this.#replication.match(ip) >= Math.max(minSeq, this.#host.datums.last.seq - MAX_LAG);
+    return this.#replication.match(ip) >= Math.max(minSeq, this.#host.datums.base.seq - MAX_LAG);
   }
 }
 

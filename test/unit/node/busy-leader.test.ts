@@ -11,7 +11,7 @@ const D = 'd:1';
 const SAVE_MS = L / 25;
 
 /** Starts a cluster whose leader, node A, is always saving. Its history is too short for an empty node. */
-async function busyCluster(options: Partial<RaftNodeOptions>) {
+async function busyCluster(options: Partial<RaftNodeOptions>, writesPerSave = 3) {
   const members = [{ ip: A, priority: 9 }, B, C];
   const cluster = new Deployment({ members, registry: { maxHistorySize: 2_000 }, ...options });
   const clock = cluster.world.host();
@@ -27,7 +27,8 @@ async function busyCluster(options: Partial<RaftNodeOptions>) {
   const leader = cluster.node(A);
   await cluster.settle(leader.publish('setting', 'x'.repeat(3_000)));
   const write = () => {
-    void leader.publish('progress', cluster.world.now);
+    for (let count = 0; count < writesPerSave / 3; count++)
+      void leader.publish('progress', cluster.world.now);
     clock.setTimer(write, SAVE_MS / 3);
   };
   write();
@@ -50,6 +51,26 @@ describe.each([false, true])('a leader that is always saving (sendBeatOnly: %s)'
     await cluster.settle(leader.addPeer(D));
     await cluster.until(() => cluster.node(D).getDatum('setting') !== null, 2 * L);
     await cluster.world.advance(L / 2);
+    await cluster.settle(leader.promote(D));
+    expect(leader.members).toContainEqual(expect.objectContaining({ ip: D, observer: false }));
+  });
+});
+
+// Each write to the same key is a batch of its own.
+describe('a leader that always has more than 100 uncommitted batches', () => {
+  slowTest('readmits a wiped node', async () => {
+    const { cluster } = await busyCluster({ registry: true }, 120);
+    await cluster.start([C]);
+    const wiped = cluster.node(C);
+    await cluster.until(() => wiped.getDatum('setting') !== null && !wiped.metrics().learning, 3 * L);
+    expect(cluster.leaders).toEqual([A]);
+  });
+
+  slowTest('promotes a new node', async () => {
+    const { cluster, leader } = await busyCluster({ registry: true }, 120);
+    await cluster.start([D], { members: [] });
+    await cluster.settle(leader.addPeer(D));
+    await cluster.world.advance(L);
     await cluster.settle(leader.promote(D));
     expect(leader.members).toContainEqual(expect.objectContaining({ ip: D, observer: false }));
   });

@@ -257,6 +257,14 @@ describe('a new member', () => {
     expect(fixture.last).toBe('2/104');
   });
 
+  test('can be promoted however many batches are uncommitted', () => {
+    const fixture = withD();
+    fixture.ack(D, '2/2');
+    for (let n = 0; n < 101; n++) fixture.write({ key: 'k', value: '1' });
+    change(fixture, { action: 'promote', ip: D });
+    expect(fixture.last).toBe('2/104');
+  });
+
   test('is not promoted after it has reported that it lost its store', () => {
     const fixture = withD();
     learns(fixture, D, '2/2');
