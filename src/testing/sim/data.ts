@@ -22,6 +22,12 @@ export interface DataPlan {
   readonly hasLoad: boolean;
 }
 
+/**
+ * Smaller messages would replicate fewer writes than `Load` makes. Each readmission step would then wait behind
+ * a full backlog, so the recovery time would depend on `maxTailSize` instead of the election timeout.
+ */
+const MIN_MESSAGE_SIZE_UNDER_LOAD = 1_000;
+
 export function drawData(seed: number, voters: number, isNew: boolean): DataPlan {
   const random = new SimRandom(seed, 'data');
   const isSmall = random.chance(0.75);
@@ -35,8 +41,7 @@ export function drawData(seed: number, voters: number, isNew: boolean): DataPlan
   // Raise the message size limit for large snapshots. At one key per message, copying a snapshot would
   // outlast the fault-free phase.
   limits.maxMessageSize = Math.max(limits.maxMessageSize, 2 * preloaded);
-  return {
-    limits: isSmall ? limits : {},
+  const plan = {
     snapshotProbability: random.pick([1, 0.2, 0.05, 0]),
     clients: {
       clients: 1 + random.below(5),
@@ -51,6 +56,8 @@ export function drawData(seed: number, voters: number, isNew: boolean): DataPlan
     sendBeatOnly: random.chance(0.15),
     hasLoad: random.chance(0.35),
   };
+  if (plan.hasLoad) limits.maxMessageSize = Math.max(limits.maxMessageSize, MIN_MESSAGE_SIZE_UNDER_LOAD);
+  return { ...plan, limits: isSmall ? limits : {} };
 }
 
 /** Returns the initial disk contents. The last `lagging` nodes lack the preloaded data. */

@@ -62,6 +62,10 @@ test('a store failure may end a host that is waiting for a job step in order to 
   await expectNoViolations({ seed: 91_004_124, peers: 5, groups: 2 });
 });
 
+test('two wiped nodes are readmitted in time while writes continue', async () => {
+  await expectNoViolations({ seed: 93_000_088, peers: 5, registry: true });
+});
+
 describe('when clock drift exceeds the `clockDrift` option', () => {
   test('split brain is the only violation', async () => {
     const seen = new Set<CheckName>();
