@@ -175,8 +175,9 @@ async function main(): Promise<void> {
   const registryEvery = values.registry === true ? 1 : isPlain ? 0 : REGISTRY_EVERY;
   const groups = values.groups === undefined ? null : number('groups', values.groups, 1);
   const shares = Array.from({ length: workers }, (_, worker) => ({
+    // Give each worker a contiguous range, because only even seeds have a registry or groups, which take longest.
     seeds: Array.from({ length: count }, (__, at) => first + at).filter(
-      (_seed, at) => at % workers === worker,
+      (_seed, at) => Math.floor((at * workers) / count) === worker,
     ),
     peers,
     hours,
