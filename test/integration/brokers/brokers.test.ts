@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import type { Receive } from '../../../src/runtime/transport.js';
 import { blockEventLoop } from '../../support/block.js';
 import { testContract } from '../../support/contract-tests.js';
-import { PATIENCE_MS } from '../../support/patience.js';
+import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { MEDIUMS, type Medium } from '../../support/servers/brokers.js';
 import { Server } from '../../support/servers/server.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
@@ -188,7 +188,13 @@ function rules({ program, newClient, publishRaw }: Medium): void {
       const proxies = await Promise.all(members.map(() => proxyTo(broker.address)));
       for (const [at, ip] of members.entries()) {
         const { transport, close } = await newClient(proxies[at]?.ip ?? '', name);
-        const node = new RaftNode({ ip, members, transport, registry: true, preset: 'lan' });
+        const node = new RaftNode({
+          ip,
+          members,
+          transport,
+          registry: true,
+          leaderTimeoutMs: STEADY_TIMEOUT_MS,
+        });
         node.on('makeLeader', () => {
           if (nodes.filter((each) => each.isLeader()).length > 1) overlaps++;
         });

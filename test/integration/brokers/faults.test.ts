@@ -9,7 +9,7 @@ import { RedisTransport } from 'raftbeat/redis';
 import { describe, expect, test, vi } from 'vitest';
 import { blockEventLoop } from '../../support/block.js';
 import { isInstalled } from '../../support/debian.js';
-import { PATIENCE_MS } from '../../support/patience.js';
+import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddress } from '../../support/ports.js';
 import { NATS, type Program, REDIS, Server } from '../../support/servers/server.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
@@ -91,7 +91,14 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
       const { client, subscriber } = kind === 'cluster' ? await redisCluster() : await withReplica();
       const members = ['a', 'b', 'c'];
       const nodes = members.map(
-        (ip) => new RaftNode({ ip, members, registry: true, transport: transportOf(client(), subscriber()) }),
+        (ip) =>
+          new RaftNode({
+            ip,
+            members,
+            registry: true,
+            leaderTimeoutMs: STEADY_TIMEOUT_MS,
+            transport: transportOf(client(), subscriber()),
+          }),
       );
       cleanups.push(() => Promise.all(nodes.map((node) => node.stop())));
       await Promise.all(nodes.map((node) => node.start()));

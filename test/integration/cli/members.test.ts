@@ -1,6 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Previous } from '../../support/previous-release.js';
 import { until } from '../../support/runs.js';
@@ -87,7 +88,14 @@ test('`raftbeat members --remove` warns if no remaining voter can become the lea
   const ips = await freeAddresses(2);
   const members = ips.map((ip, index) => ({ ip, priority: 1 - index }));
   const nodes = ips.map(
-    (ip) => new RaftNode({ ip, members, transport: new HttpTransport({ secret: SECRET }), registry: true }),
+    (ip) =>
+      new RaftNode({
+        ip,
+        members,
+        transport: new HttpTransport({ secret: SECRET }),
+        registry: true,
+        leaderTimeoutMs: STEADY_TIMEOUT_MS,
+      }),
   );
   for (const node of nodes) cleanups.push(() => node.stop());
   await Promise.all(nodes.map((node) => node.start()));

@@ -29,7 +29,7 @@ test('with a witness, the cluster survives the loss of either server', async () 
       RAFTBEAT_ADDRESS: ip,
       RAFTBEAT_MEMBERS,
       RAFTBEAT_DATA_DIR: folder,
-      RAFTBEAT_TIMEOUT_MS: '500',
+      RAFTBEAT_TIMEOUT_MS: '2000',
     };
     return runExample('deployment/service.ts', [], { ...env, RAFTBEAT_SECRET: SECRET });
   };

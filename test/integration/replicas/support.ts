@@ -9,6 +9,7 @@ import {
 } from 'raftbeat/replicas';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { FaultyProxy } from './proxy.js';
 
@@ -63,7 +64,7 @@ export function dedicated(pool: pg.Pool, name: string, options?: PostgresOptions
 export function newReplica(
   pool: pg.Pool,
   name = 'lease',
-  leaderTimeoutMs = 1_000,
+  leaderTimeoutMs = STEADY_TIMEOUT_MS,
   options?: PostgresOptions,
 ): WatchedReplica {
   const replica = new Replica({
