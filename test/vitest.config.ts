@@ -2,7 +2,10 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { withholdExtraCertificates } from './support/extra-certificates.js';
 import { LongFirst } from './support/sequencer.js';
+
+withholdExtraCertificates();
 
 const { exports } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));
 

@@ -3,15 +3,21 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { NPM_ENV } from './extra-certificates.js';
 
 const PREFIX = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/pm2', import.meta.url));
 export const PM2: string = join(PREFIX, 'node_modules/pm2/bin/pm2');
 
 /** Whether pm2 is available. Under `CI` it is installed if necessary. */
 export async function hasPm2(): Promise<boolean> {
-  if (existsSync(PM2)) return true;
   const install = ['install', '--prefix', PREFIX, '--no-audit', '--no-fund', 'pm2'];
-  if (process.env['CI'] !== undefined) return promisify(execFile)('npm', install).then(() => true);
+  if (process.env['CI'] !== undefined && process.platform === 'linux') {
+    mkdirSync(PREFIX, { recursive: true });
+    // Hold a lock, because another test worker may be in the middle of the same installation.
+    const args = [PREFIX, 'sh', '-c', '[ -e "$0" ] || npm "$@"', PM2, ...install];
+    await promisify(execFile)('flock', args, { env: { ...process.env, ...NPM_ENV } });
+  }
+  if (existsSync(PM2)) return true;
   console.warn(`skipped: tests that need pm2, which is not installed (npm ${install.join(' ')})`);
   return false;
 }

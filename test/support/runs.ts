@@ -64,9 +64,12 @@ export class Run implements AsyncDisposable {
   }
 }
 
-/** Runs an example with the command in its header comment. */
+/** Runs an example with the command in its header comment. It imports the build, which loads faster than `src`. */
 export function runExample(example: string, args: readonly string[] = [], env: NodeJS.ProcessEnv = {}): Run {
-  return new Run(['--import', 'tsx', `examples/${example}`, ...args], env);
+  return new Run(['--import', 'tsx', `examples/${example}`, ...args], {
+    TSX_TSCONFIG_PATH: 'test/support/tsconfig.examples.json',
+    ...env,
+  });
 }
 
 /**

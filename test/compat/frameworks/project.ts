@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { delimiter, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
+import { NPM_ENV } from '../../support/extra-certificates.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, until } from '../../support/runs.js';
 import { tarball } from '../../support/tarball.js';
@@ -50,7 +51,7 @@ export class Project {
    * output.
    */
   async exec(command: string, ...args: readonly string[]): Promise<string> {
-    const options = { cwd: this.root, env: { ...process.env, ...this.#env }, timeout: 280_000 };
+    const options = { cwd: this.root, env: { ...process.env, ...NPM_ENV, ...this.#env }, timeout: 280_000 };
     const { stdout, stderr } = await promisify(execFile)(command, args, options).catch((error) => {
       throw new Error(`${error.message}\n${error.stdout}`);
     });

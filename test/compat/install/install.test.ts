@@ -9,6 +9,7 @@ import { expect, test } from 'vitest';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
 import { isInstalled } from '../../support/debian.js';
+import { NPM_ENV } from '../../support/extra-certificates.js';
 import { freeAddresses } from '../../support/ports.js';
 import { tarball } from '../../support/tarball.js';
 import { makeDirectory } from '../../support/temp-directory.js';
@@ -18,7 +19,8 @@ const ELECTION = '../package/installed/program.mjs';
 const { peerDependencies, version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'));
 
 async function run(cwd: string, command: string, ...args: string[]): Promise<string> {
-  return (await promisify(execFile)(command, args, { cwd, timeout: 280_000 })).stdout.trim();
+  const options = { cwd, env: { ...process.env, ...NPM_ENV }, timeout: 280_000 };
+  return (await promisify(execFile)(command, args, options)).stdout.trim();
 }
 
 /**

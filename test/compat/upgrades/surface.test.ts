@@ -9,11 +9,27 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const missing = (before: Iterable<string>, now: ReadonlySet<string>): readonly string[] =>
   [...before].filter((name) => !now.has(name));
 
+function flagsOf(root: string): ReadonlySet<string> {
+  const help = (...command: readonly string[]): string =>
+    execFileSync(process.execPath, [join(root, 'dist/cli/main.js'), ...command, '--help'], {
+      encoding: 'utf8',
+    });
+  const commands = [...help().matchAll(/^ {2}raftbeat ([a-z]+)/gm)].map(([, name]) => name as string);
+  return new Set(
+    commands.flatMap((name) => [
+      name,
+      ...(help(name).match(/--[a-z][\w-]*/g) ?? []).map((flag) => `${name} ${flag}`),
+    ]),
+  );
+}
+
+const now = surfaceOf(ROOT);
+const currentFlags = flagsOf(ROOT);
+
 describe.each(RECENT)('compared with release %s, this version', (version) => {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   const before = surfaceOf(previous.root);
-  const now = surfaceOf(ROOT);
 
   test('still has every export, member, option, event and error code', () => {
     for (const known of [
@@ -34,20 +50,8 @@ describe.each(RECENT)('compared with release %s, this version', (version) => {
   });
 
   test('still has every CLI command and flag', () => {
-    const flags = (root: string): ReadonlySet<string> => {
-      const help = (...command: readonly string[]): string =>
-        execFileSync(process.execPath, [join(root, 'dist/cli/main.js'), ...command, '--help'], {
-          encoding: 'utf8',
-        });
-      const commands = [...help().matchAll(/^ {2}raftbeat ([a-z]+)/gm)].map(([, name]) => name as string);
-      return new Set(
-        commands.flatMap((name) => [
-          name,
-          ...(help(name).match(/--[a-z][\w-]*/g) ?? []).map((flag) => `${name} ${flag}`),
-        ]),
-      );
-    };
-    expect(flags(previous.root)).toContain('state --json');
-    expect(missing(flags(previous.root), flags(ROOT))).toEqual([]);
+    const flags = flagsOf(previous.root);
+    expect(flags).toContain('state --json');
+    expect(missing(flags, currentFlags)).toEqual([]);
   });
 });
