@@ -230,7 +230,8 @@ const FORMER_NAMES: Readonly<Record<string, string>> = {
   storms: 'chaos',
 };
 
-if (process.argv.includes('--brief')) process.env['VERIFY_BRIEF'] = 'true';
+const isBrief = process.argv.includes('--brief');
+if (isBrief) process.env['VERIFY_BRIEF'] = 'true';
 const names = process.argv
   .slice(2)
   .filter((word) => word !== '--brief')
@@ -274,7 +275,10 @@ function stepsOf(parts: readonly string[]): readonly Step[] {
   const separate = parts.filter((name) => !sharing.includes(name)).map((name) => ({ name, ...PARTS[name] }));
   return sharing.length === 0
     ? separate
-    : [{ name: sharing.join(', '), commands: [tests(...folders)] }, ...separate];
+    : [
+        { name: sharing.join(', '), commands: [tests(...folders)], env: isBrief ? {} : { SWEEPS: 'all' } },
+        ...separate,
+      ];
 }
 
 async function runSteps(steps: readonly Step[], inBackground: boolean): Promise<readonly StepResult[]> {

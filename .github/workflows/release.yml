@@ -10,8 +10,19 @@ jobs:
     uses: ./.github/workflows/ci.yml
     permissions:
       contents: read
+  # `.ci/run` runs these parts with `--brief`.
+  full:
+    runs-on: ubuntu-latest
+    container: node:24-bookworm
+    timeout-minutes: 90
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - run: npm ci
+      - run: npm run verify -- simulation install frameworks schedules upgrades replicas
   pack:
-    needs: checks
+    needs: [checks, full]
     runs-on: ubuntu-latest
     permissions:
       contents: read

@@ -68,7 +68,7 @@ test('the CI publish job runs no dev dependencies, and every GitHub action is pi
 
 test('a release is published only after .ci/run and the macOS and Windows jobs have passed', () => {
   const { checks, pack, publish } = parse(read('.github/workflows/release.yml')).jobs;
-  expect([publish.needs, pack.needs]).toEqual(['pack', 'checks']);
+  expect([publish.needs, pack.needs]).toEqual(['pack', ['checks', 'full']]);
   const { on, jobs } = parse(read(checks.uses));
   expect(on).toHaveProperty('workflow_call');
   expect(jobs.run.steps).toContainEqual({ run: '.ci/run' });

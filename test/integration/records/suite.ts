@@ -98,7 +98,8 @@ export function recordSuite(
     test('a schedule misses no run despite restarts, kill -9 and a pause', () => checkUnderFaults(url()));
   });
 
-  describe.runIf(runs.onVirtualTime)('with a virtual clock', () => {
+  if (!runs.onVirtualTime) return;
+  describe('with a virtual clock', () => {
     jobSuite('Replica', (size) => {
       const world = new World();
       const options = {

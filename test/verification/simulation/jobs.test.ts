@@ -2,6 +2,7 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { describe, expect, test } from 'vitest';
 import { JobRunner } from '../../../src/runtime/jobs/job-runner.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
+import { seedCount } from '../../support/brief.js';
 import { PEER_CLUSTERS } from '../../support/jobs/clusters.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { type Plant, planted, wrong } from '../seeded-bugs/wrong.js';
@@ -56,9 +57,12 @@ const BUGS: readonly (readonly [bug: string, violation: RegExp, plants: readonly
 describe.each(PEER_CLUSTERS)('the job simulation on a %s', (_, create) => {
   const violationsOf = async (seed: number) => (await new JobSimulation(create(3), seed).run()).violations;
 
-  test.each(SEEDS)('finds no overlapping or missing job runs (seed %i)', async (seed) => {
-    expect(await violationsOf(seed)).toEqual([]);
-  });
+  test.each(SEEDS.slice(0, seedCount(SEEDS.length)))(
+    'finds no overlapping or missing job runs (seed %i)',
+    async (seed) => {
+      expect(await violationsOf(seed)).toEqual([]);
+    },
+  );
 
   test.each(BUGS)('detects this seeded bug: %s', async (_, violation, plants) => {
     const firstViolation = async (): Promise<string> => {
