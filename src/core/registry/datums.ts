@@ -41,7 +41,10 @@ function sizeOfAll(datums: ReadonlyMap<string, StoredDatum>): number {
   return size;
 }
 
-/** During a catch-up, the history may grow to this multiple of `maxHistorySize`. */
+/**
+ * During a catch-up, the history may grow to this multiple of `maxHistorySize`, or to the size of the data if
+ * that is more. A larger snapshot takes longer to fetch, so more writes arrive in the meantime.
+ */
 const CATCH_UP_HISTORY_FACTOR = 4;
 
 /** The in-memory log and state machine, in Raft terms. */
@@ -292,7 +295,8 @@ export class Datums {
   trim(keepSince: number): void {
     if (this.state.historySize <= this.#maxHistorySize) return;
     let count = 0;
-    const mayKeep = this.state.historySize <= CATCH_UP_HISTORY_FACTOR * this.#maxHistorySize;
+    const mayKeep =
+      this.state.historySize <= Math.max(CATCH_UP_HISTORY_FACTOR * this.#maxHistorySize, this.#size);
     const upTo =
       (mayKeep ? Math.min(this.state.base.seq, keepSince) : this.state.base.seq) - this.state.since.seq;
     // Trim to half the limit, to amortize the cost over many batches.

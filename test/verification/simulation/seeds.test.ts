@@ -66,6 +66,10 @@ test('two wiped nodes are readmitted in time while writes continue', async () =>
   await expectNoViolations({ seed: 93_000_088, peers: 5, registry: true });
 });
 
+test('a snapshot that is much larger than the history is fetched while writes continue', async () => {
+  await expectNoViolations({ seed: 93_002_592, peers: 1, registry: true });
+});
+
 describe('when clock drift exceeds the `clockDrift` option', () => {
   test('split brain is the only violation', async () => {
     const seen = new Set<CheckName>();

@@ -238,7 +238,7 @@ describe('the history of committed batches', () => {
     expect(datums.since).toEqual(rev('1/3'));
   });
 
-  test('grows to at most four times its size limit while a follower catches up', () => {
+  test('grows to four times its size limit while a follower catches up', () => {
     const datums = holding(TEN, 2 * SIZE);
     datums.fold(8);
     datums.trim(0);
@@ -246,6 +246,19 @@ describe('the history of committed batches', () => {
     datums.fold(9);
     datums.trim(0);
     expect(datums.since).toEqual(rev('1/8'));
+  });
+
+  test('grows to the size of the data while a follower catches up, if that is more', () => {
+    const large = batch('1/1', put('k', 'x'.repeat(2 * SIZE), 1));
+    const datums = holding([large, ...empties('1/2 1/3 1/4 1/5')], 1);
+    datums.fold(1);
+    datums.trim(Number.POSITIVE_INFINITY);
+    datums.fold(4);
+    datums.trim(1);
+    expect(datums.since).toEqual(rev('1/1'));
+    datums.fold(5);
+    datums.trim(1);
+    expect(datums.since).toEqual(rev('1/5'));
   });
 
   test('is trimmed without removing uncommitted batches', () => {
