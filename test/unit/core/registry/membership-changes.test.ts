@@ -600,34 +600,32 @@ describe('a candidate', () => {
 });
 
 describe('with sendBeatOnly, the heartbeats of an idle leader carry data', () => {
-  /** Returns a leader that has committed batch 2/1 with b:1, and has not heard from c:1. */
+  /** Returns a leader that has added d:1, and has not heard from it. */
   function quiet(): RegistryFixture {
-    const fixture = new RegistryFixture();
+    const fixture = withD();
     fixture.node.core.sendBeatOnly = true;
-    fixture.lead();
-    fixture.ack(B, '2/1');
-    fixture.pass(2 * H);
+    fixture.cluster.run(2 * H);
     return fixture;
   }
 
   function sendsData(fixture: RegistryFixture): boolean {
     fixture.clearSent();
-    fixture.pass(H);
+    fixture.cluster.run(H);
     return fixture.requests('beat', B).some(({ data }) => data !== undefined);
   }
 
   test('while a running follower lacks the member list', () => {
     const fixture = quiet();
     expect(sendsData(fixture)).toBe(false);
-    fixture.ack(C, '0/0');
+    fixture.ack(D, '2/1');
     expect(sendsData(fixture)).toBe(true);
-    fixture.ack(C, '2/1');
+    fixture.ack(D, '2/2');
     expect(sendsData(fixture)).toBe(false);
   });
 
   test('while a voter that has caught up awaits readmission', () => {
     const fixture = quiet();
-    learns(fixture, C, '2/1');
+    learns(fixture, C, '2/2');
     expect(sendsData(fixture)).toBe(true);
   });
 });
