@@ -22,6 +22,10 @@ const DRIVER_DENIAL = [
   /^SASL: .*client password must be a/,
   /^connection to server .*(authentication failed|no password supplied|no such (database|user)|(database|role) ".*" does not exist)/,
 ];
+/** SQLSTATE classes, followed by the codes of system errors. */
+const TRANSIENT_CODE = /^(08|25|40|53|55|57)\w{3}$|^E(CONN|HOST|NET|PIPE|TIMEDOUT|NOTFOUND|AI_AGAIN)/;
+const TRANSIENT_MESSAGE =
+  /timeout|timed out|connection (terminated|error)|closed the connection|circuit|breaker|is full|too many|unavailable/i;
 
 export function sqlState(error: unknown): string {
   return String((error as { readonly code?: unknown } | null)?.code);
@@ -60,4 +64,16 @@ export function isContention(error: unknown): boolean {
  */
 export function isStatementError(error: unknown): boolean {
   return /^(?!08|57P)[0-9FHPX][0-9A-Z]{4}$/.test(sqlState(error));
+}
+
+/**
+ * Whether an error or its cause looks temporary: a network failure, a timeout, an overloaded or restarting
+ * server, an open circuit breaker, or another transaction. `pg` and its wrappers report some of these without
+ * a code.
+ */
+export function isTransient(error: unknown): boolean {
+  return [error, (error as Error | null)?.cause].some(
+    (each) =>
+      TRANSIENT_CODE.test(sqlState(each)) || TRANSIENT_MESSAGE.test(errorField(each, 'message') ?? ''),
+  );
 }

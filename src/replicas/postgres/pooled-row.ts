@@ -1,7 +1,8 @@
 import { RaftError } from '../../core/errors.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { reasonOf } from '../../runtime/reason.js';
 import type { RecordCallOptions } from '../record.js';
-import { isNotPermitted } from './errors.js';
+import { isNotPermitted, isTransient } from './errors.js';
 import type { PoolBorrower } from './pool-borrower.js';
 import { bounded } from './sql.js';
 import { type Row, Table } from './table.js';
@@ -13,7 +14,12 @@ import { type Row, Table } from './table.js';
  * selects one in an overridden `connect()` or `query()`. If the row exists only there, it stays there.
  * Starting a second row would repeat or lose scheduled runs.
  */
-export function pooledRow(name: string, table: Table, borrower: PoolBorrower): Row {
+export function pooledRow(
+  name: string,
+  table: Table,
+  borrower: PoolBorrower,
+  warn: (warning: RaftWarning) => void,
+): Row {
   const usual = table.row(name, borrower.query);
   let chosen: Row | undefined;
 
@@ -36,9 +42,15 @@ export function pooledRow(name: string, table: Table, borrower: PoolBorrower): R
     if (candidates.size === 0) return null;
     const schema = await Table.find((text) => borrower.queryAsApplication(text, signal)).catch(
       (error: unknown) => {
-        throw new Error(
-          `another schema may have a row named ${JSON.stringify(name)}, and pool.query() failed to show whether it uses that schema: ${reasonOf(error)}. If this persists, pass the \`schema\` option to inPostgres`,
-        );
+        const doubt = `a row named ${JSON.stringify(name)} may also exist in the schemas ${JSON.stringify([...candidates.keys()])}, and pool.query() failed to show whether it uses one of them: ${reasonOf(error)}`;
+        if (signal.aborted || isTransient(error))
+          throw new Error(`${doubt}. If this persists, pass the \`schema\` option to inPostgres`);
+        // A pool that always refuses cannot have stored the row.
+        warn({
+          code: 'RECORD_MISPLACED',
+          message: `${doubt}. Starting a new row; to use an existing one, pass the \`schema\` option to inPostgres`,
+        });
+        return null;
       },
     );
     const row = candidates.get(schema);

@@ -53,7 +53,7 @@ export class Scope {
     return {
       ...(isFixed
         ? this.#pooledTable.row(name, borrower.query)
-        : pooledRow(name, this.#pooledTable, borrower)),
+        : pooledRow(name, this.#pooledTable, borrower, (warning) => this.#warn(warning))),
       dedicated: (warn = () => {}) => {
         this.#leases.add(lease);
         const record = lease.open(warn);

@@ -31,7 +31,7 @@ export interface RaftWarning {
    *   relies on.
    * - `RECONNECT_FAILED`: a `Replica` cannot open a new database connection, and keeps using its old one.
    * - `RECORD_MISPLACED`: the lease of a `Replica` stays in a schema other than the one that the pool's
-   *   `verify` hook selects.
+   *   `verify` hook selects, or a new schedule record may duplicate one in another schema.
    * - `RECORD_MISUSED`: a schedule's record has the name of the replica's lease, or its `swap()` returned an
    *   object instead of a boolean.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.

@@ -1,6 +1,6 @@
 import type pg from 'pg';
 import * as current from 'raftbeat/replicas';
-import { afterAll, beforeEach, describe, expect, test } from 'vitest';
+import { afterAll, beforeEach, describe, expect, test, vi } from 'vitest';
 import { Previous } from '../../support/previous-release.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
 import { call, poolOn, sharedServer } from './support.js';
@@ -117,11 +117,40 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
     await expect(read.finally(() => locker.release(true))).resolves.toBeNull();
   });
 
-  test('no second state starts while `pool.query()` fails', async () => {
+  test.each([
+    ['throws', () => Promise.reject(new Error('no tenant'))],
+    ['sends invalid SQL', () => newPool().query('SET search_path TO ')],
+  ])(
+    'if `pool.query()` %s outside a request, a new state starts as in 19cd40e5, with a warning',
+    async (_, query) => {
+      const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+      await append(older, selectInQuery(newPool()), false, 'a');
+      const refusing = () => Object.assign(newPool(), { query });
+      expect(await append(current, refusing(), false, 'b')).toBeNull();
+      expect(await append(newer, refusing(), false, 'c')).toBe('b');
+      expect(warn.mock.calls).toEqual([
+        [
+          expect.stringMatching(/"schedules".*"tenant".*`schema`/),
+          { type: 'RaftWarning', code: 'RECORD_MISPLACED' },
+        ],
+      ]);
+    },
+  );
+
+  test.each([
+    ['timeout exceeded when trying to connect', {}],
+    ['Connection terminated unexpectedly', {}],
+    ['read ECONNRESET', { code: 'ECONNRESET' }],
+    ['sorry, too many clients already', { code: '53300' }],
+    ['current transaction is aborted', { code: '25P02' }],
+    ['Failed query', { cause: { code: '57P01' } }],
+  ])('no second state starts while `pool.query()` fails with "%s"', async (message, fields) => {
     await append(older, selectInQuery(newPool()), false, 'a');
-    const pool = Object.assign(newPool(), { query: () => Promise.reject(new Error('pool is full')) });
+    const pool = Object.assign(newPool(), {
+      query: () => Promise.reject(Object.assign(new Error(message), fields)),
+    });
     const record = current.inPostgres(pool, 'schedules');
-    await expect(record.swap(null, 'b', call())).rejects.toThrow(/pool is full.*`schema`/);
+    await expect(record.swap(null, 'b', call())).rejects.toThrow(new RegExp(`${message}.*\`schema\``));
     selectInQuery(pool);
     expect(await record.read(call())).toBe('a');
   });
