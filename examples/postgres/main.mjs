@@ -6,7 +6,7 @@ import { runJobs } from './jobs.mjs';
 
 const { DATABASE_URL, RAFTBEAT_UI_TOKEN: token } = process.env;
 const pool = new pg.Pool({ connectionString: DATABASE_URL });
-pool.on('error', console.error);
+pool.on('error', (error) => console.error(error.message));
 const raft = new Replica({ record: inPostgres(pool, 'billing'), logger: console });
 await raft.start();
 

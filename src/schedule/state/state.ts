@@ -29,7 +29,7 @@ export interface State {
   readonly definitions: readonly Definition[];
   readonly run: Run | null;
   readonly lastSuccessAtMs: number | null;
-  // raftbeat 0.3.0 ignores the fields below, but preserves them when it writes the state.
+  // Build ae39967 ignores the fields below, but preserves them when it writes the state.
   readonly pausedAtMs?: number | undefined;
   readonly resumedAtMs?: number | undefined;
   /** The `scheduledAt` of a manual run that has yet to start. */
