@@ -2,13 +2,18 @@
 // first variable. Node 20 does the same with a tab, and with preceding lines that it fails to skip, such as a
 // line of spaces or an indented comment. After an empty value with a trailing space, Node 22 and 24 take the
 // next line for that value.
-import type { Environment } from './parse.js';
+
+/** Environment variables by name, as in `process.env`. */
+export type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Captures the intended name from the last line of a misread name. `\s` also matches a byte order mark. */
 const INTENDED_NAME = /^(?:.*\n)?\s*(?:export\s+)?(\w+)\s*$/s;
 
 /** Matches a value that is one whole assignment, but not a shell command that starts with one. */
 const SWALLOWED_LINE = /^(?:export\s+)?(RAFTBEAT_\w+)\s*=\s*(["'[].*["'\]]|(?:[^\s,]|,\s*)+)$/;
+
+/** Matches a misread name whose last line is a comment. */
+const COMMENT = /(?:^|\n)\s*#[^\n]*$/;
 
 interface HiddenVariable {
   readonly value: string | undefined;
@@ -23,7 +28,7 @@ export function hiddenVariables(env: Environment): ReadonlyMap<string, HiddenVar
   const hidden = new Map<string, HiddenVariable>();
   for (const [key, value] of Object.entries(env)) {
     const [, swallowed, assigned] = SWALLOWED_LINE.exec(value ?? '') ?? [];
-    if (swallowed !== undefined && !env[swallowed])
+    if (swallowed !== undefined && !env[swallowed] && !COMMENT.test(key))
       hidden.set(swallowed, { value: assigned, hasByteOrderMark: false });
     const name = INTENDED_NAME.exec(key)?.[1] ?? key;
     if (name === key || env[name]) continue;
@@ -32,6 +37,11 @@ export function hiddenVariables(env: Environment): ReadonlyMap<string, HiddenVar
     if (hasByteOrderMark || /^(?:RAFTBEAT|NODE)_/.test(name)) hidden.set(name, { value, hasByteOrderMark });
   }
   return hidden;
+}
+
+/** If `value` is the next line of the env file, returns the name of the variable on that line. */
+export function swallowedVariable(value: string | undefined): string | undefined {
+  return SWALLOWED_LINE.exec(value ?? '')?.[1];
 }
 
 /**

@@ -8,8 +8,10 @@ type Mistake = readonly [pattern: RegExp, cause: string];
 
 const COMMAND: Mistake = [/\$\(.+\)|^`.+`$/, 'an unexpanded command'];
 const COMMENT: Mistake = [/\s#/, 'a trailing comment'];
+const NEXT_LINE: Mistake = [/^(?:export\s+)?RAFTBEAT_\w+\s*=/, 'the next line of the env file as its value'];
 
 const SECRET_MISTAKES: readonly Mistake[] = [
+  NEXT_LINE,
   COMMAND,
   [/\$\{.+\}|^\$[A-Z_][A-Z\d_]*$/, 'an unexpanded variable'],
   [/^\uFEFF/, 'a byte order mark'],
@@ -20,6 +22,7 @@ const SECRET_MISTAKES: readonly Mistake[] = [
 ];
 
 const PATH_MISTAKES: readonly Mistake[] = [
+  NEXT_LINE,
   COMMENT,
   COMMAND,
   [/\$[{A-Za-z_]|%\w+%/, 'an unexpanded variable'],
@@ -52,7 +55,8 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
 }
 
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
-  const path = resolve(directory);
+  // The next line may be the secret, which must not appear in a warning.
+  const path = resolve(NEXT_LINE[0].test(directory) ? directory.replace(/=.*/s, '=...') : directory);
   const cause = findMistake(PATH_MISTAKES, directory);
   // The standalone server of Next.js changes its working directory to `.next`, so a relative path ends up in
   // the build output.

@@ -3,10 +3,10 @@ import { readFileSync } from 'node:fs';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkMember, type Member } from '../core/membership.js';
 import { MAX_MS } from '../core/timing.js';
+import { type Environment, swallowedVariable } from './env-file.js';
 import { secretMistake } from './mistakes.js';
 
-/** Environment variables by name, as in `process.env`. */
-export type Environment = Readonly<Record<string, string | undefined>>;
+export type { Environment };
 
 /** Strips surrounding whitespace and quotes, which `docker --env-file` and `cmd.exe` leave in a value. */
 export function unquote(text: string): string {
@@ -83,7 +83,10 @@ export function readSecrets(env: Environment): readonly string[] | undefined {
 
 /** Returns the secret variables that have a value, in order of precedence. */
 export function secretVariables(env: Environment): readonly string[] {
-  return SECRET_VARIABLES.filter((name) => /[^\r\n]/.test(env[name] ?? ''));
+  // An empty secret that swallowed the member list is still empty. That list is not secret.
+  return SECRET_VARIABLES.filter(
+    (name) => /[^\r\n]/.test(env[name] ?? '') && swallowedVariable(env[name]) !== 'RAFTBEAT_MEMBERS',
+  );
 }
 
 /**

@@ -1,6 +1,7 @@
+import { RaftError } from '../core/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { isMisspelling } from '../runtime/options/unknown-options.js';
-import { hasUtf16File, hiddenVariables } from './env-file.js';
+import { hasUtf16File, hiddenVariables, swallowedVariable } from './env-file.js';
 import { type Environment, unquote } from './parse.js';
 
 const PREFIX = 'RAFTBEAT_';
@@ -28,11 +29,19 @@ export function isDisabled(env: Environment): boolean {
 /**
  * Returns a variable's value after stripping surrounding whitespace, quotes and a trailing comma. An empty
  * variable counts as unset.
+ *
+ * @throws RaftError `BAD_OPTION` if Node has read the secret's line as the value
  */
 export function readVariable(
   env: Environment,
   name: `RAFTBEAT_${(typeof NAMES)[number]}`,
 ): string | undefined {
+  // The error about an invalid value would quote the secret. A data directory is valid, and may hold a store.
+  if (name !== 'RAFTBEAT_DATA_DIR' && swallowedVariable(env[name])?.startsWith('RAFTBEAT_SECRET'))
+    throw new RaftError(
+      'BAD_OPTION',
+      `${name} has the next line of the env file as its value. Remove the space after its equals sign`,
+    );
   // Read RAFTBEAT_MEMBERS even if Node has misread its name: without a member list, every node would be a
   // leader. Other hidden variables stay ignored, because reading them could move the store or change the
   // secret.
