@@ -74,10 +74,12 @@ export class PoolBorrower {
   /**
    * Runs one statement through `pool.query()`, including whatever the application has added to that method.
    * The statement must not write or take locks, because it cannot be canceled and may run in a transaction.
+   * Rejects at once if an earlier request has timed out and is still waiting for the pool.
    */
   queryAsApplication(text: string, signal: AbortSignal): Promise<Rows> {
     const run = async (): Promise<Rows> => {
       signal.throwIfAborted();
+      if (this.#abandoned > 0) throw new Error('the pool has no free connection');
       return rowsOf(await this.#pool.query(text, []));
     };
     return abortable(signal, () => this.#applicationQueries.run(run));

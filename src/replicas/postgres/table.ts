@@ -67,7 +67,8 @@ export class Table {
   /** Returns the other schemas that the role may use, and that have a table of the same name. */
   async otherSchemas(run: Run): Promise<readonly string[]> {
     const others = `SELECT nspname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
-      WHERE relname = '${NAME}' AND nspname <> ${literal(this.#schema ?? '')} AND has_schema_privilege(n.oid, 'USAGE')`;
+      WHERE relname = '${NAME}' AND nspname <> ${literal(this.#schema ?? '')} AND has_schema_privilege(n.oid, 'USAGE')
+      AND has_any_column_privilege(pg_class.oid, 'SELECT')`;
     return (await run(others)).flatMap((row) => row['nspname'] ?? []);
   }
 

@@ -118,6 +118,39 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
   });
 
   test.each([
+    ['that the role can read', 'AUTHORIZATION app', 'SET ROLE app;'],
+    ['whose tables the role cannot read', '', ''],
+  ])('the state is found in few queries beside many schemas %s', async (_, owner, setRole) => {
+    await append(older, selectInQuery(newPool()), false, 'a');
+    const tenants = Array.from(
+      { length: 30 },
+      (_, at) =>
+        `CREATE SCHEMA t${at} ${owner}; GRANT USAGE ON SCHEMA t${at} TO app; ${setRole}
+        CREATE TABLE t${at}.raftbeat_records (name text PRIMARY KEY, value text NOT NULL); RESET ROLE;`,
+    );
+    await poolOn(server.port).query(tenants.join(''));
+    const pool = selectInQuery(newPool());
+    const connect = vi.spyOn(pool, 'connect');
+    expect(await append(current, pool, false, 'b')).toBe('a');
+    expect(connect.mock.calls.length).toBeLessThan(15);
+    expect(await append(current, newPool(), false, 'c')).toBeNull();
+  });
+
+  test('if the pool stays full, a new state starts as in 19cd40e5, with a warning', async () => {
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    await append(older, selectInQuery(newPool()), false, 'a');
+    const pool = poolOn(server.port, { user: 'app', password: 'right', max: 1 });
+    const held = await pool.connect();
+    const record = current.inPostgres(pool, 'schedules');
+    const read = (timeoutMs: number) => record.read({ timeoutMs, signal: AbortSignal.timeout(timeoutMs) });
+    await expect(read(100)).rejects.toThrow();
+    await expect(read(20_000).finally(() => held.release())).resolves.toBeNull();
+    expect(warn.mock.calls).toEqual([
+      [expect.stringContaining('no free connection'), { type: 'RaftWarning', code: 'RECORD_MISPLACED' }],
+    ]);
+  });
+
+  test.each([
     ['throws', () => Promise.reject(new Error('no tenant'))],
     ['sends invalid SQL', () => newPool().query('SET search_path TO ')],
   ])(
