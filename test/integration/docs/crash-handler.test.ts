@@ -21,6 +21,14 @@ test.concurrent.for([
     'an error that cannot be logged',
     'console.error = (error) => process.nextTick(() => { throw error }); throw 1',
   ],
+  [
+    'a rejection whose logging throws',
+    "console.error = () => { throw new Error('disk full') }; Promise.reject(new Error('boom'))",
+  ],
+  [
+    'an exception whose logging throws',
+    "console.error = () => { throw new Error('disk full') }; throw new Error('boom')",
+  ],
 ] as const)(
   "after %s, the manual's handler lets the job end and exits with 1",
   async ([, crash], { expect }) => {
