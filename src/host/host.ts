@@ -268,8 +268,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     // pending `leave()` itself.
     const isPending = (): boolean => this.#departures.get(group) === departure;
     await group.beginStop();
-    if (!isPending() || !group.mayTransfer) return;
     const driver = this.#driver;
+    // After a crash, leave it to the shutdown unless that has already finished.
+    if (!isPending() || (driver !== null && !group.mayTransfer)) return;
     const stored = driver === null ? null : await driver.leave(group.name);
     if (!isPending()) return;
     if (stored !== null && driver === this.#driver) this.#stored.set(group.name, stored);

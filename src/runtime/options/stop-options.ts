@@ -19,5 +19,9 @@ export type StopArgument = StopOptions | NonNullable<unknown> | null;
 
 /** The parameter of each `stop()` defaults to null, because Mocha passes a callback if `stop.length` is 1. */
 export function isCrash(options: StopArgument): boolean {
-  return (options as StopOptions | null)?.crashed === true;
+  try {
+    return (options as StopOptions | null)?.crashed === true;
+  } catch {
+    return false; // A callback's argument can be anything, including a proxy that throws.
+  }
 }

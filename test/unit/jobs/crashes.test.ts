@@ -1,7 +1,7 @@
 import type { RaftNode } from 'raftbeat';
 import type { RaftGroup, RaftHost } from 'raftbeat/host';
 import type { MemoryRecord } from 'raftbeat/testing';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { EnvNode } from '../../../src/env/env-node.js';
 import { L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
@@ -194,6 +194,23 @@ test.each(
   const { service, leader } = await withJob(kind, 600);
   const { stopMs } = await measure(service, (leader.process as RaftNode).stop(value));
   expect(stopMs).toBeGreaterThanOrEqual(600);
+});
+
+test('a stop ignores an argument whose properties throw', async () => {
+  const { service, leader } = await withJob('nodes', 600);
+  const { proxy, revoke } = Proxy.revocable({}, {});
+  revoke();
+  const { stopMs } = await measure(service, (leader.process as RaftNode).stop(proxy));
+  expect(stopMs).toBeGreaterThanOrEqual(600);
+});
+
+test('a group can be left after a stop that did not hand it over', async () => {
+  const { service, leader } = await withJob('groups', Infinity);
+  await service.finish(crash(leader));
+  const onLeft = vi.fn();
+  void (leader.raft as RaftGroup).leave().then(onLeft);
+  await service.world.advance(10 * L);
+  expect(onLeft).toHaveBeenCalledOnce();
 });
 
 test('a replica whose job hangs leaves the record held', async () => {
