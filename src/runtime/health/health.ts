@@ -134,7 +134,7 @@ function adviseReadmission(nonVoting: readonly MemberStatus[]): readonly string[
   if (learners.length === 0) return [];
   const add = learners.every(({ priority }) => priority === 1) ? '--add' : '--add with its --priority';
   return [
-    `If readmission does not happen automatically, run \`raftbeat members\` with --remove, then ${add}, then --promote`,
+    `If readmission does not happen automatically, slow down heavy writes, or run \`raftbeat members\` with --remove, then ${add}, then --promote`,
   ];
 }
 
