@@ -4,7 +4,7 @@ import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import type { RaftMetrics } from '../../../src/wire/metrics-reply.js';
 import { freeAddress } from '../../support/ports.js';
-import { closeBrowser, openPage } from '../../support/servers/chromium.js';
+import { closeBrowser, openPage, startBrowser } from '../../support/servers/chromium.js';
 import { HOST, LEADER } from '../../support/virtual/watched.js';
 
 const ends: (() => unknown)[] = [];
@@ -24,11 +24,10 @@ async function serve(metrics: unknown, options: HttpTransportOptions = {}): Prom
   return ip;
 }
 
-/**
- * Starts three nodes and waits for a leader. The election timeout is long because launching a browser stalls
- * this process.
- */
+/** Starts three nodes and waits for a leader. */
 async function cluster(options: Partial<RaftNodeOptions> = {}) {
+  // A later launch could block this process for longer than the leader's lease.
+  await startBrowser();
   const members = await Promise.all([1, 2, 3].map(() => freeAddress()));
   const nodes = members.map(
     (ip) =>

@@ -19,17 +19,21 @@ export const PATIENCE_MS = 120_000;
 let browser: Promise<Browser | null> | null = null;
 
 /**
- * Opens a page in Chromium, which starts with a fresh profile. If Chromium cannot be installed, the
- * test is skipped locally and fails in CI.
+ * Launches Chromium with a fresh profile, unless it is running. That can block this process for seconds. If
+ * Chromium cannot be installed, the test is skipped locally and fails in CI.
  */
-export async function openPage(url: string, viewport = { width: 1280, height: 800 }): Promise<Page> {
+export async function startBrowser(): Promise<Browser> {
   browser ??= launch();
   const started = await browser;
   if (started === null) {
     TestRunner.getCurrentTest()?.context.skip('there is no Chromium');
     throw new Error('there is no Chromium');
   }
-  const page = await started.newPage({ viewport });
+  return started;
+}
+
+export async function openPage(url: string, viewport = { width: 1280, height: 800 }): Promise<Page> {
+  const page = await (await startBrowser()).newPage({ viewport });
   page.setDefaultTimeout(PATIENCE_MS);
   await page.goto(url);
   return page;
