@@ -1,5 +1,6 @@
 // The environments below are what `node --env-file` makes of slightly malformed files.
 import { expect, test } from 'vitest';
+import { dataDirectoryWarnings } from '../../../src/env/mistakes.js';
 import { readSettings } from '../../../src/env/settings.js';
 import { ignoredVariables, readVariable } from '../../../src/env/variables.js';
 
@@ -9,6 +10,9 @@ test.each([
   ['has a tab before the equals sign', { 'RAFTBEAT_MEMBERS\t': 'a:1,b:1' }, 'a:1,b:1'],
   ['is also set properly', { DEBUG: 'RAFTBEAT_MEMBERS=a:1', RAFTBEAT_MEMBERS: 'b:1' }, 'b:1'],
   ['is in an indented comment', { ' # EXTRA': 'RAFTBEAT_MEMBERS=a:1' }, undefined],
+  ['is in a comment after a blank line', { '  \n#EXTRA': 'RAFTBEAT_MEMBERS=a:1' }, undefined],
+  ['follows an empty value below a comment', { ' # Logging\nDEBUG': 'RAFTBEAT_MEMBERS=a:1' }, 'a:1'],
+  ['follows an empty value whose name has a hash', { 'C#_HOME': 'RAFTBEAT_MEMBERS=a:1' }, 'a:1'],
   ['is only part of a command', { npm_lifecycle_script: 'RAFTBEAT_MEMBERS=a:1 node .' }, undefined],
 ])('the member list %s', (_, env, members) => {
   expect([readVariable(env, 'RAFTBEAT_MEMBERS'), ignoredVariables(env)]).toEqual([members, []]);
@@ -41,9 +45,30 @@ test.each(['RAFTBEAT_TIMEOUT_MS', 'RAFTBEAT_MEMBERS', 'RAFTBEAT_ADDRESS', 'RAFTB
   },
 );
 
+test.each(['RAFTBEAT_SECRETS=hunter2', 'RAFTBEAT_SECRET_FILE=/run/secret'])(
+  'a variable that swallowed %s is an error',
+  (line) => {
+    expect(() => readVariable({ RAFTBEAT_BIND: line }, 'RAFTBEAT_BIND')).toThrow('has the next line');
+  },
+);
+
+test('a variable that swallowed a line without a secret is read as written', () => {
+  const line = 'RAFTBEAT_TIMEOUT_MS=500';
+  expect(readVariable({ RAFTBEAT_BIND: line }, 'RAFTBEAT_BIND')).toBe(line);
+});
+
+test('a data directory that only contains an assignment is not a swallowed line', () => {
+  expect(dataDirectoryWarnings('/data/RAFTBEAT_ZONE=eu')).toEqual([]);
+});
+
+test('the warning about a data directory shows where it omits the swallowed value', () => {
+  expect(dataDirectoryWarnings('RAFTBEAT_SECRET=hunter2')[0]?.message).toContain('RAFTBEAT_SECRET=..."');
+});
+
 test.each([
   ['RAFTBEAT_SECRET', 'RAFTBEAT_DATA_DIR=/var/lib/billing'],
   ['RAFTBEAT_DATA_DIR', 'RAFTBEAT_SECRET=hunter2'],
+  ['RAFTBEAT_DATA_DIR', 'export  RAFTBEAT_SECRET = hunter2'],
 ])('%s keeps the line that it swallowed, with a warning', (name, line) => {
   const { warnings } = readSettings({ RAFTBEAT_MEMBERS: '127.0.0.1:1', [name]: line }, {});
   expect(JSON.stringify(warnings)).not.toContain('hunter2');
