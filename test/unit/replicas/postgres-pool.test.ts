@@ -2,6 +2,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type DedicatedRecord, inPostgres, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { PoolBorrower } from '../../../src/replicas/postgres/pool-borrower.js';
 import { cleanups } from '../../support/cleanups.js';
 import { type FakeClient, FakePool, failing, LendingPool, never } from './fake-pg.js';
 
@@ -21,7 +22,7 @@ function dedicated(pool: FakePool, name = 'lease'): DedicatedRecord {
 }
 
 /** Starts a read, and aborts the read when it can make no more progress. */
-async function timeOut(record: SharedRecord): Promise<void> {
+async function timeOut(record: Pick<SharedRecord, 'read'>): Promise<void> {
   const controller = new AbortController();
   const read = record.read(controller);
   await nextTurn();
@@ -57,6 +58,16 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     for (const _ of [1, 2]) await pooled(pool).read(call);
     expect(pool.clients).toHaveLength(1);
     expect(pool.idle.map((client) => client.listenerCount('error'))).toEqual([0]);
+  });
+
+  test('does not queue a query of the application behind a request that the pool has not served', async () => {
+    const query = vi.fn(async () => ({ rows: [{ found: 'tenant' }] }));
+    const pool = Object.assign(new LendingPool(), { query, beforeLending: never });
+    const borrower = new PoolBorrower(pool as never, () => {});
+    expect(await borrower.queryAsApplication('SELECT', call.signal)).toEqual([{ found: 'tenant' }]);
+    await timeOut({ read: ({ signal }) => borrower.query('SELECT', signal).then(() => null) });
+    await expect(borrower.queryAsApplication('SELECT', call.signal)).rejects.toThrow('no free connection');
+    expect(query).toHaveBeenCalledOnce();
   });
 
   test.each([
