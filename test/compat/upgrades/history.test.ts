@@ -1,4 +1,4 @@
-// Leadership passes from this version to a release without history, and back.
+// Leadership passes from this version to an older release, and back. Releases before 0.4.0 keep no history.
 import * as current from 'raftbeat/replicas';
 import * as currentSchedule from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
@@ -9,7 +9,7 @@ import { World } from '../../support/virtual/time.js';
 
 const ERROR = 'the mailbox of a customer is full';
 
-test.each(['ae39967', '19cd40e5'] as const)(
+test.each(['ae39967', '19cd40e5', 'fc2324ef'] as const)(
   'with %s, no run repeats, the history survives, and the older metrics show no error',
   async (version) => {
     using previous = new Previous(version);
@@ -50,6 +50,11 @@ test.each(['ae39967', '19cd40e5'] as const)(
     expect(starts).toEqual(['10#1 on new', '10#2 on old', '20#1 on old', '30#1 on newer']);
     expect(attemptsOn(last)).toMatchObject([
       { scheduledAtMs: wallMs(10), result: 'failed', instance: 'new', error: ERROR },
+      ...(version === 'fc2324ef' ? [10, 20] : []).map((seconds) => ({
+        scheduledAtMs: wallMs(seconds),
+        result: 'succeeded',
+        instance: 'old',
+      })),
       { scheduledAtMs: wallMs(30), result: 'succeeded', instance: 'newer' },
     ]);
     await world.settle(last.stop(), 5_000);

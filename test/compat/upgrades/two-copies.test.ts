@@ -1,4 +1,4 @@
-// One process loads this version and 19cd40e5, and passes an elector from one to the other.
+// One process loads this version and an older one, and passes an elector from one to the other.
 import * as current from 'raftbeat';
 import { dashboard } from 'raftbeat/dashboard';
 import * as currentReplicas from 'raftbeat/replicas';
@@ -8,15 +8,18 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { Previous } from '../../support/previous-release.js';
 import { World } from '../../support/virtual/time.js';
 
-const previous = new Previous('19cd40e5');
-afterAll(() => previous[Symbol.dispose]());
-
 const NEW = { ...current, ...currentReplicas, ...currentSchedule };
-const OLD = {
-  ...(await previous.import<typeof current>('.')),
-  ...(await previous.import<typeof currentReplicas>('./replicas')),
-  ...(await previous.import<typeof currentSchedule>('./schedule')),
-};
+const [WITHOUT_HISTORY, WITH_HISTORY] = [await load('19cd40e5'), await load('fc2324ef')];
+
+async function load(version: '19cd40e5' | 'fc2324ef'): Promise<typeof NEW> {
+  const previous = new Previous(version);
+  afterAll(() => previous[Symbol.dispose]());
+  return {
+    ...(await previous.import<typeof current>('.')),
+    ...(await previous.import<typeof currentReplicas>('./replicas')),
+    ...(await previous.import<typeof currentSchedule>('./schedule')),
+  };
+}
 
 function start(kind: 'node' | 'replica', { RaftNode, Replica }: typeof NEW, { schedule }: typeof NEW) {
   const world = new World();
@@ -37,8 +40,10 @@ function start(kind: 'node' | 'replica', { RaftNode, Replica }: typeof NEW, { sc
 
 describe.each(['node', 'replica'] as const)('a %s', (kind) => {
   test.each([
-    ['this version', 'the older one', NEW, OLD],
-    ['the older version', 'this one', OLD, NEW],
+    ['this version', '0.3.0', NEW, WITHOUT_HISTORY],
+    ['0.3.0', 'this version', WITHOUT_HISTORY, NEW],
+    ['this version', '0.4.0', NEW, WITH_HISTORY],
+    ['0.4.0', 'this version', WITH_HISTORY, NEW],
   ])('of %s runs a schedule of %s', async (_, __, elector, scheduler) => {
     const { world, raft, runs, stop } = start(kind, elector, scheduler);
     await world.advance(25_000);
@@ -49,7 +54,7 @@ describe.each(['node', 'replica'] as const)('a %s', (kind) => {
 });
 
 test("the dashboard leaves out an older copy's schedules, which have no history or controls", async () => {
-  const { world, raft, stop } = start('node', NEW, OLD);
+  const { world, raft, stop } = start('node', NEW, WITHOUT_HISTORY);
   await world.advance(15_000);
   const response = await dashboard(raft, { authorize: () => true }).fetch(new Request('http://app/?json'));
   expect(await response.json()).toMatchObject({ leader: 'a', schedules: [] });

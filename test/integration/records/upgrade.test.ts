@@ -8,17 +8,21 @@ import { makeDirectory } from '../../support/temp-directory.js';
 import { describeOnKubernetes } from './cluster.js';
 import { connect } from './open.js';
 
-const previous = new Previous('19cd40e5');
-afterAll(() => previous[Symbol.dispose]());
 const CURRENT = { ...replicas, ...schedules };
-const RELEASED: typeof CURRENT = {
-  ...(await previous.import<typeof replicas>('./replicas')),
-  ...(await previous.import<typeof schedules>('./schedule')),
-};
-const ORDERS = [
-  ['release 19cd40e5', [RELEASED, CURRENT, RELEASED, CURRENT]],
-  ['this version', [CURRENT, RELEASED, CURRENT, RELEASED]],
-] as const;
+const RELEASED = { '19cd40e5': await load('19cd40e5'), fc2324ef: await load('fc2324ef') };
+const ORDERS = Object.entries(RELEASED).flatMap(([name, old]): [string, (typeof CURRENT)[]][] => [
+  [`release ${name}`, [old, CURRENT, old, CURRENT]],
+  [`this version, beside ${name},`, [CURRENT, old, CURRENT, old]],
+]);
+
+async function load(version: '19cd40e5' | 'fc2324ef'): Promise<typeof CURRENT> {
+  const previous = new Previous(version);
+  afterAll(() => previous[Symbol.dispose]());
+  return {
+    ...(await previous.import<typeof replicas>('./replicas')),
+    ...(await previous.import<typeof schedules>('./schedule')),
+  };
+}
 
 /** Starts an instance of a service. Its replica, its records and its schedules all come from `version`. */
 async function start(version: typeof CURRENT, url: string, service: string) {
@@ -83,8 +87,8 @@ function upgradeSuite(url: () => string): void {
   });
 }
 
-test('the released version has its own adapters', () => {
-  expect(RELEASED.inMongo).not.toBe(CURRENT.inMongo);
+test('each released version has its own adapters', () => {
+  for (const { inMongo } of Object.values(RELEASED)) expect(inMongo).not.toBe(CURRENT.inMongo);
 });
 
 describeOnKubernetes('in a Kubernetes Lease,', ({ account }) => upgradeSuite(() => account().url));

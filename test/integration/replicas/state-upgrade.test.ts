@@ -5,11 +5,11 @@ import { Previous } from '../../support/previous-release.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
 import { call, poolOn, sharedServer } from './support.js';
 
-const releases = [new Previous('ae39967'), new Previous('19cd40e5')];
+const releases = [new Previous('ae39967'), new Previous('19cd40e5'), new Previous('fc2324ef')];
 afterAll(() => releases.map((release) => release[Symbol.dispose]()));
-const [older, newer] = (await Promise.all(
+const [older, newer, latest] = (await Promise.all(
   releases.map((release) => release.import<typeof current>('./replicas')),
-)) as [typeof current, typeof current];
+)) as [typeof current, typeof current, typeof current];
 
 function selectInConnect(pool: pg.Pool): pg.Pool {
   const connect = pool.connect.bind(pool);
@@ -63,6 +63,7 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
     test.each([
       ['ae39967', older],
       ['19cd40e5', newer],
+      ['fc2324ef', latest],
     ])('the state of %s is used, and a rollback finds it', async (_release, released) => {
       await run(released, 'a');
       expect([await run(current, 'b'), await run(current, 'c'), await run(released, 'd')]).toEqual([
