@@ -29,7 +29,7 @@ export class Hosted implements HostedSchedule {
   }
 
   attempts(): readonly ScheduleAttempt[] {
-    return attemptsOf(this.#schedule.history.state);
+    return attemptsOf(this.#schedule.seen.state);
   }
 
   get control(): HostedSchedule['control'] {

@@ -13,9 +13,9 @@ import type { ResolvedSchedule, ScheduleContext } from './options.js';
 import { Reports } from './reporting/reports.js';
 import { Pacer } from './running/pacer.js';
 import { WallTimer } from './running/timers.js';
-import { History } from './state/history.js';
 import type { HistoryMode } from './state/recent.js';
 import { RecordStore } from './state/record-store.js';
+import { SeenState } from './state/seen-state.js';
 import { inRegistry, type StateStore } from './state/store.js';
 
 /** Anything that can run a schedule. */
@@ -56,7 +56,7 @@ export interface Registration extends ResolvedSchedule {
   /** The runner's store. */
   readonly store: StateStore;
   readonly openStore: () => StateStore;
-  readonly history: History;
+  readonly seen: SeenState;
   readonly reports: Reports;
   /** See `JobRunner.generation`. */
   readonly generation: number;
@@ -109,7 +109,7 @@ export function register(
     leaderTerm: () => raft.leader?.term ?? null,
     store: openStore(),
     openStore,
-    history: new History(options.calendar, clock, failoverMs),
+    seen: new SeenState(options.calendar, clock, failoverMs),
     reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error), log }),
     generation: generation(),
     isOver: () => isOver,

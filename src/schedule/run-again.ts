@@ -55,9 +55,9 @@ function awaitsCatchUp({ calendar, maxCatchUp }: Registration, state: State, ms:
  * Rejects a local time that was typed as UTC. The job would get the wrong `scheduledAt`, and the run that the
  * operator meant would still be lost.
  */
-function checkTimeZone({ calendar, history }: Registration, ms: number): void {
-  const { run, loss } = history.state;
-  const attempted = [run, ...recentOf(history.state)].map((each) => each?.scheduledAtMs);
+function checkTimeZone({ calendar, seen }: Registration, ms: number): void {
+  const { run, loss } = seen.state;
+  const attempted = [run, ...recentOf(seen.state)].map((each) => each?.scheduledAtMs);
   const isKnown = [...attempted, loss?.firstMs, loss?.lastMs].includes(ms);
   if (isKnown || isDue(calendar, ms) || !isDue(new Calendar(calendar.cron, 'UTC'), ms)) return;
   const [before = -Infinity] = calendar.backwards(0, ms);

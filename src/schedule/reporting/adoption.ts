@@ -24,11 +24,11 @@ export class AdoptionWatch {
   }
 
   check(): void {
-    const { calendar, history, reports } = this.#schedule;
-    const { state } = history;
+    const { calendar, seen, reports } = this.#schedule;
+    const { state } = seen;
     const [current] = state.definitions;
     const before = this.#before;
-    this.#before = current?.id === calendar.id ? null : { state, nextDueMs: history.nextDueMs };
+    this.#before = current?.id === calendar.id ? null : { state, nextDueMs: seen.nextDueMs };
     if (before === null || current?.id !== calendar.id) return;
     const lost = [
       ...this.#passedOver(before.state),
@@ -59,11 +59,11 @@ export class AdoptionWatch {
    * already recorded run.
    */
   #passedOver({ definitions, cursorMs }: State): readonly number[] {
-    const { calendar, history } = this.#schedule;
+    const { calendar, seen } = this.#schedule;
     const previous = Calendar.fromId(definitions[0]?.id);
     if (previous === null) return [];
     const replacedAtMs = definitions.find(({ id }) => id === calendar.id)?.replacedAtMs ?? 0;
-    const after = Math.max(history.registeredAtMs, definitions[0]?.firstSeenAtMs ?? 0, replacedAtMs);
+    const after = Math.max(seen.registeredAtMs, definitions[0]?.firstSeenAtMs ?? 0, replacedAtMs);
     const ticks: number[] = [];
     for (const tick of calendar.backwards(after, cursorMs))
       if (ticks.push(tick) === MAX_COMPARED_TICKS) break;

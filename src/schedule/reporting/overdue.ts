@@ -71,10 +71,10 @@ export class OverdueWatch {
 
   /** Updates which run is suspected of being overdue, and returns the wall-clock time of the next check. */
   #updateSuspicion(isBlocked: boolean): number {
-    const { clock, failoverMs, history, leaderTerm } = this.#schedule;
+    const { clock, failoverMs, seen, leaderTerm } = this.#schedule;
     const now = clock.wallNow();
     const term = leaderTerm();
-    const due = this.#due(history.state, term, isBlocked);
+    const due = this.#due(seen.state, term, isBlocked);
     const known = this.#suspicion;
     this.#suspicion = null;
     // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on
@@ -82,7 +82,7 @@ export class OverdueWatch {
     if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
     if (due === null || term === null) return now + failoverMs;
     const { scheduledAtMs } = due;
-    const attempt = history.state.run?.attempt;
+    const attempt = seen.state.run?.attempt;
     const isSame = known?.scheduledAtMs === scheduledAtMs && known.attempt === attempt && known.term === term;
     this.#suspicion = isSame
       ? known
@@ -103,7 +103,7 @@ export class OverdueWatch {
     if (run !== null && run.retryAtMs !== null)
       return { scheduledAtMs: run.scheduledAtMs, fromMs: run.retryAtMs };
     if (requestedRunAtMs !== undefined) return { scheduledAtMs: requestedRunAtMs, fromMs: 0 };
-    const tick = this.#schedule.history.nextDueMs;
+    const tick = this.#schedule.seen.nextDueMs;
     return { scheduledAtMs: tick, fromMs: tick };
   }
 }

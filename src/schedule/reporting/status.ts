@@ -4,10 +4,10 @@ import { recentOf } from '../state/recent.js';
 import type { Run, State } from '../state/state.js';
 import { durationOf } from './reports.js';
 
-export function statusOf({ name, calendar, history, reports }: Registration): ScheduleStatus {
-  const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = history.state;
-  const lastDurationMs = lastDurationOf(history.state);
-  const next = history.nextDueMs;
+export function statusOf({ name, calendar, seen, reports }: Registration): ScheduleStatus {
+  const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = seen.state;
+  const lastDurationMs = lastDurationOf(seen.state);
+  const next = seen.nextDueMs;
   return {
     name,
     cron: calendar.cron,

@@ -133,9 +133,9 @@ export class Attempt {
    * because the retry cannot be stored.
    */
   onStateDeleted(): void {
-    const { history, reports } = this.#options.schedule;
+    const { seen, reports } = this.#options.schedule;
     const run = this.unsaved;
-    if (run === null || run.result === 'running' || !history.takeUnfinished(run)) return;
+    if (run === null || run.result === 'running' || !seen.takeUnfinished(run)) return;
     if (run.retryAtMs !== null)
       reports.attemptEnded(
         { ...run, retryAtMs: null },
@@ -185,7 +185,7 @@ export class Attempt {
   #fail(result: Run['result'], cause: unknown): void {
     const { schedule, hooks } = this.#options;
     const now = hooks.options.clock.wallNow();
-    const { nextDueMs } = schedule.history;
+    const { nextDueMs } = schedule.seen;
     const limit = attemptLimit(schedule, this.#run, now >= nextDueMs);
     this.#notes = { ...this.#notes, error: shortError(cause) };
     this.#record(failedRun(schedule, this.#run, result, { now, nextDueMs }));

@@ -40,6 +40,12 @@ export interface Wait {
 /**
  * Chooses the next state transition of one schedule while this node is not running the schedule's job. A new
  * planner is created each time this node becomes the leader.
+ *
+ * A late run normally counts as missed, and `catchUp` decides whether it starts. There are three excuses:
+ * - `#wasDueInFailover`: no leader could start it. Otherwise any deploy could cost a run.
+ * - `#isQueuedByFailover`: it waited for such a run. This extends the failover, so that the first excuse applies.
+ * - `#extraAttemptEndMs`: it waited for a manual run or a delayed retry, which must not displace a regular run.
+ *   This matters only for `catchUp: 'none'`.
  */
 export class Planner {
   readonly leader: LeaderContext;
@@ -101,9 +107,9 @@ export class Planner {
   }
 
   async next(state: State): Promise<Transition | Wait> {
-    const { calendar, history } = this.#schedule;
+    const { calendar, seen } = this.#schedule;
     const now = this.#clock.wallNow();
-    if (history.resetAtMs !== null) return this.#restore(state, history.resetAtMs);
+    if (seen.resetAtMs !== null) return this.#restore(state, seen.resetAtMs);
     const after = resumeAfter(state, calendar.id);
     if (after === null) return this.#redefine(state, now);
     const { run, requestedRunAtMs } = state;
@@ -121,15 +127,15 @@ export class Planner {
    * still due under the previous schedule are reported as skipped.
    */
   #redefine(state: State, now: number): Transition {
-    const { calendar, history } = this.#schedule;
-    const write = { state: withDefinition(state, calendar.id, history.registeredAtMs, now) };
+    const { calendar, seen } = this.#schedule;
+    const write = { state: withDefinition(state, calendar.id, seen.registeredAtMs, now) };
     const previous = Calendar.fromId(state.definitions[0]?.id);
     if (previous === null) return write;
     const resumesAfter = resumeAfter(write.state, calendar.id) ?? now;
     const missed = missedRuns(
       { calendar: previous, after: resumeAfter(state, previous.id) ?? now },
       { calendar, after: resumesAfter },
-      Math.max(resumesAfter, history.registeredAtMs),
+      Math.max(resumesAfter, seen.registeredAtMs),
     );
     return missed === null ? write : this.#skipRuns(write, missed, 'the schedule has changed since');
   }
@@ -144,11 +150,11 @@ export class Planner {
 
   /** Reports the run that was unfinished when the state was lost, and the runs that may have started since. */
   #restore(state: State, cursorMs: number): Transition {
-    const { calendar, history } = this.#schedule;
-    const { unfinishedMs } = history;
+    const { calendar, seen } = this.#schedule;
+    const { unfinishedMs } = seen;
     const reason = 'its state was deleted, so the outcome is unknown';
     const write = { state: this.#restored(state, cursorMs) };
-    const unseen = calendar.next(Math.max(history.recordedUntilMs, this.#countsFromMs));
+    const unseen = calendar.next(Math.max(seen.recordedUntilMs, this.#countsFromMs));
     if (unfinishedMs === null) return this.#skip(write, unseen, cursorMs, reason);
     if (unseen <= cursorMs && calendar.next(unfinishedMs) === unseen)
       return this.#skip(write, unfinishedMs, cursorMs, reason);
@@ -162,9 +168,9 @@ export class Planner {
    * a run that was already due.
    */
   #restored(state: State, cursorMs: number): State {
-    const { calendar, history } = this.#schedule;
+    const { calendar, seen } = this.#schedule;
     const now = Math.floor(this.#clock.wallNow());
-    const { pausedAtMs, resumedAtMs } = history.beforeReset;
+    const { pausedAtMs, resumedAtMs } = seen.beforeReset;
     return {
       ...withDefinition(state, calendar.id, this.#countsFromMs, now),
       cursorMs,
@@ -181,17 +187,17 @@ export class Planner {
    * instead.
    */
   get #countsFromMs(): number {
-    const { calendar, history } = this.#schedule;
-    const [current] = history.beforeReset.definitions;
-    return Math.min(history.registeredAtMs, current?.id === calendar.id ? current.firstSeenAtMs : Infinity);
+    const { calendar, seen } = this.#schedule;
+    const [current] = seen.beforeReset.definitions;
+    return Math.min(seen.registeredAtMs, current?.id === calendar.id ? current.firstSeenAtMs : Infinity);
   }
 
   /** Continues a run that was interrupted or has failed. */
   #resume(state: State, run: Run, now: number): Transition | Wait {
-    const { calendar, reports, history } = this.#schedule;
-    const success = history.successOf(run);
+    const { calendar, reports, seen } = this.#schedule;
+    const success = seen.successOf(run);
     if (success !== null) return { state: withRun(state, success, calendar) };
-    const { nextDueMs } = history;
+    const { nextDueMs } = seen;
     const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
     const end = (ended: Run, what: string): Transition => ({
       state: withRun(state, ended, calendar),
@@ -227,16 +233,15 @@ export class Planner {
   }
 
   async #nextTick(state: State, after: number, now: number): Promise<Transition | Wait> {
-    const { calendar, history, failoverMs } = this.#schedule;
-    this.#failover ??= { from: Math.max(now - failoverMs, history.registeredAtMs), until: now };
+    const { calendar, seen, failoverMs } = this.#schedule;
+    this.#failover ??= { from: Math.max(now - failoverMs, seen.registeredAtMs), until: now };
     const first = calendar.next(after);
     if (after - now > failoverMs) return this.#waitOutSkew(after, now);
     this.#hasCaughtUp ||= first > now;
     if (first > now) return { untilMs: first };
     if (this.#isQueuedByFailover(state, first, now))
       this.#failover = { ...this.#failover, until: Math.max(this.#failover.until, first) };
-    const { from, until } = this.#failover;
-    const isDueToFailover = first > Math.max(from, state.resumedAtMs ?? 0) && first <= until;
+    const isDueToFailover = this.#wasDueInFailover(state, first);
     const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
     const advanced = { ...state, cursorMs: tick };
     const advice =
@@ -246,6 +251,12 @@ export class Planner {
     if (!isDueToFailover && this.#isTooLate(state, tick, now))
       return this.#skip({ state: advanced }, first, tick, advice);
     return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);
+  }
+
+  /** A run that was due during a pause is not excused, because it would not have started anyway. */
+  #wasDueInFailover({ resumedAtMs = 0 }: State, tick: number): boolean {
+    const failover = this.#failover;
+    return failover !== null && tick > Math.max(failover.from, resumedAtMs) && tick <= failover.until;
   }
 
   /**
@@ -261,14 +272,19 @@ export class Planner {
   }
 
   /**
-   * Whether the run scheduled for the time `tick` is too late to start under `catchUp: 'none'`. Time spent
-   * waiting for a manual run does not count as lateness. Neither does a retry after a configured delay, because
-   * such a delay can last until the next run is due.
+   * Returns when `run` ended if it was a manual run or a retry after a configured delay, and otherwise 0. Such a
+   * delay can last until the next run is due.
    */
+  #extraAttemptEndMs(run: Run | null): number {
+    if (run === null) return 0;
+    const isDelayedRetry = run.attempt > 1 && this.#schedule.retryDelaysMs.length > 0;
+    return run.isManual === true || isDelayedRetry ? (run.finishedAtMs ?? 0) : 0;
+  }
+
+  /** Whether the run scheduled for the time `tick` is too late to start under `catchUp: 'none'`. */
   #isTooLate({ run, resumedAtMs = 0 }: State, tick: number, now: number): boolean {
-    const { maxCatchUp, failoverMs, retryDelaysMs } = this.#schedule;
-    const isExcuse = run !== null && (run.isManual === true || (run.attempt > 1 && retryDelaysMs.length > 0));
-    const couldStartAt = Math.max(tick, isExcuse ? (run.finishedAtMs ?? 0) : 0);
+    const { maxCatchUp, failoverMs } = this.#schedule;
+    const couldStartAt = Math.max(tick, this.#extraAttemptEndMs(run));
     return maxCatchUp === 0 && (tick <= resumedAtMs || now - couldStartAt > failoverMs);
   }
 

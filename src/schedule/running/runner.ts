@@ -154,8 +154,8 @@ export class Runner implements Task {
   }
 
   runFault(): JobFault | null {
-    const { reports, history } = this.#schedule;
-    return this.#isClosed || this.fault() !== null ? null : reports.fault(history.state);
+    const { reports, seen } = this.#schedule;
+    return this.#isClosed || this.fault() !== null ? null : reports.fault(seen.state);
   }
 
   runningAttempt(): RunningAttempt | null {
@@ -241,7 +241,7 @@ export class Runner implements Task {
     if (this.#attempt !== null) return this.#watch(true);
     this.#overdue.reset();
     if (this.#failures === null) this.#schedule.reports.onTime();
-    // Pass `state` to the history again, because the history may have seen another version in the meantime.
+    // Observe `state` again, because this process may have seen another version in the meantime.
     // The next write replaces `state`, so the write must be planned from `state`.
     this.#observe(state);
     this.#adoption.check();
@@ -269,7 +269,7 @@ export class Runner implements Task {
     const run = this.#attempt?.runUnder(planner.leader) ?? null;
     if (run === null) return false;
     this.#observe(state);
-    const { resetAtMs } = this.#schedule.history;
+    const { resetAtMs } = this.#schedule.seen;
     if (resetAtMs !== null) await this.#write(planner.restoreDuring(state, resetAtMs, run));
     return resetAtMs !== null;
   }
@@ -286,7 +286,7 @@ export class Runner implements Task {
       return true;
     }
     const next = attempt?.unsaved ? withOutcome(state, attempt.unsaved, this.#schedule.calendar) : null;
-    if (next === null && this.#schedule.history.resetAtMs !== null) attempt?.onStateDeleted();
+    if (next === null && this.#schedule.seen.resetAtMs !== null) attempt?.onStateDeleted();
     if (next !== null) await this.#write({ state: next });
     else if (attempt?.isSettled === true) this.#attempt = null;
     else attempt?.onSaved();
@@ -318,7 +318,7 @@ export class Runner implements Task {
   }
 
   #observe(state: State): void {
-    this.#schedule.history.observe(state, this.#planner?.hasSeenAll === true);
+    this.#schedule.seen.observe(state, this.#planner?.hasSeenAll === true);
   }
 
   async #write(next: Transition): Promise<void> {

@@ -3,11 +3,11 @@ import type { Calendar } from '../calendar/calendar.js';
 import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './state.js';
 
 /**
- * Remembers what this process has seen of a schedule's state. This history determines the next scheduled time
+ * Remembers what this process has seen of a schedule's state. This determines the next scheduled time
  * when the stored state is not enough. That happens when a schedule is new or has changed, and after the
  * state was deleted or restored from a backup.
  */
-export class History {
+export class SeenState {
   /** The state that was seen last. */
   state: State = INITIAL;
   /**
