@@ -8,6 +8,8 @@ interface Invocation {
    * such a call is pending, the handover must not wait for the job, or the two would deadlock.
    */
   handoverCalls: number;
+  /** Whether a run lease protects the job, so that a handover need not wait for it. */
+  readonly isLeased: () => boolean;
   /**
    * A handover does not wait for a job that has itself called `stop()`, `resign()` or a similar method. In
    * that case, this callback is set. It runs if the job is still running after those calls have settled.
@@ -54,7 +56,8 @@ export class RunningJobs {
 
   /** Whether there is no job left to wait for. */
   get isDrained(): boolean {
-    for (const { handoverCalls } of this.#running) if (handoverCalls === 0) return false;
+    for (const { handoverCalls, isLeased } of this.#running)
+      if (handoverCalls === 0 && !isLeased()) return false;
     return this.#holds.size === 0;
   }
 
@@ -69,8 +72,8 @@ export class RunningJobs {
   }
 
   /** Calls `work` synchronously and tracks it until it settles. */
-  async run(work: () => unknown): Promise<void> {
-    const invocation: Invocation = { handoverCalls: 0 };
+  async run(work: () => unknown, isLeased: () => boolean = () => false): Promise<void> {
+    const invocation: Invocation = { handoverCalls: 0, isLeased };
     this.#running.add(invocation);
     runningInProcess.add(invocation);
     try {
@@ -122,7 +125,7 @@ export class RunningJobs {
    */
   skipExempt(onOverlap: () => void): void {
     for (const invocation of this.#running)
-      if (invocation.handoverCalls > 0) invocation.onOverlap = onOverlap;
+      if (invocation.handoverCalls > 0 && !invocation.isLeased()) invocation.onOverlap = onOverlap;
   }
 
   /** Waits for the jobs to end, and returns whether they did. Gives up after `timeoutMs`, or on `signal`. */
@@ -147,12 +150,13 @@ export class RunningJobs {
     if (isDone() || timeoutMs === 0 || signal?.aborted === true) return isDone();
     return new Promise((resolve) => {
       const finish = (): void => {
-        cancelTimer();
+        cancelTimer?.();
+        signal?.removeEventListener('abort', finish);
         this.#waiters.delete(check);
         resolve(isDone());
       };
       const check = (): void => void (isDone() && finish());
-      const cancelTimer = this.#clock.setTimer(finish, timeoutMs);
+      const cancelTimer = timeoutMs < Infinity ? this.#clock.setTimer(finish, timeoutMs) : null;
       this.#waiters.add(check);
       signal?.addEventListener('abort', finish);
     });

@@ -3,6 +3,7 @@ import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
 import type { ScheduleLog } from '../reporting/reporter.js';
+import { LeasedRuns } from './leased-runs.js';
 import type { Task, TaskHooks } from './types.js';
 
 /**
@@ -31,10 +32,12 @@ export class ScheduleHost {
   readonly warn: (warning: RaftWarning) => void;
   /** The schedules that are registered in this process, by name. */
   readonly schedules: Map<string, HostedSchedule> = new Map();
+  readonly leasedRuns: LeasedRuns;
 
   constructor(options: ScheduleHost['options'], warn: ScheduleHost['warn']) {
     this.options = options;
     this.warn = warn;
+    this.leasedRuns = new LeasedRuns(options.clock);
   }
 
   metrics(): { readonly schedules?: readonly ScheduleStatus[] } {
