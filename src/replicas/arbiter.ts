@@ -134,19 +134,19 @@ export class Arbiter {
   async #run(): Promise<void> {
     const { clock, timing } = this.#options;
     // If the lease is already free, poll immediately. The poll starts an election.
-    let calledAt = this.lease.isExpired ? -Infinity : clock.now();
+    let calledAt = this.lease.isFree ? -Infinity : clock.now();
     // Let `start()` resolve before the first event.
     await this.#sleep(0);
     while (!this.#isStopped) {
       this.#forwardChange();
-      const { entry, expiresAt, ownTerm } = this.lease;
+      const { entry, expiresAt, freeAt, ownTerm } = this.lease;
       // Poll faster if a candidate has just acquired the lease. The candidate renews the lease as soon as it
       // learns that it has won.
       const intervalMs = timing.heartbeatMs / (entry?.candidate === true && expiresAt > calledAt ? 5 : 1);
       // A replica does not poll while it holds the lease, because its renewals already detect any change to
       // the shared record.
       const pollMs = ownTerm !== null && expiresAt > calledAt ? Infinity : intervalMs;
-      const pollAt = Math.min(calledAt + pollMs, expiresAt > calledAt ? expiresAt : Infinity);
+      const pollAt = Math.min(calledAt + pollMs, freeAt > calledAt ? freeAt : Infinity);
       const write = this.#waiting;
       this.#waiting = null;
       if (write === null && clock.now() < pollAt) await this.#sleep(pollAt - clock.now());
@@ -165,15 +165,16 @@ export class Arbiter {
     } catch (error) {
       return this.#onFailure(error, false);
     }
+    const { entry } = this.lease;
+    if (this.#failure !== null && entry === this.#forwarded) this.lease.giveHolderHeadStart();
     // A successful read does not clear a write failure, because a read-only standby also answers reads. A
     // write failure is cleared only if the read returns a newly written lease that is not marked `candidate`.
-    const { entry } = this.lease;
     if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
       this.#failure = null;
     if (this.#isStopped) return;
     // `requestTurn` asks to take over if the lease holder's job keeps failing. If the call fails, the next
     // poll repeats it.
-    if (!this.lease.isExpired) return this.lease.requestTurn().catch(() => {});
+    if (!this.lease.isFree) return this.lease.requestTurn().catch(() => {});
     this.#forwardChange();
     // The term is raised to the Unix time, so that fencing tokens keep increasing even if the shared record
     // is lost.

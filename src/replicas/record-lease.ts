@@ -26,7 +26,7 @@ type Change = Pick<LeaseEntry, 'state' | 'term' | 'candidate'>;
 export class RecordLease {
   /** The lease that this replica last read or wrote. */
   entry: LeaseEntry | null = null;
-  /** When the lease in `entry` expires and may be replaced, on the local monotonic clock. */
+  /** When the lease in `entry` expires, on the local monotonic clock. */
   expiresAt: number = Infinity;
   /**
    * The highest term seen. It can exceed the stored lease's term after the database is restored from a
@@ -45,6 +45,8 @@ export class RecordLease {
   /** The term of the last lease that a leader wrote. Leases marked `candidate` or `vacant` do not count. */
   #ledTerm: number | null = null;
   #sequence = 0;
+  /** When the holder's head start after an outage ends. Null if the current value has had none. */
+  #headStartEndsAt: number | null = null;
   /** The latest term in which another replica asked to take over from this replica. */
   #requestedTerm: number | null = null;
 
@@ -66,6 +68,15 @@ export class RecordLease {
 
   get isExpired(): boolean {
     return this.#options.clock.now() >= this.expiresAt;
+  }
+
+  /** When this replica may replace the lease. After an outage, that can be later than `expiresAt`. */
+  get freeAt(): number {
+    return Math.max(this.expiresAt, this.#headStartEndsAt ?? -Infinity);
+  }
+
+  get isFree(): boolean {
+    return this.#options.clock.now() >= this.freeAt;
   }
 
   /** The term in which this replica holds the lease, or null. */
@@ -100,6 +111,16 @@ export class RecordLease {
       await this.#store(this.#value, { ...holder, turn: 'requested' });
   }
 
+  /**
+   * Gives another replica that holds the lease one more timeout to return after an outage, because its jobs may
+   * still be running. Half of that time can pass in a call that hangs. Each value gets only one head start, or
+   * a flapping connection would delay the takeover forever.
+   */
+  giveHolderHeadStart(): void {
+    if (this.entry?.state === 'held' && this.ownTerm === null)
+      this.#headStartEndsAt ??= this.#options.clock.now() + this.entry.timeoutMs;
+  }
+
   /** Reads the shared record, and creates it if it is missing. */
   async refresh(): Promise<void> {
     if (await this.#read()) return;
@@ -111,7 +132,7 @@ export class RecordLease {
   }
 
   acquire(term: number): Promise<boolean> {
-    return this.#writeIf(() => this.isExpired && term > this.highestTerm, {
+    return this.#writeIf(() => this.isFree && term > this.highestTerm, {
       state: 'held',
       term,
       candidate: true,
@@ -148,7 +169,11 @@ export class RecordLease {
 
   async #read(): Promise<boolean> {
     const value = await this.#client.read();
+    const { ownTerm, expiresAt } = this;
     if (value !== null) this.#observe(value);
+    // A renewal whose reply was lost did not extend this replica's leadership. Waiting for it to expire would
+    // use up the head start that the other replicas give the holder.
+    if (ownTerm !== null && ownTerm === this.ownTerm) this.expiresAt = expiresAt;
     return value !== null;
   }
 
@@ -180,6 +205,7 @@ export class RecordLease {
     this.highestTerm = Math.max(this.highestTerm, entry.term);
     this.entry = entry;
     this.#value = value;
+    this.#headStartEndsAt = null;
     if (entry.turn === 'requested') this.#requestedTerm = entry.term;
   }
 

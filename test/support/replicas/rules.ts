@@ -167,6 +167,18 @@ const RULES = {
     await world.run(10);
     assert.equal(open, 1);
   },
+  async 'after an outage, the holder leads again although a follower reconnects first'(world) {
+    const [holder, follower] = await world.pair();
+    for (const process of [holder, follower]) {
+      process.link = () => ({ fails: 'before' });
+      await world.run(0.7 * TIMEOUT);
+    }
+    for (const process of [follower, holder]) {
+      process.link = () => ({});
+      await world.run(TIMEOUT / 2);
+    }
+    assert.ok(world.leader === holder);
+  },
 } satisfies Record<string, (world: ReplicaCluster) => Promise<void>>;
 
 export type RuleName = keyof typeof RULES;

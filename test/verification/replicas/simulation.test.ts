@@ -144,6 +144,13 @@ const MUTANTS: readonly Mutant[] = [
     'candidate: true',
     'candidate: false',
   ],
+  [
+    14,
+    'after an outage, the holder leads again although a follower reconnects first',
+    'arbiter',
+    'this.lease.giveHolderHeadStart();',
+    '{}',
+  ],
 ];
 
 test.each(MUTANTS)(
