@@ -1,7 +1,15 @@
 import { isBuiltIn } from '../../runtime/built-in.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
-import { type Client, checkSupported, type Pool, type Rows, rowsOf, untilIdle } from './driver.js';
+import {
+  type Client,
+  checkSupported,
+  type Pool,
+  type PooledClient,
+  type Rows,
+  rowsOf,
+  untilIdle,
+} from './driver.js';
 import { isStatementError } from './errors.js';
 import { isInTransaction } from './transaction.js';
 
@@ -24,7 +32,7 @@ export function loginTimeoutMs({ options }: Pool): number {
 /** A connection that does not belong to the pool, but uses the pool's settings and hooks. */
 export class Connection {
   readonly #pool: Pool;
-  readonly #client: Client;
+  readonly #client: PooledClient;
   readonly #query: Client['query'];
   readonly #closed = new AbortController();
   #login: Promise<unknown> = Promise.resolve();
@@ -45,7 +53,8 @@ export class Connection {
 
   private constructor(pool: Pool) {
     this.#pool = pool;
-    this.#client = new pool.Client(settingsOf(pool));
+    // The pool's listeners may wrap `release`, which every pooled client has.
+    this.#client = Object.assign(new pool.Client(settingsOf(pool)), { release(): void {} });
     checkSupported(this.#client);
     this.#client.on('error', (error) => this.destroy(error));
     this.#query = this.#client.query.bind(this.#client);
@@ -69,7 +78,7 @@ export class Connection {
     });
   }
 
-  /** Runs the pool's `acquire` listeners, which may select the schema. Closing then emits `release`. */
+  /** Runs the pool's `acquire` listeners, which may select the schema. Closing then releases the client. */
   acquire(): Promise<void> {
     return this.#setUp(async () => {
       this.#isAcquired = true;
@@ -116,7 +125,10 @@ export class Connection {
     // Emit `remove` as the pool would, so that an application that tracks clients in a `connect` listener can
     // forget this client.
     const announce = (): void => {
-      if (this.#isAcquired) this.#pool.emit('release', undefined, client);
+      if (this.#isAcquired) {
+        client.release();
+        this.#pool.emit('release', undefined, client);
+      }
       if (this.#isAnnounced) this.#pool.emit('remove', client);
     };
     ended.then(announce).catch(() => {});

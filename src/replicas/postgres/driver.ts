@@ -28,6 +28,7 @@ export interface Pool extends PostgresPool {
   connect?(): Promise<PooledClient>;
   readonly ending?: boolean;
   readonly idleCount?: number;
+  readonly waitingCount?: number;
   listenerCount(event: 'acquire' | 'error'): number;
   listeners?(event: 'acquire'): readonly object[];
   on(event: 'error', listener: () => void): unknown;

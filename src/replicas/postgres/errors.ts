@@ -3,6 +3,7 @@ import { errorField } from '../../runtime/errors.js';
 export const UNDEFINED_TABLE: string = '42P01';
 export const SERIALIZATION_FAILURE: string = '40001';
 export const IN_FAILED_TRANSACTION: string = '25P02';
+const TOO_MANY_CONNECTIONS = '53300';
 const LOCK_TIMEOUT = '55P03';
 /** PgBouncer uses this SQLSTATE code for all of its own errors, both transient and permanent. */
 const PROTOCOL_VIOLATION = '08P01';
@@ -42,6 +43,11 @@ export function isNotPermitted(error: unknown): boolean {
  */
 export function isRestrictedByPolicy(error: unknown): boolean {
   return /security policy "|affected by row-level security/.test(errorField(error, 'message') ?? '');
+}
+
+/** Whether a login may have failed on a connection limit of the server or of PgBouncer. */
+export function mayBeConnectionLimit(error: unknown): boolean {
+  return [TOO_MANY_CONNECTIONS, PROTOCOL_VIOLATION].includes(sqlState(error));
 }
 
 /** Whether retrying cannot help, because the settings or the table are wrong. */

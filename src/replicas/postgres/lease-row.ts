@@ -16,7 +16,7 @@ const LOOKUP_TIMEOUT_MS = 1_000;
  * Opens the connections through which a replica accesses the row of its lease. These connections normally run
  * the pool's `verify` hook, which can select another schema or role.
  *
- * Build ae39967 did not run the hook, so an older replica may still be using a lease in a schema other than
+ * Early 0.3.0 did not run the hook, so an older replica may still be using a lease in a schema other than
  * the one that the hook selects. If such a lease exists, this class also skips the hook and uses that lease.
  * Using a separate lease in the hook's schema would elect a second leader.
  */

@@ -5,7 +5,7 @@ import { hasAcquireListener } from './acquire-watch.js';
 import { Checkout } from './checkout.js';
 import { Connection } from './connection.js';
 import { type Client, checkSupported, type Pool, type Rows, rowsOf } from './driver.js';
-import { isContention } from './errors.js';
+import { isContention, mayBeConnectionLimit } from './errors.js';
 import { isInTransaction, isKnownIdle } from './transaction.js';
 
 /**
@@ -17,7 +17,7 @@ const MAX_AT_ONCE = 2;
 
 /**
  * How long the pool is bypassed after it has failed to connect. The time counts from the first successful
- * connection outside the pool.
+ * connection outside the pool. Idle connections are used even during that time, because they need no login.
  */
 const BYPASS_MS = 10_000;
 
@@ -89,8 +89,9 @@ export class PoolBorrower {
   async #borrow(signal: AbortSignal): Promise<Checkout | null> {
     signal.throwIfAborted();
     const pool = this.#pool;
-    if (pool.connect === undefined || this.#abandoned > 0 || performance.now() < this.#bypassUntil)
-      return null;
+    if (pool.connect === undefined || this.#abandoned > 0) return null;
+    const hasIdleClient = (pool.idleCount ?? 0) > (pool.waitingCount ?? 0);
+    if (!hasIdleClient && performance.now() < this.#bypassUntil) return null;
     if (this.#leaked !== null && !isKnownIdle(this.#leaked)) return null;
     this.#forgetLeak();
     const borrowed = Checkout.from(pool as Required<Pool>).catch(() => {
@@ -169,7 +170,11 @@ export class PoolBorrower {
   };
 
   async #queryOutside(text: string, signal: AbortSignal): Promise<Rows> {
-    const connection = await Connection.open(this.#pool, signal);
+    const connection = await Connection.open(this.#pool, signal).catch((error: unknown) => {
+      // The pool may hold every connection that the server allows, so the next query waits for one of those.
+      if (mayBeConnectionLimit(error)) this.#bypassUntil = 0;
+      throw error;
+    });
     try {
       if (hasAcquireListener(this.#pool)) await connection.acquire();
       await connection.verify();

@@ -13,7 +13,7 @@ const MAX_PROBED_SCHEMAS = 10;
 /**
  * Returns the row `name`, accessed through the application's pool. The row normally belongs in `table`.
  *
- * Build ae39967 stored it wherever `pool.query()` found the table, which is another schema if the pool
+ * Early 0.3.0 stored it wherever `pool.query()` found the table, which is another schema if the pool
  * selects one in an overridden `connect()` or `query()`. If the row exists only there, it stays there.
  * Starting a second row would repeat or lose scheduled runs.
  */

@@ -13,7 +13,7 @@ import { Table } from './table.js';
  * reliable, because the application cannot have changed the search path of a dedicated connection.
  *
  * The schema is not shared if the pool has an `acquire` listener or a `verify` hook. Such a listener or hook
- * can select another schema on purpose, and build ae39967 may have stored rows in the other schema.
+ * can select another schema on purpose, and early 0.3.0 may have stored rows in the other schema.
  */
 export class Scope {
   readonly #pool: Pool;

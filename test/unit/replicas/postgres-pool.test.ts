@@ -201,8 +201,59 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
   });
 });
 
+describe('after the pool has failed to connect, and while every login fails,', () => {
+  async function afterFailure(code: string): Promise<LendingPool> {
+    const pool = new LendingPool();
+    pool.beforeLending = pool.logIn = failing(code);
+    await expect(pooled(pool).read(new AbortController())).rejects.toMatchObject({ code });
+    pool.beforeLending = () => {};
+    return pool;
+  }
+
+  test('an idle connection of the pool is used', async () => {
+    const pool = await afterFailure('ENOTFOUND');
+    pool.idle.push(new pool.Client({}));
+    expect(await pooled(pool).read(call)).toBeNull();
+  });
+
+  test('an idle connection that another request waits for does not count', async () => {
+    const pool = Object.assign(await afterFailure('ENOTFOUND'), { waitingCount: 1 });
+    pool.idle.push(new pool.Client({}));
+    await expect(pooled(pool).read(new AbortController())).rejects.toMatchObject({ code: 'ENOTFOUND' });
+  });
+
+  test.each(['53300', '08P01'])(
+    'a busy pool is used if the server has no room for a login (%s)',
+    async (code) => {
+      expect(await pooled(await afterFailure(code)).read(call)).toBeNull();
+    },
+  );
+
+  test('nothing is written in a leaked transaction', async () => {
+    vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const pool = await afterFailure('53300');
+    const leaked = Object.assign(new pool.Client({}), { status: 'T' });
+    pool.idle.push(leaked);
+    for (const _ of [1, 2])
+      await expect(pooled(pool).swap('a', 'b', new AbortController())).rejects.toMatchObject({
+        code: '53300',
+      });
+    expect(leaked.queries).toEqual([]);
+  });
+});
+
 describe('a connection outside the pool', () => {
   type Done = (error?: unknown) => void;
+
+  test('has a `release` method that an `acquire` listener can wrap, and calls it once', async () => {
+    const onRelease = vi.fn();
+    const pool = new FakePool().on('acquire', (client) => {
+      client.release = onRelease.mockImplementation(client.release.bind(client));
+    });
+    await inPostgres(pool, 'schedules', { schema: 'public' }).read(new AbortController());
+    await nextTurn();
+    expect(onRelease).toHaveBeenCalledOnce();
+  });
 
   test("runs the pool's hooks in order before the first query", async () => {
     const steps: string[] = [];
