@@ -18,6 +18,8 @@ const COMMENT = /(?:^|\n)\s*#[^\n]*$/;
 interface HiddenVariable {
   readonly value: string | undefined;
   readonly hasByteOrderMark: boolean;
+  /** Whether the value seems to continue on lines that Node has dropped. */
+  readonly isCutShort?: boolean;
 }
 
 /**
@@ -27,9 +29,9 @@ interface HiddenVariable {
 export function hiddenVariables(env: Environment): ReadonlyMap<string, HiddenVariable> {
   const hidden = new Map<string, HiddenVariable>();
   for (const [key, value] of Object.entries(env)) {
-    const [, swallowed, assigned] = SWALLOWED_LINE.exec(value ?? '') ?? [];
+    const [, swallowed, assigned = ''] = SWALLOWED_LINE.exec(value ?? '') ?? [];
     if (swallowed !== undefined && !env[swallowed] && !COMMENT.test(key))
-      hidden.set(swallowed, { value: assigned, hasByteOrderMark: false });
+      hidden.set(swallowed, { value: assigned, hasByteOrderMark: false, isCutShort: isUnfinished(assigned) });
     const name = INTENDED_NAME.exec(key)?.[1] ?? key;
     if (name === key || env[name]) continue;
     const hasByteOrderMark = key.startsWith('\uFEFF');
@@ -37,6 +39,13 @@ export function hiddenVariables(env: Environment): ReadonlyMap<string, HiddenVar
     if (hasByteOrderMark || /^(?:RAFTBEAT|NODE)_/.test(name)) hidden.set(name, { value, hasByteOrderMark });
   }
   return hidden;
+}
+
+/** Whether a list leaves a quote or bracket open, or has only one item and then a separator. */
+function isUnfinished(list: string): boolean {
+  const count = (character: string): number => list.split(character).length - 1;
+  const hasOpenQuote = ['"', "'", '`'].some((quote) => count(quote) % 2 === 1);
+  return hasOpenQuote || count('[') > count(']') || /^[^"',;]+[,;][\s\\]*$/.test(list);
 }
 
 /** If `value` is the next line of the env file, returns the name of the variable on that line. */

@@ -30,7 +30,8 @@ export function isDisabled(env: Environment): boolean {
  * Returns a variable's value after stripping surrounding whitespace, quotes and a trailing comma. An empty
  * variable counts as unset.
  *
- * @throws RaftError `BAD_OPTION` if Node has read the secret's line as the value
+ * @throws RaftError `BAD_OPTION` if Node has read the secret's line as the value, or only a part of the
+ *   member list
  */
 export function readVariable(
   env: Environment,
@@ -45,8 +46,13 @@ export function readVariable(
   // Read RAFTBEAT_MEMBERS even if Node has misread its name: without a member list, every node would be a
   // leader. Other hidden variables stay ignored, because reading them could move the store or change the
   // secret.
-  const hidden = name === 'RAFTBEAT_MEMBERS' ? hiddenVariables(env).get(name)?.value : undefined;
-  return unquote((hidden ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
+  const hidden = name === 'RAFTBEAT_MEMBERS' ? hiddenVariables(env).get(name) : undefined;
+  if (hidden?.isCutShort)
+    throw new RaftError(
+      'BAD_OPTION',
+      `${name} is incomplete: Node took its first line for the value of the empty variable above it in the env file. Remove the space after that variable's equals sign, and keep the list on one line`,
+    );
+  return unquote((hidden?.value ?? env[name] ?? '').replace(/,\s*$/, '')) || undefined;
 }
 
 /** Returns a warning for each unknown `RAFTBEAT_` variable, and for whatever Node misread in an env file. */

@@ -76,3 +76,30 @@ test.each([
     { code: 'SUSPICIOUS_VALUE', message: expect.stringContaining(`${name} has the next line`) },
   ]);
 });
+
+test.each([
+  '"a:1,',
+  '"a:1',
+  "'a:1, b:1,",
+  '`a:1',
+  '"',
+  '[',
+  '["a:1"',
+  '\'["a:1",',
+  '"[::1]:1,',
+  'a:1,',
+  'a:1,\\',
+])('a swallowed member list that Node cut short after %s is rejected', (start) => {
+  expect(() => readSettings({ DEBUG: `RAFTBEAT_MEMBERS=${start}` }, {})).toThrow(
+    'RAFTBEAT_MEMBERS is incomplete',
+  );
+});
+
+test.each(['[::1]:1', '["a:1","b:1"]', '"a:1",', 'a:1,b:1,c:1,'])(
+  'the swallowed member list %s is complete',
+  (list) => {
+    expect(readVariable({ DEBUG: `RAFTBEAT_MEMBERS=${list}` }, 'RAFTBEAT_MEMBERS')).toBe(
+      readVariable({ RAFTBEAT_MEMBERS: list }, 'RAFTBEAT_MEMBERS'),
+    );
+  },
+);
