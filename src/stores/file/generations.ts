@@ -195,12 +195,14 @@ interface DataFile {
  */
 async function findFiles(path: string): Promise<readonly DataFile[]> {
   const files = new Map<string, DataFile>();
-  for (const name of await readdir(dirname(path))) {
+  const names = await readdir(dirname(path));
+  for (const name of names) {
     const [suffix, kind, generation, temporary] = SUFFIX.exec(name) ?? [];
     if (kind === undefined) continue;
+    if (files.has(path + suffix)) continue;
     const file = {
       path: path + suffix,
-      spelling: name.replace(SUFFIX, ''),
+      spelling: listedName(basename(path + suffix), names).replace(SUFFIX, ''),
       kind,
       generation: Number(generation),
       isUnfinished: temporary !== undefined,
@@ -209,4 +211,10 @@ async function findFiles(path: string): Promise<readonly DataFile[]> {
       files.set(file.path, file);
   }
   return [...files.values()];
+}
+
+/** Returns how a directory lists the file `name`. An exact match wins, because the others are then other files. */
+function listedName(name: string, names: readonly string[]): string {
+  const fold = (text: string): string => text.normalize().toUpperCase();
+  return names.includes(name) ? name : (names.find((listed) => fold(listed) === fold(name)) ?? name);
 }

@@ -69,3 +69,22 @@ test.each([
   expect(await replaceSnapshot('raft', 2).catch(({ message }) => message)).toEqual(result);
   expect(existsSync(log)).toBe(result !== 1);
 });
+
+test.each([
+  ['raft', 'worker.tail.1'],
+  ['raft', 'worker.tail.2'],
+  ['raft', 'RAFT.tail.1'],
+  ['Raft', 'worker.tail.1'],
+])(
+  "a store that is listed as %s does not take its neighbor's %s for a second spelling",
+  async (listed, neighbor) => {
+    await replaceSnapshot('raft', 1);
+    const log = join(directory, 'raft.tail.1');
+    writeFileSync(log, '');
+    utimesSync(log, 0, Date.now() / 1_000 + 86_400);
+    vi.mocked(readdir).mockImplementation(
+      async () => [...readdirSync(directory).map((file) => file.replace('raft', listed)), neighbor] as never,
+    );
+    expect(await replaceSnapshot('raft', 2)).toBe(1);
+  },
+);

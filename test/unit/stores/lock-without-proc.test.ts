@@ -41,6 +41,12 @@ test('a paused owner keeps its lock', async () => {
   expect(await lock.isHeld()).toBe(true);
 });
 
+test("a refused start leaves the paused owner's socket in place, so the next start is refused too", async () => {
+  const lock = await acquire();
+  for (const _ of [1, 2]) await expect(acquire()).rejects.toMatchObject({ code: 'STORE_IN_USE' });
+  expect(await lock.isHeld()).toBe(true);
+});
+
 test("a lock expires after 5 s if another process has reused its dead owner's pid", async () => {
   writeFileSync(path, JSON.stringify(await newOwner()));
   await acquire();
