@@ -41,6 +41,7 @@ export const DOCUMENTS: readonly Document[] = [
   '.github/SECURITY.md',
   'src/replicas/README.md',
   'src/schedule/README.md',
+  'src/workarounds/README.md',
   'test/README.md',
   'test/bench/README.md',
   '.typedoc/home.md',
