@@ -74,6 +74,7 @@ export interface GroupCallbacks {
   readonly hasFailedJob: boolean;
   rebalanceTo(to: string): void;
   onLeaderLost(): void;
+  onSave(): void;
   dispatch(name: keyof RaftEvents, event: unknown): void;
 }
 
@@ -179,6 +180,7 @@ export class GroupDriver extends Mailbox implements HeapItem {
   }
 
   protected override persist(output: DurableOutput): Promise<void> {
+    this.#group.onSave();
     return this.#host.saveBatcher.save(this.name, (output as SaveOutput).state);
   }
 

@@ -48,7 +48,8 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
    * valid lease, so guard leader-only work with `isLeader()`.
    */
   get state(): PeerState {
-    return this.#backend.driver?.core.peers.self.state ?? 'FOLLOWER';
+    const { view, driver } = this.#backend;
+    return view.stateOf(driver?.core.peers.self.state ?? 'FOLLOWER');
   }
 
   /** The group's current term on this host; 0 while the host is stopped. */

@@ -274,7 +274,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const stored = driver === null ? null : await driver.leave(group.name);
     if (!isPending()) return;
     if (stored !== null && driver === this.#driver) this.#stored.set(group.name, stored);
-    group.attach(null);
+    group.detach();
     group.stopped();
     this.#completeDeparture(group, departure);
   }
@@ -331,6 +331,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       await this.#close().catch(() => {});
       throw error;
     }
+    if (isEmpty) this.#reporter.logFirstWait(driver.monitor.startupWaitMs);
     if (isEmpty && store.durable)
       this.emit('warning', { code: 'EMPTY_STORE', message: emptyStoreText(ip, false) });
     for (const warning of this.#options.warnings) this.emit('warning', warning);
@@ -372,7 +373,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   /** Shuts down immediately, without a handover. `error` is the failure that caused the shutdown, if any. */
   async #shutDown(error: RaftError | null = null): Promise<void> {
-    if (this.#driver !== null) this.#end(this.#driver);
+    if (this.#driver !== null) this.#end(this.#driver, error);
     this.#failure = error;
     for (const group of this.#groups.values()) group.stopped(error);
     for (const [group, departure] of this.#departures) this.#completeDeparture(group, departure);
@@ -380,11 +381,11 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     await this.#close();
   }
 
-  #end(driver: HostDriver): void {
+  #end(driver: HostDriver, failure: RaftError | null = null): void {
     driver.stop();
     if (this.#driver !== driver) return;
     this.#driver = null;
-    for (const group of this.#groups.values()) group.attach(null);
+    for (const group of this.#groups.values()) group.detach(failure);
   }
 
   async #close(): Promise<void> {
@@ -401,6 +402,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
+    // A shutdown in progress may still be waiting for jobs, but nothing renews the leases any more.
+    if (this.#driver?.isRunning === false)
+      for (const { view } of this.#groups.values()) view.onStopped(error);
     this.emit('error', error);
   }
 }

@@ -5,7 +5,7 @@ import { CoreElection } from '../runtime/core-election.js';
 import { notRunning } from '../runtime/errors.js';
 import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
-import { LeaderView } from '../runtime/leader-view.js';
+import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
 import type { InstanceView } from '../runtime/operations/report.js';
 import type { Waiters } from '../runtime/waiters.js';
 import type { JobFault } from '../wire/metrics-reply.js';
@@ -36,7 +36,7 @@ export interface GroupHost {
  * The internal state of one open group: its driver, its jobs and its leader. This object survives restarts of
  * the host. The application sees only the public `RaftGroup` in `facade`.
  */
-export class HostedGroup implements GroupBackend, GroupCallbacks {
+export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   readonly name: string;
   /** Whether a quorum of hosts with no stored state may start this group. */
   readonly bootstrap: boolean;
@@ -55,7 +55,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
     this.name = name;
     this.bootstrap = bootstrap;
     this.#host = host;
-    this.view = new LeaderView(host.options, host.isStopping);
+    this.view = new LeaderView(host.options, this);
     this.facade = new RaftGroup(this);
   }
 
@@ -122,10 +122,15 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
 
   // ---- Called by the host
 
-  /** @param driver null when the host stops or leaves the group */
-  attach(driver: GroupDriver | null): void {
+  attach(driver: GroupDriver): void {
     this.#driver = driver;
     this.view.attach(driver);
+  }
+
+  /** Called when the host stops or leaves the group. `failure` is the cause, if any. */
+  detach(failure: RaftError | null = null): void {
+    this.#driver = null;
+    this.view.detach(failure);
   }
 
   /** Called when the host starts. */
@@ -190,6 +195,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
     this.#jobs?.onLeadershipLost();
   }
 
+  onSave(): void {
+    this.view.onSave();
+  }
+
   /** Transfers leadership for load balancing, unless a handover is already in progress. */
   rebalanceTo(to: string): void {
     if (this.view.isLeader()) this.facade.resign(to).catch(() => {});
@@ -201,6 +210,15 @@ export class HostedGroup implements GroupBackend, GroupCallbacks {
    */
   dispatch(name: keyof RaftEvents, event: unknown): void {
     this.view.onEvent(name, event);
+  }
+
+  // ---- Called by the view
+
+  isStopping(): boolean {
+    return this.#host.isStopping();
+  }
+
+  emitEvent(name: keyof RaftEvents, event: unknown): void {
     (this.facade.emit as (name: string, event: unknown) => boolean).call(this.facade, name, event);
   }
 

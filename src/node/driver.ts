@@ -44,6 +44,8 @@ export interface DriverHooks {
   readonly becameLearner: () => void;
   /** Called when `NodeDriver.isLeaderDeparting` has changed. */
   readonly departureChanged: () => void;
+  /** Called when a save begins. */
+  readonly saving: () => void;
   /** The node's jobs. A leadership transfer waits for them to end. */
   readonly jobs: JobRunner;
   /** Called after a failed save or assertion has stopped the driver. */
@@ -245,6 +247,8 @@ export class NodeDriver extends Mailbox {
     const error = this.notRunning();
     this.#timer.stop();
     this.close();
+    // The node keeps reporting the role of its stopped core.
+    if (this.core.peers.isProtocolLeader) this.core.peers.become('FOLLOWER');
     this.calls.abortAll(error);
     this.#disconnectWatch.stop(error);
     this.#requests.abortAll(error);
@@ -269,6 +273,7 @@ export class NodeDriver extends Mailbox {
   }
 
   protected override persist(output: DurableOutput): Promise<void> {
+    this.#hooks.saving();
     return output.type === 'save' ? this.#save(output) : this.#saveDatum(output);
   }
 

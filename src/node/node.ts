@@ -85,6 +85,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /** The local registry data, which stays readable after a stop. */
   #datums: Datums | null = null;
   #sendBeatOnly: boolean;
+  #isStopping = false;
   readonly #view: LeaderView;
   readonly #lifecycle: Lifecycle;
 
@@ -118,7 +119,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = createPeers(this.#options);
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);
-    this.#view = new LeaderView(this.#options);
+    this.#view = new LeaderView(this.#options, {
+      isStopping: () => this.#isStopping,
+      emitEvent: (name, event) => this.#emitElectionEvent(name, event),
+    });
     this.#view.jobs = this.#jobs;
     this.#lifecycle = new Lifecycle(
       new ExitSignals(
@@ -135,7 +139,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   get state(): PeerState {
-    return this.#peers.role;
+    return this.#view.stateOf(this.#peers.role);
   }
 
   get term(): number {
@@ -368,7 +372,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       isLeader: this.isLeader(),
       leader: this.leader?.ip ?? null,
     });
-    return { ...metrics, ...SCHEDULING.of(this).host.metrics() };
+    return { ...metrics, state: this.state, ...SCHEDULING.of(this).host.metrics() };
   }
 
   /** Counts and logs each event before its listeners run. */
@@ -394,6 +398,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       await this.#run(driver, stored);
     } catch (error) {
       driver?.stop();
+      this.#view.detach();
       await this.#close().catch(() => {});
       throw error;
     }
@@ -445,6 +450,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#monitor = monitor;
     this.#updateLeaderless();
     monitor.start(stored?.promisedMs ?? 0);
+    if (stored === null) this.#reporter.logFirstWait(monitor.startupWaitMs);
   }
 
   async #stop(started: Promise<void> | null): Promise<void> {
@@ -452,6 +458,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     // called.
     void this.#jobs.beginStop();
     await started?.catch(() => {});
+    this.#isStopping = true;
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#jobs.beginStop();
     if (this.#driver?.isLeader() === true && this.#jobs.mayTransfer)
@@ -464,7 +471,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#driver?.stop();
     this.#driver = null;
     this.#registry = null;
-    this.#view.attach(null);
+    this.#view.detach(error);
+    this.#isStopping = false;
     this.#monitor?.stop();
     this.#monitor = null;
     this.#jobs.onStopped(error);
@@ -486,13 +494,14 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    */
   #failed(error: RaftError): void {
     this.#lifecycle.fail(() => this.#shutDown(error));
+    // A shutdown in progress may still be waiting for jobs, but nothing renews the lease any more.
+    if (this.#driver?.isRunning === false) this.#view.onStopped(error);
     this.emit('error', error);
   }
 
-  #onCoreEvent<Name extends keyof RaftEvents>(name: Name, event: Parameters<RaftEvents[Name]>[0]): void {
-    this.#view.onEvent(name, event);
+  #emitElectionEvent(name: keyof RaftEvents, event: unknown): void {
     if (name === 'makeLeader' || name === 'leaderLost') this.#updateLeaderless();
-    (this.emit as (name: Name, event: unknown) => boolean).call(this, name, event);
+    (this.emit as (name: string, event: unknown) => boolean).call(this, name, event);
   }
 
   /**
@@ -523,7 +532,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
 
   #newHooks(): DriverHooks {
     return {
-      emit: (name, event) => this.#onCoreEvent(name, event),
+      emit: (name, event) => this.#view.onEvent(name, event),
+      saving: () => this.#view.onSave(),
       changed: (changes) => {
         this.#watchers.changed(changes);
         this.#warnings.onDataChanged();

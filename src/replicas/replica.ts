@@ -26,6 +26,7 @@ import { resolveRuntimeOptions } from '../runtime/options/options.js';
 import type { StopArgument } from '../runtime/options/stop-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
+import { LOSS_REASONS } from '../runtime/reporting/loss-reason.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
@@ -240,6 +241,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
       start: async (_, receive) => {
         this.#arbiter = new Arbiter(options, receive);
         await this.#arbiter.start();
+        const { entry } = this.#arbiter.lease;
+        if (entry?.state === 'vacant') this.#reporter.logFirstWait(entry.timeoutMs);
         this.#noLeader.add();
       },
       request: async (to, request, { signal }) => {
@@ -276,9 +279,9 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     node.on('makeLeader', ({ leader, term }) => {
       if (leader.ip === NODE_ID) this.#announce(snapshotOf(this.label, 'LEADER', term), true);
     });
-    node.on('leaderLost', ({ leader }) => {
-      if (leader.ip !== NODE_ID) return;
-      this.#loseLeader();
+    node.on('leaderLost', (event) => {
+      if (event.leader.ip !== NODE_ID) return;
+      this.#loseLeader(LOSS_REASONS.get(event));
       this.#announceOtherHolder();
     });
   }
@@ -300,12 +303,14 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     this.emit('makeLeader', new MakeLeaderEvent(leader, this.#snapshot()));
   }
 
-  #loseLeader(): void {
+  #loseLeader(reason = 'its lease was released or has expired'): void {
     if (this.#announced === null) return;
     const { leader } = this.#announced;
     this.#announced = null;
     this.#noLeader.add();
-    this.emit('leaderLost', new LeaderLostEvent(leader, this.#snapshot()));
+    const event = new LeaderLostEvent(leader, this.#snapshot());
+    LOSS_REASONS.set(event, reason);
+    this.emit('leaderLost', event);
   }
 
   /**

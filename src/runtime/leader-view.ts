@@ -1,41 +1,65 @@
 import type { RaftCore } from '../core/core.js';
-import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
-import type { PeerSnapshot } from '../core/peer.js';
+import type { RaftError } from '../core/errors.js';
+import { LeaderLostEvent, type MakeLeaderEvent, type RaftEvents, StateChangeEvent } from '../core/events.js';
+import type { PeerSnapshot, PeerState } from '../core/peer.js';
+import { DeadlineTimer } from './deadline-timer.js';
 import type { JobRunner, JobRunnerOptions } from './jobs/job-runner.js';
+import { explainLoss, LOSS_REASONS } from './reporting/loss-reason.js';
 
 /** A running core. Each method call checks the lease against the current time. */
 export interface LeaseSource {
   readonly core: RaftCore;
+  readonly isSaving: boolean;
   isLeader(): boolean;
   leaseLeftMs(): number;
 }
 
+/** The node or group that a `LeaderView` belongs to. */
+export interface ViewOwner {
+  /** Whether the node, or the group's host, is shutting down. */
+  isStopping(): boolean;
+  /** Calls the application's listeners. */
+  emitEvent(name: keyof RaftEvents, event: unknown): void;
+}
+
+type ViewOptions = Pick<JobRunnerOptions, 'ip' | 'clock' | 'timing'>;
+
+const SHUTTING_DOWN = 'it is shutting down';
+
 /**
  * Tracks the leader that a node or group reports to the application. This is the leader from the latest
  * `makeLeader` event, except that the local node is reported only while it holds the lease.
+ *
+ * Each `makeLeader` that names the local node is followed by exactly one `leaderLost`, even if the core stops
+ * or is blocked by a save.
  */
 export class LeaderView {
   /** The job runner. For a group, it is null until the group has a job or a call that waits for a leader. */
   jobs: JobRunner | null = null;
-  readonly #options: Pick<JobRunnerOptions, 'ip' | 'clock'>;
-  readonly #isStopping: () => boolean;
+  readonly #options: ViewOptions;
+  readonly #owner: ViewOwner;
   #source: LeaseSource | null = null;
   #announced: PeerSnapshot | null = null;
   #announcedAt = 0;
+  /** Whether this view has reported a step-down that the core has yet to report. */
+  #isAheadOfCore = false;
+  #saveTimer: DeadlineTimer | null = null;
 
-  /**
-   * @param isStopping whether the host is handing over all of its groups, including those without a job
-   *   runner
-   */
-  constructor(options: Pick<JobRunnerOptions, 'ip' | 'clock'>, isStopping: () => boolean = () => false) {
+  constructor(options: ViewOptions, owner: ViewOwner) {
     this.#options = options;
-    this.#isStopping = isStopping;
+    this.#owner = owner;
   }
 
-  /** @param source null when the core stops */
-  attach(source: LeaseSource | null): void {
+  attach(source: LeaseSource): void {
     this.#source = source;
-    if (source === null) this.#announced = null;
+  }
+
+  /** Like `onStopped`, but also forgets the core, and silently forgets a leader that is another node. */
+  detach(failure: RaftError | null = null): void {
+    this.#source = null;
+    this.onStopped(failure);
+    this.#announced = null;
+    this.#isAheadOfCore = false;
   }
 
   /** Whether the latest leader event was `makeLeader`. Unlike `leader`, this stays true during a handover. */
@@ -58,7 +82,7 @@ export class LeaderView {
    * `isLeader()` and the signals never disagree after a process pause.
    */
   isLeader(): boolean {
-    const isHandingOver = this.#isStopping() || this.jobs?.isHandingOver === true;
+    const isHandingOver = this.#owner.isStopping() || this.jobs?.isHandingOver === true;
     // A leader that is being removed from the cluster starts no more work, because it will hand over as soon
     // as its removal is committed.
     if (!isHandingOver && this.#source?.isLeader() === true && this.#source.core.votes) return true;
@@ -70,15 +94,83 @@ export class LeaderView {
     return this.isLeader() ? (this.#source?.leaseLeftMs() ?? 0) : 0;
   }
 
-  /** Must be called with each event of the core, before the listeners run. */
+  /** Returns the role to report when the core's role is `role`. */
+  stateOf(role: PeerState): PeerState {
+    return role === 'LEADER' && this.#isAheadOfCore ? 'FOLLOWER' : role;
+  }
+
+  /** Passes an event of the core on to the application, unless this view has already reported the change. */
   onEvent(name: keyof RaftEvents, event: unknown): void {
     if (name === 'leaderLost') {
-      this.#announced = null;
-      this.jobs?.onLeadershipLost();
+      this.#isAheadOfCore = false;
+      if (this.#announced === null) return;
+      this.#explain(event as LeaderLostEvent);
+      this.#forgetLeader();
     } else if (name === 'makeLeader') {
       this.#announced = (event as MakeLeaderEvent).leader;
       this.#announcedAt = this.#options.clock.now();
       this.jobs?.onLeader(this.#announced);
-    }
+    } else if (name === 'stateChange' && this.#isAheadOfCore) return;
+    this.#owner.emitEvent(name, event);
+  }
+
+  /**
+   * Must be called when a save begins. The core neither runs nor emits events during a save, so a leader with
+   * a hung disk would otherwise say nothing while another node is elected.
+   */
+  onSave(): void {
+    const { ip, clock, timing } = this.#options;
+    if (this.#announced?.ip !== ip || this.#source === null) return;
+    this.#saveTimer ??= new DeadlineTimer(
+      clock,
+      () => clock.now(),
+      () => this.#checkSave(),
+    );
+    // If the core has just stepped down, give the save a moment, so that the events normally follow it.
+    this.#saveTimer.set(clock.now() + (this.#source.leaseLeftMs() || timing.requestTimeoutMs));
+  }
+
+  /**
+   * Ends this node's announced leadership, if any, after its core has stopped. Idempotent.
+   *
+   * @param failure the error that stopped the core, if any
+   */
+  onStopped(failure: RaftError | null): void {
+    this.#endLeadership(failure === null ? SHUTTING_DOWN : `it stopped after an error (${failure.code})`);
+  }
+
+  #checkSave(): void {
+    if (this.#source?.isSaving !== true) return;
+    if (this.#source.isLeader()) this.onSave();
+    else this.#endLeadership('its lease ended while it was waiting for its store');
+  }
+
+  /** Emits the events of a step-down in place of a core that cannot. */
+  #endLeadership(reason: string): void {
+    const leader = this.#announced;
+    if (leader?.ip !== this.#options.ip) return;
+    const event = new LeaderLostEvent(leader, { ...leader, state: 'FOLLOWER' });
+    LOSS_REASONS.set(event, reason);
+    this.#isAheadOfCore = true;
+    this.#forgetLeader();
+    this.#owner.emitEvent('stateChange', new StateChangeEvent('LEADER', 'FOLLOWER', leader.term));
+    this.#owner.emitEvent('leaderLost', event);
+  }
+
+  #forgetLeader(): void {
+    this.#announced = null;
+    this.#saveTimer?.stop();
+    this.#saveTimer = null;
+    this.jobs?.onLeadershipLost();
+  }
+
+  #explain(event: LeaderLostEvent): void {
+    if (this.#source === null) return;
+    const ifVoluntary = (): string => {
+      if (this.#owner.isStopping()) return SHUTTING_DOWN;
+      const hasJobFault = this.jobs?.hasFailedJob || this.jobs?.shouldAvoidLeadership;
+      return hasJobFault ? 'it resigned with a failed or hung job' : 'it resigned';
+    };
+    LOSS_REASONS.set(event, explainLoss(event, this.#source.core, ifVoluntary));
   }
 }

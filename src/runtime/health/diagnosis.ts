@@ -36,7 +36,10 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
       advice: [`Call addPeer('${self.ip}') on a member, unless it is already listed`, SEE_MEMBER],
     };
   if (view.startupWaitMs > 0)
-    return { cause: `${self.ip} is in its startup wait for another ${view.startupWaitMs} ms`, advice: [] };
+    return {
+      cause: `${self.ip} is in its startup wait for another ${view.startupWaitMs} ms`,
+      advice: ['The wait is deliberate, because a previous leader may still hold a lease'],
+    };
   const follower = peers.find(({ leader }) => typeof leader === 'string');
   if (follower !== undefined)
     return {

@@ -6,6 +6,7 @@ import { errorField } from '../errors.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
 import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
+import { LOSS_REASONS } from './loss-reason.js';
 import { StderrFallback } from './stderr-fallback.js';
 
 const debug = createDebug('raftbeat:node');
@@ -52,6 +53,14 @@ export class Reporter {
     };
   }
 
+  /** Explains the wait of a first start, which would otherwise look like a hang. */
+  logFirstWait(waitMs: number): void {
+    if (waitMs <= 0) return;
+    const seconds = Math.round(waitMs / 100) / 10;
+    const message = `raftbeat: found no earlier election, and deliberately waits ${seconds} s in case a previous leader still holds a lease`;
+    this.#log?.write('info', { node: this.#ip, event: 'start' }, message);
+  }
+
   /** @param group the name of the group that emitted the event, on a host */
   report(event: string, payload: unknown, hasListener: boolean, group?: string): void {
     if (event === 'warning' || event === 'error')
@@ -84,16 +93,19 @@ export class Reporter {
 
   #logLeaderChange(
     event: 'makeLeader' | 'leaderLost',
-    { leader, term }: MakeLeaderEvent | LeaderLostEvent,
+    change: MakeLeaderEvent | LeaderLostEvent,
     group: string | undefined,
   ): void {
     if (this.#log === null) return;
+    const { leader, term } = change;
+    const reason = LOSS_REASONS.get(change);
+    const because = reason === undefined ? '' : `, because ${reason}`;
     const fields = { ...this.#fields(event, group), leader: leader.ip, term };
     const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
     // Rate-limit the logging of leader changes only for the groups of a host. One host failure changes the
     // leader of thousands of groups, whereas a node has few changes.
-    if (group === undefined) this.#log.write('info', fields, message);
-    else this.#log.writeLimited('info', fields, `${message} of group ${group}`);
+    if (group === undefined) this.#log.write('info', fields, message + because);
+    else this.#log.writeLimited('info', fields, `${message} of group ${group}${because}`);
   }
 
   #fields(event: LogFields['event'], group: string | undefined): LogFields {

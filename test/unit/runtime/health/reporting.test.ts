@@ -300,6 +300,7 @@ describe.each([
       network.isolate(B);
       await world.advance(2 * L);
       expect(entries.filter(({ node, group = 'g0' }) => node === B && group === 'g0')).toMatchObject([
+        { level: 'info', event: 'start' },
         { level: 'info', event: 'makeLeader', leader: A, term: 1 },
         { level: 'info', event: 'leaderLost', leader: A, term: 1 },
       ]);
