@@ -79,8 +79,11 @@ export class BusTransport implements Transport {
   #running: Running | null = null;
   /** Serializes starts and stops. */
   #lifecycle: Promise<void> = Promise.resolve();
-  /** Broadcast ids are negative, so they never collide with unicast ids. */
-  #lastBroadcastId = 0;
+  /**
+   * The latest request id, shared by all peers and broadcasts. A bus can deliver a reply after its peer was
+   * forgotten, or even to this node's next process, so the ids start at a random number and never reset.
+   */
+  #lastId = randomId();
   /**
    * The incarnation id of every start of this transport. Earlier ids are kept because a message that this
    * node sent before a restart can arrive late. That message must not be mistaken for a message from a
@@ -159,7 +162,7 @@ export class BusTransport implements Transport {
   broadcast(to: readonly string[], request: RaftRequest, { signal, answered }: BroadcastOptions): void {
     const running = this.#running;
     if (running === null || signal.aborted) return;
-    const id = --this.#lastBroadcastId;
+    const id = ++this.#lastId;
     running.published.set(id, (from, reply) =>
       answered(to.find((ip) => isSameNodeId(ip, from)) ?? from, reply),
     );
@@ -191,6 +194,7 @@ export class BusTransport implements Transport {
       ip,
       receive: running.receive,
       detectsDisconnect: this.#detectsDisconnect,
+      nextId: () => ++this.#lastId,
       // Drop replies that complete after shutdown.
       send: (frame) =>
         this.#running === running && this.#send(running, [running.names.get(key) ?? ip], frame),
@@ -258,6 +262,12 @@ function trackSender({ names, alive }: Running, { from, frame }: BusMessage): vo
   names.set(key, from);
   if (frame.end === undefined) alive.add(key);
   else alive.delete(key);
+}
+
+/** Returns 52 random bits, which leaves as many safe integers again to count through. */
+function randomId(): number {
+  const [high = 0, low = 0] = crypto.getRandomValues(new Uint32Array(2));
+  return (high >>> 12) * 2 ** 32 + low;
 }
 
 function rejectPending({ livenessTimer, peers }: Running): void {

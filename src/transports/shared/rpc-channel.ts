@@ -27,6 +27,17 @@ export interface RpcChannelOptions {
   readonly send: (frame: Frame) => void;
   /** Whether the transport that owns this channel calls `end` when the peer disconnects. */
   readonly detectsDisconnect: boolean;
+  /**
+   * Returns an id that no earlier request on the medium has used. The default counts from 0, which is safe
+   * only if the channel has a connection of its own, so that no reply can outlive it.
+   */
+  readonly nextId?: () => number;
+}
+
+interface InboundRequest {
+  readonly request: unknown;
+  /** Aborts on cancellation or disconnect. */
+  readonly gone: AbortController | null;
 }
 
 interface PendingRequest {
@@ -42,8 +53,8 @@ export class RpcChannel {
   onIdle: (() => void) | null = null;
   readonly #options: RpcChannelOptions;
   readonly #pending = new Map<number, PendingRequest>();
-  /** Inbound requests in progress. Their controllers abort on cancellation or disconnect. */
-  readonly #inbound = new Map<number, AbortController | null>();
+  /** Inbound requests in progress. */
+  readonly #inbound = new Map<number, InboundRequest>();
   #nextId = 0;
 
   constructor(options: RpcChannelOptions) {
@@ -72,7 +83,7 @@ export class RpcChannel {
     return new Promise((resolve, reject) => {
       const { ip, send } = this.#options;
       if (signal.aborted) throw aborted(ip, signal.reason);
-      const id = this.#nextId++;
+      const id = this.#options.nextId?.() ?? this.#nextId++;
       const abort = (): void => {
         this.#takePending(id)?.reject(aborted(ip, signal.reason));
         send({ x: id });
@@ -90,7 +101,7 @@ export class RpcChannel {
     else if (isId(a)) {
       this.#takePending(a)?.resolve(m);
       this.#notifyIfIdle();
-    } else if (isId(x)) this.#inbound.get(x)?.abort();
+    } else if (isId(x)) this.#inbound.get(x)?.gone?.abort();
   }
 
   rejectPending(error: RaftError): void {
@@ -99,7 +110,7 @@ export class RpcChannel {
 
   /** Handles a disconnect: aborts inbound requests and rejects outbound ones. */
   end(error: RaftError): void {
-    for (const gone of this.#inbound.values()) gone?.abort();
+    for (const { gone } of this.#inbound.values()) gone?.abort();
     this.#inbound.clear();
     this.rejectPending(error);
   }
@@ -113,7 +124,10 @@ export class RpcChannel {
 
   #serve(id: number, request: unknown): void {
     const { ip, receive, send, detectsDisconnect } = this.#options;
-    if (this.#inbound.size >= MAX_INBOUND || this.#inbound.has(id)) {
+    const open = this.#inbound.get(id);
+    // The medium delivered a request twice. `BUSY` would tell the sender that nothing was written.
+    if (open !== undefined && isSameJson(open.request, request)) return;
+    if (this.#inbound.size >= MAX_INBOUND || open !== undefined) {
       const message = `duplicate request id, or too many concurrent requests (limit ${MAX_INBOUND})`;
       send({ a: id, m: { code: 'BUSY', message } });
       return;
@@ -121,15 +135,18 @@ export class RpcChannel {
     // An AbortSignal is expensive to create. Only the request type `hold` needs one, because such a request
     // stays open to detect a disconnect.
     const gone = detectsDisconnect && Object(request).type === 'hold' ? new AbortController() : null;
-    this.#inbound.set(id, gone);
+    const inbound = { request, gone };
+    this.#inbound.set(id, inbound);
     receive(request, ip, gone?.signal).then(
-      (reply) => this.#answer(id, reply),
-      (cause) => this.#answer(id, { code: 'INTERNAL', message: textOf(cause) }),
+      (reply) => this.#answer(id, inbound, reply),
+      (cause) => this.#answer(id, inbound, { code: 'INTERNAL', message: textOf(cause) }),
     );
   }
 
-  #answer(id: number, reply: RaftReply): void {
-    if (!this.#inbound.delete(id)) return;
+  #answer(id: number, inbound: InboundRequest, reply: RaftReply): void {
+    // The peer may have restarted, and used the id for another request.
+    if (this.#inbound.get(id) !== inbound) return;
+    this.#inbound.delete(id);
     try {
       this.#options.send({ a: id, m: reply });
     } catch {
@@ -140,6 +157,15 @@ export class RpcChannel {
 
   #notifyIfIdle(): void {
     if (this.onIdle !== null && this.isIdle) this.onIdle();
+  }
+}
+
+/** Compares two unvalidated payloads. A structured clone may not be serializable. */
+function isSameJson(a: unknown, b: unknown): boolean {
+  try {
+    return JSON.stringify(a) === JSON.stringify(b);
+  } catch {
+    return false;
   }
 }
 

@@ -121,7 +121,8 @@ test('when a peer process exits, requests to its replacement are unaffected', as
   await setImmediate(); // Deliver both messages.
   const asked = a.ask('b');
   former.emit('exit');
-  next.says({ from: 'b', process: '2', to: ['a'], frame: { a: 0, m: SNAPSHOT } });
+  const id = await vi.waitUntil(() => JSON.stringify(next.sent).match(/"q":(\d+)/)?.[1], PATIENCE_MS);
+  next.says({ from: 'b', process: '2', to: ['a'], frame: { a: Number(id), m: SNAPSHOT } });
   expect(await asked).toEqual(SNAPSHOT);
 });
 

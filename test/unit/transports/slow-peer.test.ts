@@ -137,7 +137,9 @@ test('WebSocketTransport connects to a peer whose handshake takes three seconds'
 
 test('BusTransport waits several seconds for a silent peer before failing a request with UNREACHABLE', async () => {
   const open = vi.fn(async (_local: string, _listener: BusListener) => {});
-  const transport = new BusTransport({ open, send: () => {}, close: async () => {} });
+  const ids: number[] = [];
+  const send = ({ frame }: BusMessage) => void (frame.q !== undefined && ids.push(frame.q));
+  const transport = new BusTransport({ open, send, close: async () => {} });
   cleanups.push(() => transport.stop());
   await transport.start('a', answerPeer);
   const deliver = (frame: BusMessage['frame']) =>
@@ -145,7 +147,7 @@ test('BusTransport waits several seconds for a silent peer before failing a requ
   const [reply, failure] = [ask(transport, 'b'), rejection(ask(transport, 'b'))];
   deliver({ h: 1 });
   vi.advanceTimersByTime(4_000);
-  deliver({ a: 0, m: SNAPSHOT });
+  deliver({ a: ids[0] as number, m: SNAPSHOT });
   expect(await reply).toEqual(SNAPSHOT);
   vi.advanceTimersByTime(11_000);
   expect((await failure).code).toBe('UNREACHABLE');

@@ -401,7 +401,7 @@ describe('A WebSocket connection', () => {
     const { socket } = await dialed(b.ip, introduction(b.ip));
     for (let q = 0; q <= 1_000; q++) socket.send(JSON.stringify({ q, m: PEER }));
     expect(await next(socket)).toMatchObject({ a: 1_000, m: { code: 'BUSY' } });
-    socket.send(JSON.stringify({ q: 7, m: PEER }));
+    socket.send(JSON.stringify({ q: 7, m: { ...PEER, id: 99 } }));
     expect(await next(socket)).toMatchObject({ a: 7, m: { code: 'BUSY' } });
   });
 
