@@ -57,7 +57,9 @@ export class NacosHandler extends BaseHandler {
       query: new URLSearchParams(query),
       body: await this.bodies.read(req, bodyLimitBytes),
       isForm: mediaType(req) === 'application/x-www-form-urlencoded',
-      isForwarded: req.headers[FORWARDED_HEADER] !== undefined,
+      // A Nacos follower adds a `key` header to the publishes that it forwards. If a leader that resumes from
+      // a pause forwarded them again, they would overwrite the values written since.
+      isForwarded: req.headers[FORWARDED_HEADER] !== undefined || req.headers['key'] !== undefined,
       bodyLimitBytes,
       parse: async (text: string) => this.bodies.parse(text, req.socket),
     };

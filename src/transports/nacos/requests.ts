@@ -119,10 +119,9 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
     }
     case 'nacosPublish': {
       const { key, value, forwarded = false } = request;
-      return write('POST', `${base}/datum`, Buffer.from(urlProofJson({ key, value })), {
-        key: keyHeader(key),
-        ...(forwarded ? { [FORWARDED_HEADER]: '1' } : {}),
-      });
+      // The `key` header also marks a publish as forwarded.
+      const headers = forwarded ? { key: keyHeader(key), [FORWARDED_HEADER]: '1' } : {};
+      return write('POST', `${base}/datum`, Buffer.from(urlProofJson({ key, value })), headers);
     }
     case 'nacosRemove': {
       const { key, forwarded = false } = request;

@@ -317,6 +317,12 @@ describe('a request to Nacos', () => {
     for (const { headers } of [publish, remove]) expect(headers['raftbeat-forwarded']).toBe('1');
   });
 
+  test('has the `key` header on a publish only if the publish is forwarded', async () => {
+    const publish = { type: 'nacosPublish', key: 'k', value: {} } as const;
+    expect((await writeRequest(BASE, publish)).headers).not.toHaveProperty('key');
+    expect((await writeRequest(BASE, { ...publish, forwarded: true })).headers['key']).toBe('k');
+  });
+
   test('fails with UNSUPPORTED if Nacos has no such request type', async () => {
     const peer = {
       ip: 'a:1',

@@ -253,6 +253,8 @@ describe('when a follower receives a forwarded Nacos write', () => {
     const publish = { body: Buffer.from(JSON.stringify({ key: META, value: { name: 'a' } })), headers };
     const stopped = expect.stringMatching(/^caused: .*not the leader.*b:1;$/);
     expect(await send(ip, 'POST', `${BASE}/datum`, publish)).toMatchObject({ status: 500, text: stopped });
+    const proxied = { ...publish, headers: { key: META } };
+    expect(await send(ip, 'POST', `${BASE}/datum`, proxied)).toMatchObject({ status: 500, text: stopped });
     const removal = `${BASE}/datum?key=${encodeURIComponent(META)}`;
     expect(await send(ip, 'DELETE', removal, { headers })).toMatchObject({ status: 500, text: stopped });
   });
