@@ -79,6 +79,14 @@ const RULES: Rules = {
     checkSame(b.received, [request], 'the request');
     checkSame(reply, EDGE_CASE_REPLY, 'the reply');
   },
+  'keeps empty arrays, which every heartbeat contains': async ([a, b]) => {
+    const request: RaftRequest = { type: 'beat', peer: snapshot(a.ip), datums: [] };
+    const expected: StateReply = { ...EDGE_CASE_REPLY, peers: [] };
+    b.receive = async () => expected;
+    const reply = await a.ask(b, request);
+    checkSame(b.received, [request], 'the request');
+    checkSame(reply, expected, 'the reply');
+  },
   'resolves with an error reply instead of rejecting': async ([a, b]) => {
     const refusals: readonly RaftReply[] = [
       { code: 'OUT_OF_DATE', message: 'term 3 is older than 4', term: 4 },

@@ -133,6 +133,8 @@ function lossy(change: (key: string, value: unknown) => unknown, side: 'request'
     })(network);
 }
 
+const dropsEmptyArrays = (_: string, value: unknown): unknown =>
+  Array.isArray(value) && value.length === 0 ? undefined : value;
 const dropsNulls = (_: string, value: unknown): unknown => (value === null ? undefined : value);
 const dropsTerm = (key: string, value: unknown): unknown => (key === 'term' ? undefined : value);
 const roundsFractions = (_: string, value: unknown): unknown =>
@@ -343,6 +345,7 @@ function broadcasting(goes: (to: readonly string[], send: (ip: string, as: strin
 }
 
 const REACHES = 'delivers a request to the addressed peer only, and returns its reply';
+const EMPTY_ARRAYS = 'keeps empty arrays, which every heartbeat contains';
 const UNCHANGED = 'delivers requests and replies unchanged';
 const REFUSAL = 'resolves with an error reply instead of rejecting';
 const GONE = 'rejects a request to a peer that is not running';
@@ -370,6 +373,8 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
   ['delivers to the wrong peer', (network) => new Misdelivers(network), [REACHES]],
   ['drops null fields from the request', lossy(dropsNulls, 'request'), [UNCHANGED]],
   ['drops null fields from the reply', lossy(dropsNulls, 'reply'), [REACHES, UNCHANGED]],
+  ['drops empty arrays from the request', lossy(dropsEmptyArrays, 'request'), [EMPTY_ARRAYS]],
+  ['drops empty arrays from the reply', lossy(dropsEmptyArrays, 'reply'), [EMPTY_ARRAYS]],
   ['loses the term of an error reply', lossy(dropsTerm, 'reply'), [UNCHANGED, REFUSAL]],
   ['rounds the numbers in the request', lossy(roundsFractions, 'request'), [UNCHANGED]],
   ['rounds the numbers in the reply', lossy(roundsFractions, 'reply'), [UNCHANGED]],
