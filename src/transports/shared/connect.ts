@@ -38,6 +38,9 @@ export async function connect(
   const to = { host, port, lookup, noDelay: true, keepAlive: true };
   const servername = net.isIP(host) === 0 ? host : '';
   const socket = secure === null ? net.connect(to) : tls.connect({ servername, ...secure, ...to });
+  // Add the `timeout` property as early as Node's own agent does. If the HTTP client or `ws` added it later,
+  // the socket would get hidden classes of its own, which slows down the application's sockets too.
+  socket.setTimeout(0);
   // This listener is never removed, because an error on an idle socket must not crash the process.
   socket.on('error', () => {});
   let cancelTimeout = destroyAfter(socket, CONNECT_MS);
