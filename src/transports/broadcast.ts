@@ -8,8 +8,9 @@ import { type Bus, type BusListener, type BusMessage, BusTransport } from './sha
 export interface BroadcastTransportOptions {
   /**
    * The `BroadcastChannel` or `MessagePort` that carries all messages. A port can connect two nodes directly.
-   * It can also connect a node to a hub that relays each message to all other nodes. The transport never
-   * closes a channel that you pass in.
+   * It can also connect a node to a hub that relays each message to all other nodes. Any object with
+   * the same methods works too, such as an adapter for your own message bus. The transport never closes a
+   * channel that you pass in.
    *
    * @default a `BroadcastChannel` named `raftbeat`, opened on start and closed on stop
    */
@@ -56,8 +57,19 @@ class ChannelBus implements Bus {
     this.#channel = channel;
   }
 
+  /**
+   * An application's own channel may throw or reject while its connection is down. That counts as message
+   * loss, unless a caller can be told: pings, replies and cancellations are sent from timers and listeners,
+   * where an exception would crash the process.
+   */
   send(message: BusMessage): void {
-    this.#channel?.postMessage(message);
+    try {
+      const sent: unknown = this.#channel?.postMessage(message);
+      if (sent !== undefined) Promise.resolve(sent).catch(() => {});
+    } catch (error) {
+      const isStart = message.to === null && message.frame.h !== undefined;
+      if (isStart || message.frame.q !== undefined) throw error;
+    }
   }
 
   async close(): Promise<void> {
