@@ -1,4 +1,6 @@
+import { countFitting, wireLength } from '../core/message-size.js';
 import { MAX_FAULTY_GROUPS } from '../wire/groups.js';
+import { messageCapacity } from '../wire/limits.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import type { BeatsReply } from '../wire/replies.js';
 import type { HostedGroup } from './hosted-group.js';
@@ -29,10 +31,19 @@ export class FaultyGroups {
     );
   }
 
-  /** Returns the fields of a heartbeat reply that tell peers which groups not to transfer to this host. */
-  hints(): Pick<BeatsReply, 'faulty' | 'failed'> {
-    const faulty = this.#select((group) => group.shouldAvoidLeadership).map(({ name }) => name);
-    const failed = this.#select((group) => group.hasFailedJob).map(({ name }) => name);
+  /**
+   * Returns the fields of a heartbeat reply that tell peers which groups not to transfer to this host. Each
+   * list is cut to a third of a message, because a lost reply would cost the lease of every group.
+   */
+  hints(maxRequestBytes: number | undefined): Pick<BeatsReply, 'faulty' | 'failed'> {
+    const room = messageCapacity(maxRequestBytes) / 3;
+    const namesOf = (matches: (group: HostedGroup) => boolean): readonly string[] => {
+      const names = this.#select(matches).map(({ name }) => name);
+      const count = countFitting(names, room, (name) => wireLength(name) + 1);
+      return names.slice(0, count);
+    };
+    const faulty = namesOf((group) => group.shouldAvoidLeadership);
+    const failed = namesOf((group) => group.hasFailedJob);
     return { ...(faulty.length > 0 && { faulty }), ...(failed.length > 0 && { failed }) };
   }
 

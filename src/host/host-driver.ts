@@ -24,6 +24,7 @@ import { DeadlineHeap } from './deadline-heap.js';
 import { FaultyGroups } from './faulty-groups.js';
 import { GroupDriver, GroupPeers, type RunningHost } from './group-driver.js';
 import { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
+import { fitReply } from './heartbeats/fit-reply.js';
 import { IdleGroups } from './heartbeats/idle-groups.js';
 import type { ResolvedHostOptions } from './host-options.js';
 import type { HostedGroup } from './hosted-group.js';
@@ -244,7 +245,11 @@ export class HostDriver implements RunningHost {
 
   async #answerHeartbeats(request: Beats): Promise<BeatsReply> {
     const reply = await this.heartbeats.receive(request);
-    return this.faultyGroups.isEmpty ? reply : { ...reply, ...this.faultyGroups.hints() };
+    const { maxRequestBytes } = this.options.transport;
+    const hinted = this.faultyGroups.isEmpty
+      ? reply
+      : { ...reply, ...this.faultyGroups.hints(maxRequestBytes) };
+    return fitReply(hinted, maxRequestBytes);
   }
 
   async #answerAll(

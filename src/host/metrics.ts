@@ -1,11 +1,13 @@
 import type { AwaitedVoter } from '../core/joining/founding.js';
 import type { Member } from '../core/membership.js';
+import { countFitting, wireLength } from '../core/message-size.js';
 import type { ClusterView } from '../runtime/health/cluster-view.js';
 import { stoppedHealth } from '../runtime/health/health.js';
 import type { NoVoteReason } from '../runtime/health/member-status.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { Counters } from '../runtime/reporting/counters.js';
 import { type GroupReport, MAX_LEADERLESS, MAX_UNOPENED } from '../wire/group-report.js';
+import { messageCapacity } from '../wire/limits.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
 import type { HostStateReply } from '../wire/replies.js';
 import type { RunningHost } from './group-driver.js';
@@ -13,6 +15,8 @@ import type { CoalescedHeartbeats } from './heartbeats/coalesced-heartbeats.js';
 import type { ResolvedHostOptions } from './host-options.js';
 
 const MAX_NAMED_GROUPS = 3;
+/** The room for the fields around a group's name in a report, in three-byte characters. */
+const NAME_OVERHEAD = 9;
 
 /** The part of `HostDriver` that is needed to compute the metrics. */
 export interface DriverState extends Pick<RunningHost, 'options' | 'groupDrivers'> {
@@ -85,10 +89,16 @@ function groupReportOf({
   const followers = heartbeats.led.size === 0 ? [] : heartbeats.followers;
   // Without `bootstrap`, a first election needs every host, so this host once stored each group that has a leader.
   const hasLostStore = hasEmptyStore && !options.bootstrap && notOpenHere.length > 0;
+  // The leaderless and the unopened groups each get a third of a message.
+  const room = messageCapacity(options.transport.maxRequestBytes) / 3;
+  const sizeOf = (name: string): number => wireLength(name) + NAME_OVERHEAD;
+  const leaderlessCount = countFitting(leaderless.slice(0, MAX_LEADERLESS), room, ({ name }) => sizeOf(name));
+  const firstUnopened = (names: readonly string[]): readonly string[] =>
+    names.slice(0, countFitting(names.slice(0, MAX_UNOPENED), room / (followers.length + 1), sizeOf));
   return {
     uptimeMs: monitor.uptimeMs,
     leaderTimeoutMs: options.timing.leaderTimeoutMs,
-    leaderless: leaderless.slice(0, MAX_LEADERLESS),
+    leaderless: leaderless.slice(0, leaderlessCount),
     isBehind:
       hasLostStore ||
       leaderless.some(
@@ -100,7 +110,7 @@ function groupReportOf({
         ip,
         names: rejections.filter(({ code }) => code === 'UNKNOWN_GROUP').map(({ group }) => group),
       })),
-    ].flatMap(({ ip, names }) => (names.length === 0 ? [] : { ip, names: names.slice(0, MAX_UNOPENED) })),
+    ].flatMap(({ ip, names }) => (names.length === 0 ? [] : { ip, names: firstUnopened(names) })),
   };
 }
 

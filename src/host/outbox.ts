@@ -1,9 +1,11 @@
 import { RaftError } from '../core/errors.js';
+import { countFitting, wireLength } from '../core/message-size.js';
 import type { GroupRequest } from '../core/messages.js';
 import { leaseMs } from '../core/timing.js';
 import { inputOf } from '../runtime/dispatcher.js';
 import type { Input } from '../runtime/mailbox.js';
 import { decodeGroupReplies } from '../wire/groups.js';
+import { messageCapacity } from '../wire/limits.js';
 import type { GroupDriver, RunningHost } from './group-driver.js';
 
 interface QueuedRequest {
@@ -20,6 +22,8 @@ interface QueuedRequest {
 
 /** The maximum number of requests per message. A larger message would have to be parsed incrementally. */
 const MAX_BATCH_SIZE = 200;
+/** The room for one request or its reply, excluding the group name and node ids, in three-byte characters. */
+const REQUEST_OVERHEAD = 128;
 
 /** The upper bound of the flow-control window, which limits the number of requests in flight to one host. */
 const MAX_WINDOW = 1_000;
@@ -177,11 +181,22 @@ export class Outbox {
       ...rejoining,
     ];
     this.#inFlight += sent.length;
-    for (let at = 0; at < sent.length; at += MAX_BATCH_SIZE)
-      this.#send(sent.slice(at, at + MAX_BATCH_SIZE), leftMs);
+    while (sent.length > 0) this.#send(sent.splice(0, this.#batchSize(sent)), leftMs);
     const unsent = [...outdated, ...opening.slice(capacity)];
     for (const entry of unsent) this.#reject(entry, TOO_MANY);
     if (unsent.length > 0) this.#host.onReplies();
+  }
+
+  /** Returns how many of `entries` go into the next message, so that the message and its reply both fit. */
+  #batchSize(entries: readonly QueuedRequest[]): number {
+    const { members, transport } = this.#host.options;
+    // A request or reply names its sender, and the node that the sender voted for.
+    const overhead = REQUEST_OVERHEAD + 2 * Math.max(...members.ips.map(wireLength));
+    return countFitting(
+      entries.slice(0, MAX_BATCH_SIZE),
+      messageCapacity(transport.maxRequestBytes),
+      ({ groupDriver }) => wireLength(groupDriver.name) + overhead,
+    );
   }
 
   #send(entries: readonly QueuedRequest[], leftMs: number): void {

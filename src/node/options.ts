@@ -15,7 +15,7 @@ import { MemoryStore } from '../runtime/store/memory-store.js';
 import type { RaftStore } from '../runtime/store/store.js';
 import type { Transport } from '../runtime/transport.js';
 import { MAX_KEY_LENGTH, MAX_VALUE_LENGTH } from '../wire/data.js';
-import { MESSAGE_FRAME_BYTES } from '../wire/limits.js';
+import { messageCapacity } from '../wire/limits.js';
 import type { NacosDatumStore } from './nacos/store.js';
 
 /** Options of a `RaftNode`. Individual `Timing` options override the preset. */
@@ -171,8 +171,7 @@ function resolveRegistry(
 
 /** Caps registry messages at the transport's request size, allowing three bytes per character. */
 function fitToTransport(limits: RegistryLimits, { maxRequestBytes }: Transport): RegistryLimits {
-  const max = Math.floor((maxRequestBytes ?? Infinity) / 3) - MESSAGE_FRAME_BYTES;
-  return { ...limits, maxMessageSize: Math.max(1, Math.min(limits.maxMessageSize, max)) };
+  return { ...limits, maxMessageSize: Math.min(limits.maxMessageSize, messageCapacity(maxRequestBytes)) };
 }
 
 /** Whether the `members` option names this node as the only voter. */

@@ -32,7 +32,12 @@ export interface BroadcastOptions extends RequestOptions {
  * or reorder messages. The node validates everything it receives.
  */
 export interface Transport {
-  /** The maximum request size, in bytes. `publish` rejects values that do not fit. @default no limit */
+  /**
+   * The maximum size of a request or reply, in bytes of JSON. Data is split across messages to fit, and
+   * `publish` rejects a value that does not fit in one message. Use the same limit on all nodes.
+   *
+   * @default no limit
+   */
   readonly maxRequestBytes?: number | undefined;
 
   /** @internal Whether all nodes share one process, as in tests. */

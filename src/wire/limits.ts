@@ -1,5 +1,12 @@
+import { BYTES_PER_CHARACTER } from '../core/message-size.js';
+
 /** An upper bound on the overhead of a message, excluding keys and values. */
 export const MESSAGE_FRAME_BYTES = 1_024;
+
+/** Returns how many characters of data a request or reply can hold under a transport's byte limit. */
+export function messageCapacity(maxRequestBytes: number | undefined): number {
+  return Math.max(1, Math.floor((maxRequestBytes ?? Infinity) / BYTES_PER_CHARACTER) - MESSAGE_FRAME_BYTES);
+}
 
 /**
  * The maximum number of writes per request. A size limit is not enough, because even a tiny write costs CPU.

@@ -1,15 +1,15 @@
+import { countFitting } from '../message-size.js';
 import type { RaftRequest } from '../messages.js';
 import { type Revision, sameRevision } from '../revision.js';
 import type { Base, StoredDatum } from './datum.js';
-import type { Datums } from './datums.js';
+import { type Datums, wireSizeOf } from './datums.js';
+import { REGISTRY_LIMITS } from './limits.js';
 import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 
 /** The number of values in the first request. Later requests adapt to how many values fit in a reply. */
 const FIRST_BATCH = 50;
 /** The maximum number of values per request. */
 const MAX_BATCH = 1_000;
-/** The approximate limit on the total length of the keys in one request, in characters. */
-const MAX_KEYS_SIZE = 2 ** 18;
 /** The maximum number of requests in flight. */
 const MAX_OPEN = 4;
 
@@ -47,12 +47,14 @@ export class CatchUp {
   /**
    * Returns the next requests to send. Report each result through `receivedKeys`, `receivedDatums` or
    * `failed`.
+   *
+   * @param maxSize the maximum size of the keys in one request, in characters
    */
-  questions(): readonly RaftRequest[] {
+  questions(maxSize: number = REGISTRY_LIMITS.maxMessageSize): readonly RaftRequest[] {
     if (this.listed < this.total) return this.isListing ? [] : [this.#askForKeys()];
     const requests: RaftRequest[] = [];
     while (this.at !== null && this.missing.length > 0 && this.open.size < MAX_OPEN) {
-      const keys = this.missing.splice(-this.#nextRequestSize());
+      const keys = this.missing.splice(-this.#nextRequestSize(maxSize));
       this.open.add(keys);
       requests.push({ type: 'datums', at: this.at, keys });
     }
@@ -102,11 +104,8 @@ export class CatchUp {
   }
 
   /** Returns the number of keys for the next request. */
-  #nextRequestSize(): number {
-    let count = 0;
-    for (let size = 0; count < this.#batch && size < MAX_KEYS_SIZE; count++)
-      size += this.missing.at(-1 - count)?.key.length ?? 0;
-    return count;
+  #nextRequestSize(maxSize: number): number {
+    return countFitting(this.missing.slice(-this.#batch).reverse(), maxSize, wireSizeOf);
   }
 
   #askForKeys(): RaftRequest {

@@ -1,4 +1,5 @@
 import { assert } from '../errors.js';
+import { wireLength } from '../message-size.js';
 import { findMember } from '../node-id.js';
 import { NO_REVISION, type Revision, sameRevision } from '../revision.js';
 import {
@@ -25,10 +26,15 @@ export interface DatumChange {
 
 /** Returns the approximate wire size of a batch, in characters. */
 export function sizeOf({ ops }: Batch): number {
-  return ops.reduce((size, op) => size + sizeOfOp(op), OP_OVERHEAD);
+  return ops.reduce((size, op) => size + wireSizeOf(op), OP_OVERHEAD);
 }
 
-/** Returns the approximate wire size of an op, in characters. */
+/** Returns the size that an op, a datum or a listed key counts toward `maxMessageSize`. */
+export function wireSizeOf({ key, value }: { readonly key: string; readonly value?: string | null }): number {
+  return wireLength(key) + (value?.length ?? 0) + OP_OVERHEAD;
+}
+
+/** Returns the size that an op counts toward `maxDataSize`, in characters. */
 export function sizeOfOp({ key, value }: Pick<Op, 'key' | 'value'>): number {
   return key.length + (value?.length ?? 0) + OP_OVERHEAD;
 }

@@ -1,15 +1,13 @@
 import { RaftError } from '../errors.js';
 import { type Revision, sameRevision } from '../revision.js';
 import type { StoredDatum } from './datum.js';
-import type { Datums } from './datums.js';
+import { type Datums, wireSizeOf } from './datums.js';
 import type { DatumsReply, KeysReply, ListedKey } from './messages.js';
 import type { Snapshot } from './snapshot.js';
 import type { RegistryProgress } from './state.js';
 
 /** The maximum number of keys per page. */
 const KEYS_PAGE = 4_000;
-/** The wire overhead per key, in characters. */
-const KEY_OVERHEAD = 64;
 
 /**
  * Serves the leader's snapshot to lagging followers (section 4, catching up). One snapshot is pinned on the
@@ -71,7 +69,7 @@ export class PinnedBase {
     const keys: ListedKey[] = [];
     let size = 0;
     for (const { key, revision } of pinned.list(from, KEYS_PAGE)) {
-      size += key.length + KEY_OVERHEAD;
+      size += wireSizeOf({ key });
       if (size > this.#maxReplySize && keys.length > 0) break;
       keys.push({ key, revision });
     }
@@ -91,7 +89,7 @@ export class PinnedBase {
     for (const { key } of asked) {
       const datum = pinned.get(key);
       if (datum === null) continue;
-      size += key.length + datum.value.length;
+      size += wireSizeOf(datum);
       if (size > this.#maxReplySize && datums.length > 0) break;
       datums.push(datum);
     }

@@ -457,7 +457,7 @@ export class Registry {
   }
 
   #requestMore(catchUp: CatchUp): void {
-    for (const request of catchUp.questions())
+    for (const request of catchUp.questions(this.#limits.maxMessageSize))
       this.#peers.output({ type: 'send', to: [catchUp.leader], request });
   }
 

@@ -2,7 +2,7 @@ import { RaftError } from '../errors.js';
 import type { AnswerOutput } from '../outputs.js';
 import type { Revision } from '../revision.js';
 import type { Op } from './datum.js';
-import { type Datums, sizeOfOp } from './datums.js';
+import { type Datums, wireSizeOf } from './datums.js';
 import type { MemberChange } from './members.js';
 import type { ForwardedWrite, WriteReply, WritesRequest } from './messages.js';
 
@@ -76,7 +76,7 @@ export class Writes {
     let ops = new Map<string, Op>();
     let size = 0;
     for (const write of writes) {
-      if (ops.has(write.key) || (size > 0 && size + sizeOfOp(write) > this.#maxBatchSize)) {
+      if (ops.has(write.key) || (size > 0 && size + wireSizeOf(write) > this.#maxBatchSize)) {
         this.#append(ops, term);
         ops = new Map();
         size = 0;
@@ -84,7 +84,7 @@ export class Writes {
       const op = this.#evaluate(write, ops.size > 0, term);
       if (op === null) continue;
       ops.set(op.key, op);
-      size += sizeOfOp(op);
+      size += wireSizeOf(op);
     }
     if (ops.size > 0) this.#append(ops, term);
   }
@@ -163,8 +163,12 @@ export function noLeader(): RaftError {
   return new RaftError('NO_LEADER', 'no leader is available; nothing was written');
 }
 
+/** Error messages shorten longer keys, because a follower rejects a message of over 1,000 characters. */
+export const MAX_QUOTED_KEY = 128;
+
 function conflictText(key: string, expected: number, timestamp: number): string {
   const wanted = expected === 0 ? 'no existing key' : `timestamp ${expected}`;
   const found = timestamp === 0 ? 'no key' : `timestamp ${timestamp}`;
-  return `compare-and-swap failed for ${JSON.stringify(key)}: expected ${wanted}, found ${found}`;
+  const quoted = JSON.stringify(key.length > MAX_QUOTED_KEY ? `${key.slice(0, MAX_QUOTED_KEY)}...` : key);
+  return `compare-and-swap failed for ${quoted}: expected ${wanted}, found ${found}`;
 }

@@ -1,6 +1,7 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import type { Beats } from '../../core/messages.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
+import { messageCapacity } from '../../wire/limits.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver, RunningHost } from '../group-driver.js';
 import { RemoteFollower } from './remote-follower.js';
@@ -280,7 +281,11 @@ export class CoalescedHeartbeats {
     const sentAt = lease.timeOf(now);
     const { listResets } = follower;
     const newest = this.#version;
-    const changes = follower.changes(newest, this.#termOf);
+    const changes = follower.changes(
+      newest,
+      this.#termOf,
+      messageCapacity(options.transport.maxRequestBytes),
+    );
     // Change the `process` field after each reset of the `led` list. The receiver then discards its copy of
     // the list, as if this host had restarted.
     const beats: Beats = { ip, process: this.#process + listResets, leaderTimeoutMs, sentAt, ...changes };

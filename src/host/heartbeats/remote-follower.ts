@@ -1,3 +1,4 @@
+import { wireLength } from '../../core/message-size.js';
 import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
 import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
@@ -91,10 +92,12 @@ export class RemoteFollower {
    *
    * @param version the newest version of the list
    * @param termOf the term in which this host leads a group, or null
+   * @param capacity how many characters the transport carries in one message
    */
   changes(
     version: number,
     termOf: (group: string) => number | null,
+    capacity: number = Infinity,
   ): Pick<Beats, 'since' | 'version' | 'led' | 'unled'> {
     const led: LedGroup[] = [];
     const unled: string[] = [];
@@ -102,8 +105,8 @@ export class RemoteFollower {
     let text = 0;
     let upTo = since;
     for (const [group, changedBy] of this.#changed) {
-      text += group.length + ENTRY_TEXT;
-      if (text > MAX_TEXT) return { since, version: upTo, led, unled };
+      text += wireLength(group) + ENTRY_TEXT;
+      if (text > Math.min(MAX_TEXT, capacity) && upTo !== since) return { since, version: upTo, led, unled };
       const term = termOf(group);
       if (term === null) unled.push(group);
       else led.push({ group, term });

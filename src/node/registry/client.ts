@@ -14,6 +14,9 @@ import type { NodeDriver } from '../driver.js';
 import { Forwarder, otherLeader } from './forwarder.js';
 import { type Datum, toDatum } from './watchers.js';
 
+/** The overhead of a forwarded read or removal, excluding its key. */
+const KEY_FRAME_BYTES = 256;
+
 /** Options for `publish` and `remove`. */
 export interface WriteOptions {
   /**
@@ -69,6 +72,7 @@ export class RegistryClient {
 
   async read(key: string): Promise<Datum | null> {
     const leader = otherLeader(this.#driver.core.peers);
+    if (leader !== null) this.#checkForwardedKey(key);
     const { datum } =
       leader === null
         ? await this.#driver.read(key)
@@ -121,7 +125,10 @@ export class RegistryClient {
       throw new RaftError('BAD_REQUEST', message);
     }
     const write = ifTimestamp === undefined ? { key, value } : { key, value, ifTimestamp };
-    if (otherLeader(this.#driver.core.peers) !== null) return this.#forwarder.write(write);
+    if (otherLeader(this.#driver.core.peers) !== null) {
+      if (value === null) this.#checkForwardedKey(key);
+      return this.#forwarder.write(write);
+    }
     const [reply] = await Promise.all(this.#driver.write([write]));
     return reply as WriteReply;
   }
@@ -138,7 +145,7 @@ export class RegistryClient {
     const { maxValueLength } = this.#limits;
     if (text.length > maxValueLength)
       throw tooLarge(`value is ${text.length} characters long as JSON; the limit is ${maxValueLength}`);
-    this.#checkBytes(key + text);
+    this.#checkBytes('key and value need', key + text, MESSAGE_FRAME_BYTES);
     // Forwarded writes are subject to JSON complexity limits. Apply the same limits to local writes, so that
     // the result does not depend on which node is the leader.
     if (isShort(text) || tryParseJson(text) !== null) return text;
@@ -147,19 +154,23 @@ export class RegistryClient {
     );
   }
 
+  #checkForwardedKey(key: string): void {
+    this.#checkBytes('key needs', key, KEY_FRAME_BYTES);
+  }
+
   /**
-   * Rejects a value that is too large to replicate. Heartbeats carrying it would fail, and the lease would
-   * expire.
+   * Rejects text that does not fit in a message. Heartbeats carrying such a value would fail, and the lease
+   * would expire.
    */
-  #checkBytes(text: string): void {
+  #checkBytes(subject: string, text: string, frameBytes: number): void {
     const { maxRequestBytes } = this.#driver.options.transport;
     if (maxRequestBytes === undefined) return;
-    const most = maxRequestBytes - MESSAGE_FRAME_BYTES;
+    const most = maxRequestBytes - frameBytes;
     // A character takes at most six bytes, as an escape, so most values need no encoding.
     if (6 * (text.length + 1) <= most) return;
     const bytes = new TextEncoder().encode(JSON.stringify(text)).length;
     if (bytes <= most) return;
-    throw tooLarge(`key and value need ${bytes} bytes, which exceeds the transport's limit of ${most}`);
+    throw tooLarge(`${subject} ${bytes} bytes, which exceeds the transport's limit of ${most}`);
   }
 }
 

@@ -1,13 +1,14 @@
 import { RaftError, type RaftErrorCode, textOf } from '../../core/errors.js';
+import { countFitting, wireLength } from '../../core/message-size.js';
 import type { RaftRequest } from '../../core/messages.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import type { RaftPeerSet } from '../../core/peer-set.js';
 import type { MemberChange } from '../../core/registry/members.js';
 import type { ForwardedWrite, WriteReply } from '../../core/registry/messages.js';
-import { noLeader } from '../../core/registry/writes.js';
+import { MAX_QUOTED_KEY, noLeader } from '../../core/registry/writes.js';
 import { notRunning } from '../../runtime/errors.js';
 import { decodeWriteReply, decodeWritesReply } from '../../wire/data.js';
-import { MAX_FORWARDED } from '../../wire/limits.js';
+import { MAX_FORWARDED, messageCapacity } from '../../wire/limits.js';
 import type { NodeDriver } from '../driver.js';
 
 /** Up to two requests are pipelined, so the second can be sent while the reply to the first is in transit. */
@@ -15,6 +16,8 @@ const MAX_IN_FLIGHT = 2;
 const MAX_WAITING = 10_000;
 /** The target size of a request, unless the transport's limit is lower. A larger write is sent on its own. */
 const MAX_CHARACTERS = 65_536;
+/** The room for a write's other fields, or for its longest error reply, in three-byte characters. */
+const WRITE_OVERHEAD = 80;
 
 /**
  * Errors that guarantee that nothing was written. `NOT_RUNNING` is not one of them, because this node may
@@ -99,13 +102,13 @@ export class Forwarder {
   }
 
   #takeBatch(): readonly QueuedWrite[] {
-    let size = 0;
-    const isOver = ({ write: { key, value } }: QueuedWrite): boolean => {
-      size += key.length + (value?.length ?? 0);
-      return size > this.#maxSize;
-    };
-    const end = this.#waiting.findIndex((waiting, at) => at === MAX_FORWARDED || (isOver(waiting) && at > 0));
-    return this.#waiting.splice(0, end === -1 ? this.#waiting.length : end);
+    const next = this.#waiting.slice(0, MAX_FORWARDED);
+    const capacity = messageCapacity(this.#driver.options.transport.maxRequestBytes);
+    const count = Math.min(
+      countFitting(next, this.#maxSize, dataSize),
+      countFitting(next, capacity, exchangeSize),
+    );
+    return this.#waiting.splice(0, count);
   }
 
   async #send(taken: readonly QueuedWrite[]): Promise<void> {
@@ -161,6 +164,20 @@ export class Forwarder {
       throw classifyError(to, cause);
     }
   }
+}
+
+function dataSize({ write: { key, value } }: QueuedWrite): number {
+  return key.length + (value?.length ?? 0);
+}
+
+/**
+ * Returns an upper bound on the size of a write in the request, and of its outcome in the reply. The outcome
+ * can be the larger one, because a `CONFLICT` quotes the key, which is then escaped a second time.
+ */
+function exchangeSize({ write: { key, value } }: QueuedWrite): number {
+  return (
+    wireLength(key) + Math.max(value?.length ?? 0, Math.min(key.length, MAX_QUOTED_KEY)) + WRITE_OVERHEAD
+  );
 }
 
 function classifyError(to: string, cause: unknown): RaftError {

@@ -26,7 +26,7 @@ async function busyOutbox(isAnyDown = false) {
     now: clock.now,
     onReplies: () => {},
     heartbeats: { isDown: () => false, isAnyDown },
-    options: { clock, timing: resolveTiming({ clockDrift: 0 }) },
+    options: { clock, members: { ips: [A, B] }, transport: {}, timing: resolveTiming({ clockDrift: 0 }) },
     requests: { begin: (...message: Message) => messages.push(message) },
   } as unknown as RunningHost);
   const ask = async (name: string) => {
@@ -226,7 +226,7 @@ describe('requests queued for the same host', () => {
   test('are sent together at the end of the event loop iteration, unless the host has stopped', async () => {
     const { sent, requests } = stubRpcClient();
     const driver = {
-      options: { timing: resolveTiming() },
+      options: { members: { ips: [A, B] }, transport: {}, timing: resolveTiming() },
       requests,
       isRunning: true,
       now: () => 1,

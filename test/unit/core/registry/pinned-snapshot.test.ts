@@ -65,8 +65,8 @@ describe('a pinned snapshot', () => {
 
   test('returns only as many key-value pairs as fit in a reply', () => {
     for (const [size, count] of [
-      [6, 2],
-      [5, 1],
+      [134, 2],
+      [133, 1],
       [1, 1],
     ] as const) {
       const { base } = pinned(size);
