@@ -174,6 +174,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * and transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and
    * the transport and store are closed.
    *
+   * It then waits for any scheduled run that has `runLeaseMs`, and for its stored result.
+   *
    * Idempotent, and safe to call before `start`. If you call `start` during the shutdown, it waits for the
    * shutdown to finish.
    *
@@ -185,8 +187,12 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    */
   stop(): Promise<void>;
   stop(options: StopArgument = null): Promise<void> {
-    if (isCrash(options)) for (const group of this.#groups.values()) group.onCrash();
-    const stopped = this.#lifecycle.stop((started) => this.#stop(started));
+    const { leasedRuns } = this.#groupHost.schedules;
+    if (isCrash(options)) {
+      for (const group of this.#groups.values()) group.onCrash();
+      leasedRuns.onCrash();
+    }
+    const stopped = leasedRuns.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
     return [...this.#groups.values()].reduce((call, group) => group.exemptCaller(call), stopped);
   }
 
@@ -378,7 +384,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     for (const group of this.#groups.values()) group.stopped(error);
     for (const [group, departure] of this.#departures) this.#completeDeparture(group, departure);
     this.#isStopping = false;
-    await this.#close();
+    await this.#close().finally(() => this.#groupHost.schedules.leasedRuns.drain());
   }
 
   #end(driver: HostDriver, failure: RaftError | null = null): void {

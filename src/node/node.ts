@@ -188,6 +188,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * and transfers leadership. Pending `whileLeader` and `waitForLeader` calls then settle, and the transport
    * and store are closed.
    *
+   * It then waits for any scheduled run that has `runLeaseMs`, and for its stored result.
+   *
    * Idempotent, and safe to call before `start` or from inside a job. If you call `start` during the
    * shutdown, it waits for the shutdown to finish.
    *
@@ -199,8 +201,13 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    */
   stop(): Promise<void>;
   stop(options: StopArgument = null): Promise<void> {
-    if (isCrash(options)) detached(() => this.#jobs.onCrash(this.#view.ledMs));
-    return this.#jobs.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
+    const { leasedRuns } = SCHEDULING.of(this).host;
+    if (isCrash(options)) {
+      detached(() => this.#jobs.onCrash(this.#view.ledMs));
+      leasedRuns.onCrash();
+    }
+    const stopped = this.#lifecycle.stop((started) => this.#stop(started));
+    return this.#jobs.exemptCaller(leasedRuns.exemptCaller(stopped));
   }
 
   /** Stops the node at the end of an `await using` block. */
@@ -476,7 +483,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     this.#monitor?.stop();
     this.#monitor = null;
     this.#jobs.onStopped(error);
-    await this.#close();
+    await this.#close().finally(() => SCHEDULING.of(this).host.leasedRuns.drain());
   }
 
   async #close(): Promise<void> {

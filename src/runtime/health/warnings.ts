@@ -2,6 +2,7 @@
 export interface RaftWarning {
   /**
    * - `AUTHORIZE_FAILED`: a dashboard's `authorize` function threw or timed out, so a request was denied.
+   * - `BAD_MESSAGE`: a message to or from a member arrived malformed, or the wrong member answered a request.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
    *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.
@@ -10,8 +11,8 @@ export interface RaftWarning {
    * - `JOB_NOT_AWAITED`: a handover was requested from a job's async context, so it did not wait for that
    *   job. The job then kept running.
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
-   *   aborted signal. A follower also emits this warning if the job that ignores its signal is a scheduled
-   *   run.
+   *   aborted signal. A follower also emits this warning if a `whileLeader` job or a scheduled run
+   *   outlives its leadership.
    * - `LARGE_RECORD`: too many schedules share one record, and every run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
    * - `LEAKED_TRANSACTION`: the application returned a PostgreSQL connection to its pool inside a
@@ -35,8 +36,8 @@ export interface RaftWarning {
    * - `RECORD_MISUSED`: a schedule's record has the name of the replica's lease, or its `swap()` returned an
    *   object instead of a boolean.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
-   * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record. The message includes the
-   *   database's error.
+   * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record, or a scheduled run cannot
+   *   renew its run lease (`runLeaseMs`). The message includes the database's error.
    * - `SCHEDULE_AMBIGUOUS`: a cron expression or time zone is valid, but probably does not mean what was
    *   intended.
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
@@ -50,10 +51,12 @@ export interface RaftWarning {
    *   leading permanently. Or this node is an observer of such a node, and its data is no longer updated.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `START_DELAYED`: a pm2 worker is waiting for another process to release its store or port.
+   * - `STOP_DELAYED`: `stop()` is waiting for the transport's `stop()`, or for a scheduled run that has
+   *   `runLeaseMs`. With a logger, the wait for a run is logged as information instead.
    * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
-   *   unexpanded variable.
+   *   unexpanded variable. Or `runLeaseMs` is below two election timeouts.
    * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,
    *   probably because it is misspelled.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the
@@ -61,6 +64,7 @@ export interface RaftWarning {
    */
   readonly code:
     | 'AUTHORIZE_FAILED'
+    | 'BAD_MESSAGE'
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'
@@ -91,6 +95,7 @@ export interface RaftWarning {
     | 'SECOND_CLUSTER'
     | 'SLOW_JOB'
     | 'START_DELAYED'
+    | 'STOP_DELAYED'
     | 'STRANGER'
     | 'SUSPICIOUS_VALUE'
     | 'UNKNOWN_OPTION'
