@@ -80,7 +80,7 @@ function checkSupported(cron: unknown, options: object): void {
   for (const [key, remedy] of Object.entries(UNSUPPORTED))
     if (given[key] !== undefined) reject(`${key} is not supported. ${remedy}`);
   if (given['waitForCompletion'] === false)
-    reject('waitForCompletion: false is not supported, because runs never overlap. Remove it');
+    reject('waitForCompletion: false is not supported, because a schedule runs one job at a time. Remove it');
   checkKeys('@LeaderCron', options, ['name', 'disabled', 'waitForCompletion', ...CRON_DEFAULTS]);
 }
 

@@ -26,7 +26,8 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
 /**
  * Runs the {@link LeaderCron} and {@link WhileLeader} methods of an application, and provides {@link ELECTOR}
  * to all of its modules. Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
- * for up to `handoverMs`, before any other `onModuleDestroy` hook. Import the module once.
+ * before any other `onModuleDestroy` hook: for up to `handoverMs`, or until a run with `runLeaseMs` has ended.
+ * Import the module once.
  */
 export class RaftbeatModule {
   readonly #jobs: Jobs;

@@ -7,7 +7,8 @@ import { isMisspelling } from '../runtime/options/unknown-options.js';
 import type { ScheduleOptions } from '../schedule/options.js';
 
 /** The options of a schedule that can be set for one method or for all. The defaults follow `@Cron`. */
-export interface CronDefaults extends Pick<ScheduleOptions, 'retryDelaysMs' | 'timeoutMs' | 'history'> {
+export interface CronDefaults
+  extends Pick<ScheduleOptions, 'retryDelaysMs' | 'timeoutMs' | 'runLeaseMs' | 'history'> {
   /** The IANA time zone of the cron expression. @default the host's time zone */
   readonly timeZone?: string | undefined;
   /**
@@ -70,6 +71,7 @@ export const CRON_DEFAULTS: readonly (keyof CronDefaults)[] = [
   'retryDelaysMs',
   'catchUp',
   'timeoutMs',
+  'runLeaseMs',
   'history',
 ];
 

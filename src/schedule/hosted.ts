@@ -29,7 +29,7 @@ export class Hosted implements HostedSchedule {
   }
 
   attempts(): readonly ScheduleAttempt[] {
-    return attemptsOf(this.#schedule.seen.state);
+    return attemptsOf(this.#schedule.seen.state, this.#schedule.leaderTerm());
   }
 
   get control(): HostedSchedule['control'] {

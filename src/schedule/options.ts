@@ -61,6 +61,15 @@ export interface ScheduleOptions {
    * @default no limit
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Lets an attempt finish where it started, even if leadership moves. Another instance takes the run over only
+   * after this process has been silent for this many ms, such as 60,000. Requires `record`.
+   *
+   * `stop()` then waits for the attempt and its stored result, so also set `timeoutMs`.
+   *
+   * @default an attempt is aborted when leadership ends, and the next leader retries the run
+   */
+  readonly runLeaseMs?: number | undefined;
   /** Abort this signal to stop the schedule on this node. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -77,6 +86,8 @@ export interface ScheduleContext {
   /**
    * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. To stop early and be retried,
    * the job must throw. A job that returns has succeeded.
+   *
+   * With `runLeaseMs`, only `timeoutMs`, a lost run lease and `stop({ crashed: true })` abort it.
    */
   readonly signal: AbortSignal;
   /**
@@ -85,7 +96,7 @@ export interface ScheduleContext {
   readonly fencingToken: number;
 }
 
-export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record' | 'signal'> {
+export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record' | 'runLeaseMs' | 'signal'> {
   readonly calendar: Calendar;
   readonly maxAttempts: number;
   /** Whether attempts that a graceful handover cut short are exempt from `maxAttempts`. */
@@ -118,6 +129,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     history,
     catchUp = 'latest',
     timeoutMs = Infinity,
+    runLeaseMs,
     signal,
     ...unknown
   } = options;
@@ -163,6 +175,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     historyMode: history === undefined || HISTORY_MODES.includes(history) ? history : 'no-errors',
     maxCatchUp,
     timeoutMs,
+    runLeaseMs: isDuration(runLeaseMs) ? runLeaseMs : undefined,
     signal,
   };
 }
@@ -171,7 +184,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
  * Describes the options that have an invalid value. These are not errors, because an application's own
  * configuration may have fields with these names.
  */
-export function ignoredOptions({ history, retryDelaysMs }: ScheduleOptions): readonly string[] {
+export function ignoredOptions({ history, retryDelaysMs, runLeaseMs }: ScheduleOptions): readonly string[] {
   const ignored: string[] = [];
   if (history !== undefined && !HISTORY_MODES.includes(history))
     ignored.push(
@@ -181,7 +194,15 @@ export function ignoredOptions({ history, retryDelaysMs }: ScheduleOptions): rea
     ignored.push(
       `uses the default backoff, because retryDelaysMs must be a list of delays from 0 ms to one year, such as [60_000, 600_000], got ${shortText(retryDelaysMs)}`,
     );
+  if (runLeaseMs !== undefined && !isDuration(runLeaseMs))
+    ignored.push(
+      `has no run lease, because runLeaseMs must be a positive, finite number, such as 60_000, got ${shortText(runLeaseMs)}`,
+    );
   return ignored;
+}
+
+function isDuration(ms: unknown): ms is number {
+  return typeof ms === 'number' && ms > 0 && ms < Infinity;
 }
 
 function isDelayList(value: unknown): value is readonly number[] {

@@ -6,6 +6,7 @@ import type { SharedRecord } from '../replicas/record.js';
 import { isSameLocation } from '../replicas/record-location.js';
 import type { Replica } from '../replicas/replica.js';
 import type { Clock } from '../runtime/clock.js';
+import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
@@ -25,6 +26,7 @@ export type ScheduleTarget = RaftNode | RaftGroup | Replica;
 export interface Shared {
   readonly timer: WallTimer;
   readonly pacer: Pacer;
+  readonly leasedRuns: LeasedRuns;
   readonly registryWrites: CallLimit;
   readonly records: WeakMap<SharedRecord, RecordStore>;
   /**
@@ -93,6 +95,7 @@ export function register(
     throw new RaftError('BAD_OPTION', `name: a schedule named ${JSON.stringify(name)} is already registered`);
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options.record);
+  checkRunLease(host, options);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
   const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
@@ -124,6 +127,26 @@ export function register(
 export function findRegistration(raft: ScheduleTarget, name: string): Registration | undefined {
   const { host, namePrefix = '' } = SCHEDULING.of(raft);
   return sharedByHost.get(host)?.registrations.get(namePrefix + name);
+}
+
+function checkRunLease(host: ScheduleHost, { name, record, runLeaseMs }: ResolvedSchedule): void {
+  if (runLeaseMs === undefined) return;
+  if (record === undefined)
+    throw new RaftError(
+      'BAD_OPTION',
+      `runLeaseMs: schedule ${JSON.stringify(name)} needs a record, because a stopped node cannot write to the registry. Pass a record, or remove runLeaseMs and raise handoverMs`,
+    );
+  if (host.leasedRuns === undefined)
+    throw new RaftError(
+      'BAD_OPTION',
+      'runLeaseMs: the elector comes from an older copy of raftbeat; upgrade it',
+    );
+  const minMs = 2 * host.options.timing.leaderTimeoutMs;
+  if (runLeaseMs < minMs)
+    host.warn({
+      code: 'SUSPICIOUS_VALUE',
+      message: `schedule ${JSON.stringify(name)} has a run lease of ${runLeaseMs} ms, which may not outlast a failover; set runLeaseMs to at least ${minMs}`,
+    });
 }
 
 function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
@@ -162,6 +185,7 @@ function sharedOf(host: ScheduleHost): Shared {
   const shared = sharedByHost.get(host) ?? {
     timer: new WallTimer(clock, timing.leaderTimeoutMs),
     pacer: new Pacer(clock),
+    leasedRuns: host.leasedRuns,
     registryWrites: new CallLimit(MAX_REGISTRY_WRITES),
     records: new WeakMap(),
     registrations: new Map(),

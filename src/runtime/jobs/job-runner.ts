@@ -346,6 +346,7 @@ export class JobRunner {
         onRetry: (afterMs, isFirst) => this.#failover.turns.onFailure(afterMs, isFirst),
         onFailure: (cause) => this.#onFailure(work, options, cause),
         emitError: (error) => this.#owner.emitError(error),
+        warn: (code, message) => this.#owner.warn(code, message),
       });
     });
   }
@@ -377,6 +378,7 @@ export class JobRunner {
       options: this.#options,
       running: this.#running,
       leadership: () => this.#leadership(),
+      leaseLeftMs: () => this.#owner.leaseLeftMs(),
       isRunning: () => this.#owner.election() !== null,
       isHandingOver: () => this.isHandingOver && this.#crash === null,
       onFault: () => this.#owner.onFault?.(),

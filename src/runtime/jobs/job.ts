@@ -3,9 +3,10 @@ import type { JobFault } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
 import { errorField } from '../errors.js';
 import { FailureStreak } from './failure-streak.js';
+import { REPEAT_MS } from './idle-warnings.js';
 import { LeaseAbortController } from './lease-signal.js';
 import { isGoodRun } from './turns.js';
-import type { JobFunction, JobOptions, LeaderContext, Task, TaskHooks } from './types.js';
+import type { JobFunction, JobOptions, JobOwner, LeaderContext, Task, TaskHooks } from './types.js';
 
 /** The shortest retry backoff, in election timeouts. */
 const MIN_BACKOFF = 2;
@@ -43,6 +44,7 @@ export interface JobHooks extends TaskHooks {
    */
   onFailure(cause: unknown): Promise<void>;
   emitError(error: RaftError): void;
+  readonly warn: JobOwner['warn'];
 }
 
 /** One `whileLeader` call. */
@@ -197,8 +199,20 @@ export class Job implements Task {
     this.#enter({ name: 'aborted' });
     this.#after(Math.max(handoverMs, timing.leaderTimeoutMs), () => {
       this.#enter({ name: 'hung', fault });
+      this.#after(timing.leaderTimeoutMs, () => this.#warnOfOverlap(fault));
       this.#hooks.onFault();
     });
+  }
+
+  /**
+   * Warns until the hung job ends. It does so even if no leader is known, because a node that is cut off cannot
+   * see its successor. While this node leads, `IdleWarnings` warns instead.
+   */
+  #warnOfOverlap(fault: JobFault): void {
+    this.#after(REPEAT_MS, () => this.#warnOfOverlap(fault));
+    if (this.#hooks.leadership() !== null) return;
+    const problem = 'this node is no longer the leader, and a job may be running on two instances';
+    this.#hooks.warn('JOB_NOT_RUNNING', `${problem}: ${fault.message}`);
   }
 
   #backOff(cause: unknown): void {

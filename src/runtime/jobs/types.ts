@@ -124,6 +124,7 @@ export interface TaskHooks {
   readonly running: RunningJobs;
   /** Returns the current leadership if the lease is valid right now, and otherwise null. */
   leadership(): LeaderContext | null;
+  leaseLeftMs(): number;
   /** Whether the node or group has started. */
   isRunning(): boolean;
   /** Whether leadership is ending in a planned handover. */

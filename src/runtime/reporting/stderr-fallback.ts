@@ -17,7 +17,6 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
   'LEARNING',
   'NACOS_LACKS',
   'NACOS_RULES',
-  'SLOW_JOB',
 ]);
 
 /**

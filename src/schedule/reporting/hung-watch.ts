@@ -21,12 +21,13 @@ export class HungWatch {
   check(attempt: Attempt | null, isLeader: boolean): number {
     const { clock, leaderTerm, reports } = this.#schedule;
     const fault = attempt?.fault ?? null;
-    // Do not warn while there is no leader. The same outage, such as a database failure, may be delaying both
-    // the election and the job.
-    if (fault === null || isLeader || leaderTerm() === null) {
+    // Wait longer while no leader is known, because one outage may be delaying both the election and the job.
+    // Do warn in the end, because a node that is cut off cannot see its successor.
+    const quietMs =
+      (attempt?.msUntilHung ?? Infinity) + (fault !== null && leaderTerm() === null ? REPEAT_MS : 0);
+    if (fault === null || isLeader || quietMs > 0) {
       this.#due = null;
-      const msUntilHung = attempt?.msUntilHung ?? 0;
-      return msUntilHung > 0 ? msUntilHung : Infinity;
+      return quietMs > 0 ? quietMs : Infinity;
     }
     const now = clock.now();
     this.#due ??= now + this.#graceMs;

@@ -41,12 +41,12 @@ export class OverdueWatch {
 
   /**
    * Reports the next run if it is overdue.
-   * @param isBlocked whether this node is the leader and is still running an attempt
+   * @param isBlocked whether this node is the leader and waits for an attempt to end
    * @param refresh reads the state, because the copy in this process may be stale
    * @returns the wall-clock time at which to check again, unless the state changes
    */
   async check(isBlocked: boolean, refresh: () => Promise<unknown>): Promise<number> {
-    const { clock, failoverMs, reports } = this.#schedule;
+    const { clock, failoverMs, reports, runLeaseMs, seen } = this.#schedule;
     const untilMs = this.#updateSuspicion(isBlocked);
     const suspicion = this.#suspicion;
     if (suspicion?.isReported !== true) reports.onTime();
@@ -54,7 +54,7 @@ export class OverdueWatch {
       return untilMs;
     const reason = await refresh().then(
       () =>
-        isBlocked
+        isBlocked || (runLeaseMs !== undefined && seen.state.run?.result === 'running')
           ? 'the previous run has not ended'
           : 'the leader lacks this schedule, has another definition of it, or is blocked',
       (cause) => `this node cannot read its state, so the leader may have started it: ${reasonOf(cause)}`,
@@ -98,7 +98,9 @@ export class OverdueWatch {
   #due({ run, requestedRunAtMs }: State, term: number | null, isBlocked: boolean): Due | null {
     if (run?.result === 'running' && !isBlocked) {
       const isAbandoned = run.term !== undefined && run.term !== term;
-      return isAbandoned ? { scheduledAtMs: run.scheduledAtMs, fromMs: 0 } : null;
+      if (!isAbandoned) return null;
+      // An attempt with a run lease outlives its term, so only the next run can be overdue.
+      if (this.#schedule.runLeaseMs === undefined) return { scheduledAtMs: run.scheduledAtMs, fromMs: 0 };
     }
     if (run !== null && run.retryAtMs !== null)
       return { scheduledAtMs: run.scheduledAtMs, fromMs: run.retryAtMs };

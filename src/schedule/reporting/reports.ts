@@ -71,10 +71,10 @@ export class Reports {
     return this.#fault('retrying', text + this.#why(state, run.scheduledAtMs));
   }
 
-  hungFault({ scheduledAtMs }: Run): JobFault {
+  hungFault({ scheduledAtMs }: Run, remedy: string): JobFault {
     return this.#fault(
       'hung',
-      `is blocked, because the run for ${iso(scheduledAtMs)} has not ended although its signal was aborted; make the job throw when the signal is aborted, or restart the process`,
+      `is blocked, because the run for ${iso(scheduledAtMs)} has not ended although its signal was aborted, and it may overlap with a retry on another instance; ${remedy}. If it hangs, restart the process`,
     );
   }
 
@@ -87,26 +87,47 @@ export class Reports {
     log?.(this.#name, this.#message(`started ${attemptOf(run)}`), this.#fieldsOf(run));
   }
 
-  attemptSucceeded(run: Run, wasAborted: boolean): void {
-    const { log, warn } = this.#sinks;
+  attemptSucceeded(run: Run): void {
+    const { log } = this.#sinks;
     this.#counts.succeeded++;
     log?.(
       this.#name,
       this.#message(`completed ${attemptOf(run)} in ${durationOf(run)} ms`),
       this.#fieldsOf(run),
     );
-    if (!wasAborted) return;
-    const message = this.#message(
-      `counts ${attemptOf(run)} as a success, although the job returned after its signal was aborted (after ${durationOf(run)} ms). If its work is incomplete, repeat it with runNow(). To stop early and be retried, a job must throw`,
-    );
-    warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
   }
 
-  /** Reports an attempt of this node that threw or timed out. */
-  attemptFailed(run: Run, notes: AttemptNotes, limit: number, cause: unknown): void {
+  /** Warns that a job returned after its signal was aborted. `state` does not include that result yet. */
+  announceAbortedSuccess(run: Run, state: State, remedy: string): void {
+    const isRepeat = (other: Run | ScheduleAttempt | null): boolean =>
+      other?.scheduledAtMs === run.scheduledAtMs && other.startedAtMs > run.startedAtMs;
+    const advice = [state.run, ...recentOf(state)].some(isRepeat)
+      ? `Another attempt has started since, so the two may have overlapped; ${remedy}`
+      : 'The run is complete unless the job stops early; in that case, repeat it with runNow(). To stop early and be retried, a job must throw';
+    const message = this.#message(
+      `counts ${attemptOf(run)} as a success, although the job returned after its signal was aborted (after ${durationOf(run)} ms). ${advice}`,
+    );
+    this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
+  }
+
+  /** Counts an attempt of this node that threw or timed out. */
+  attemptFailed(run: Run, notes: AttemptNotes): void {
     this.#counts[run.result === 'interrupted' ? 'interrupted' : 'failed']++;
     this.#lastFailure = entryOf(run, notes);
-    this.attemptEnded(run, limit, `failed: ${reasonOf(cause)} (after ${durationOf(run)} ms)`, cause);
+  }
+
+  /** Reports that failure, and what follows from it given the `stored` attempt, which may be another one. */
+  announceFailure(run: Run, stored: Run | null, limit: number, cause: unknown): void {
+    const what = `failed: ${reasonOf(cause)} (after ${durationOf(run)} ms)`;
+    if (stored === null || stored.attemptId === run.attemptId) {
+      const { retryAtMs } = stored?.result === 'interrupted' ? stored : run;
+      this.attemptEnded({ ...run, retryAtMs }, limit, what, cause);
+      return;
+    }
+    const hasSucceeded = stored.scheduledAtMs === run.scheduledAtMs && stored.result === 'succeeded';
+    const reason = hasSucceeded ? `attempt ${stored.attempt} has succeeded` : 'another leader has taken over';
+    const message = this.#message(`ignores the result of ${attemptOf(run)}, because ${reason}; it ${what}`);
+    this.#emitFailure(run, message, cause);
   }
 
   /** Reports an attempt that did not succeed, wherever it ran. */
@@ -121,9 +142,24 @@ export class Reports {
     const isCleared = (state: State): boolean =>
       state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
     if (retryAtMs === null) this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
-    if (result === 'interrupted' && retryAtMs !== null)
-      this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
-    else this.#sinks.onError(this.#about(run, new RaftError('JOB_FAILED', message, { cause })));
+    this.#emitFailure(run, message, cause);
+  }
+
+  renewalFailed(run: Run, cause: unknown): void {
+    const text = `cannot renew the run lease of ${attemptOf(run)}, and will abort it if this lasts for runLeaseMs`;
+    this.warn('RECORD_UNAVAILABLE', `${text}: ${reasonOf(cause)}`);
+  }
+
+  /** The wait is routine, so it is a warning only if there is no logger that could explain it. */
+  stopWaits(run: Run, timeoutMs: number): void {
+    const { log } = this.#sinks;
+    const limit =
+      timeoutMs < Infinity
+        ? `It times out ${timeoutMs} ms after its start`
+        : 'Set timeoutMs to limit this wait';
+    const text = `has runLeaseMs, so stop() waits for ${attemptOf(run)}. ${limit}`;
+    if (log === undefined) this.warn('STOP_DELAYED', text);
+    else log(this.#name, this.#message(text));
   }
 
   skipped(loss: Loss, reason: string): void {
@@ -167,6 +203,12 @@ export class Reports {
 
   warn(code: RaftWarning['code'], text: string): void {
     this.#sinks.warn({ code, message: this.#message(text) });
+  }
+
+  #emitFailure(run: Run, message: string, cause: unknown): void {
+    if (run.result === 'interrupted' && run.retryAtMs !== null)
+      this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
+    else this.#sinks.onError(this.#about(run, new RaftError('JOB_FAILED', message, { cause })));
   }
 
   /** Returns a sentence on where and why a run last failed, or an empty string if that is unknown. */

@@ -1,17 +1,25 @@
 import { RaftError } from '../../core/errors.js';
+import { OVERLAP_REMEDY } from '../../runtime/jobs/handover.js';
 import { LeaseAbortController } from '../../runtime/jobs/lease-signal.js';
 import type { LeaderContext, RunningAttempt, TaskHooks } from '../../runtime/jobs/types.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import type { Registration } from '../registration.js';
-import type { AttemptNotes } from '../state/recent.js';
+import { withOutcome } from '../state/outcomes.js';
+import { type AttemptNotes, withLateEntry } from '../state/recent.js';
 import { shortError } from '../state/short-error.js';
-import type { Run } from '../state/state.js';
+import type { Run, State } from '../state/state.js';
+import type { Transition } from './planner.js';
 import { attemptLimit, failedRun } from './retries.js';
+import { RunLease } from './run-lease.js';
+
+const TIMEOUT_REMEDY = 'make the job throw when the signal is aborted, or raise timeoutMs';
+const LEASE_REMEDY =
+  'make the job throw when the signal is aborted, or raise runLeaseMs and set it on every instance';
 
 export interface AttemptOptions {
   readonly schedule: Registration;
   readonly hooks: TaskHooks;
-  /** Called when the attempt has an update to store, is aborted, or has settled. */
+  /** Called when the attempt has an update or a renewal to store, is aborted, or has settled. */
   readonly onChange: () => void;
 }
 
@@ -32,9 +40,15 @@ export class Attempt {
   readonly #since: number;
   #hang: { readonly from: number; readonly fault: JobFault } | null = null;
   #cancelTimeout: () => void = () => {};
+  /** The run as it was claimed, without the note of a handover. */
+  readonly #claim: Run;
+  /** Null without `runLeaseMs`, and after a crash. */
+  #lease: RunLease | null = null;
+  /** Emits the event for the result. It is null before the result is known, and once the event is emitted. */
+  #announce: ((state: State) => void) | null = null;
 
   constructor(run: Run, options: AttemptOptions) {
-    this.#run = run;
+    this.#run = this.#claim = run;
     this.#notes = { instance: options.schedule.instance };
     this.#options = options;
     this.#since = options.hooks.options.clock.now();
@@ -54,9 +68,23 @@ export class Attempt {
     return (this.#hang?.from ?? Infinity) - this.#options.hooks.options.clock.now();
   }
 
-  /** Null once the job function has ended or its signal has been aborted. */
+  /** Whether the rules of `runLeaseMs` apply to this attempt and its result. */
+  get isLeased(): boolean {
+    return this.#lease !== null;
+  }
+
+  /** The run, for as long as its job function is running under a run lease. Otherwise null. */
+  get leasedRun(): Run | null {
+    return this.#lease?.isHeld === true ? this.#run : null;
+  }
+
+  get needsRenewal(): boolean {
+    return this.#lease?.needsRenewal === true;
+  }
+
+  /** Null unless a handover would abort the job function. */
   get running(): RunningAttempt | null {
-    if (this.isSettled || this.#hang !== null) return null;
+    if (this.isSettled || this.#hang !== null || this.isLeased) return null;
     const isCritical = this.#run.attempt > 1 || this.#options.schedule.maxAttempts === 1;
     return { since: this.#since, isCritical };
   }
@@ -74,27 +102,11 @@ export class Attempt {
   start(leader: LeaderContext): void {
     const { schedule, hooks } = this.#options;
     this.#leader = leader;
-    const { job, timeoutMs } = schedule;
-    const { scheduledAtMs, attempt } = this.#run;
+    const { timeoutMs, runLeaseMs } = schedule;
     if (timeoutMs < Infinity)
       this.#cancelTimeout = hooks.options.clock.setTimer(() => this.#timeOut(), timeoutMs);
-    const { signal } = this.#controller;
-    // A handover waits for this callback, so set the result inside the callback. Otherwise the handover could
-    // finish before the runner has a result to record.
-    void hooks.running.run(async () => {
-      try {
-        schedule.reports.attemptStarted(this.#run);
-        await job({
-          scheduledAt: new Date(scheduledAtMs),
-          attempt,
-          signal,
-          fencingToken: leader.fencingToken,
-        });
-        this.#settle(null);
-      } catch (cause) {
-        this.#settle({ cause });
-      }
-    });
+    if (runLeaseMs === undefined) void this.#callJob(leader);
+    else void this.#callLeasedJob(leader, runLeaseMs);
   }
 
   /**
@@ -107,25 +119,63 @@ export class Attempt {
     this.#record({ ...run, result: 'pending', attempt: run.attempt - 1, retryAtMs: run.startedAtMs });
   }
 
+  /** Returns the write that stores `unsaved`, or null if `state` has it already or has no place for it. */
+  save(state: State): Transition | null {
+    if (this.unsaved === null) return null;
+    const { calendar } = this.#options.schedule;
+    const next = withOutcome(state, this.unsaved, calendar, this.#notes.wasAborted);
+    const isResult = this.unsaved.result !== 'running';
+    if (next !== null) return { state: next, report: () => isResult && this.announce(state) };
+    const late = withLateEntry(state, this.unsaved, this.#notes);
+    this.announce(state);
+    return late && { state: late, report: () => this.onSaved() };
+  }
+
+  /**
+   * Returns the write that renews the run lease, or null if none is due. Only the start of another attempt is a
+   * takeover. A leader without `runLeaseMs` may give up on the run, which this attempt can then still complete.
+   */
+  renew(state: State): Transition | null {
+    this.checkLeadership();
+    if (!this.needsRenewal) return null;
+    if (state.run?.attemptId !== this.#run.attemptId) {
+      this.#abort(leaseLost('another attempt has taken its place, or the state was deleted'));
+      return null;
+    }
+    const sentAt = this.#options.hooks.options.clock.now();
+    return { state, report: () => this.#lease?.onRenewed(sentAt) };
+  }
+
+  /** Emits the event for the result, if one is waiting. `state` tells whether a retry will follow. */
+  announce(state: State): void {
+    const announce = this.#announce;
+    this.#announce = null;
+    announce?.(state);
+  }
+
   /** Called when the stored state has the latest update, or has superseded it. */
   onSaved(): void {
     this.unsaved = null;
   }
 
-  /** Aborts the signal if leadership has ended. */
+  /** Aborts the signal if leadership has ended or, with `runLeaseMs`, if the run lease has expired. */
   checkLeadership(): void {
     const signal = this.#leader?.signal;
     if (signal?.aborted === true) this.interrupt(signal.reason, this.#options.hooks.isHandingOver());
+    else this.#lease?.followLeaderLease();
+    if (this.#lease?.hasExpired === true) this.#abort(leaseLost('it was not renewed within runLeaseMs'));
   }
 
   /**
-   * Aborts the job's signal. If the cause is a handover, this method records the handover immediately,
+   * Aborts the job's signal or, with `runLeaseMs`, begins the renewals. A handover is recorded immediately,
    * because the process may exit before the job function ends.
    */
   interrupt(reason: unknown, isHandover: boolean): void {
     if (this.isSettled || this.#hang !== null) return;
-    if (isHandover) this.#record({ ...this.#run, term: null, handovers: (this.#run.handovers ?? 0) + 1 });
-    this.#abort(reason);
+    if (isHandover && this.#run.term !== null)
+      this.#record({ ...this.#run, term: null, handovers: (this.#run.handovers ?? 0) + 1 });
+    if (this.#lease === null) this.#abort(reason);
+    else this.#lease.detach();
   }
 
   /**
@@ -144,22 +194,65 @@ export class Attempt {
       );
   }
 
+  #callJob({ fencingToken }: LeaderContext): Promise<void> {
+    const { job, reports } = this.#options.schedule;
+    const { scheduledAtMs, attempt } = this.#run;
+    const { signal } = this.#controller;
+    // A handover waits for this callback, so set the result inside the callback. Otherwise the handover could
+    // finish before the runner has a result to record.
+    const work = async (): Promise<void> => {
+      try {
+        reports.attemptStarted(this.#run);
+        await job({ scheduledAt: new Date(scheduledAtMs), attempt, signal, fencingToken });
+        this.#settle(null);
+      } catch (cause) {
+        this.#settle({ cause });
+      }
+    };
+    return this.#options.hooks.running.run(work, () => this.leasedRun !== null);
+  }
+
+  /** Calls the job, and makes `stop()` wait until it has ended or is aborted. */
+  #callLeasedJob(leader: LeaderContext, runLeaseMs: number): Promise<void> {
+    const { schedule, hooks, onChange } = this.#options;
+    this.#lease = new RunLease(runLeaseMs, hooks, () => {
+      this.checkLeadership();
+      if (this.needsRenewal) onChange();
+    });
+    const aborted = new Promise((resolve) => this.#controller.signal.addEventListener('abort', resolve));
+    return schedule.shared.leasedRuns.run(
+      () => Promise.race([this.#callJob(leader), aborted]),
+      () => this.#onCrash(),
+    );
+  }
+
+  #onCrash(): void {
+    this.#lease?.end();
+    this.#lease = null;
+    this.interrupt(new RaftError('NOT_RUNNING', 'this instance is stopping after a crash'), false);
+  }
+
   #timeOut(): void {
     this.checkLeadership();
     if (this.#hang !== null) return;
     const cause = new RaftError('TIMEOUT', `timed out after ${this.#options.schedule.timeoutMs} ms`);
-    this.#abort(cause);
+    this.#abort(cause, TIMEOUT_REMEDY);
     this.#fail('timedOut', cause);
   }
 
-  #abort(reason: unknown): void {
+  get #remedy(): string {
+    return this.isLeased ? LEASE_REMEDY : OVERLAP_REMEDY;
+  }
+
+  #abort(reason: unknown, remedy: string = this.#remedy): void {
     const { schedule, hooks, onChange } = this.#options;
     const { clock, handoverMs, timing } = hooks.options;
     const from = clock.now() + Math.max(handoverMs, timing.leaderTimeoutMs);
-    this.#hang = { from, fault: schedule.reports.hungFault(this.#run) };
+    this.#hang = { from, fault: schedule.reports.hungFault(this.#run, remedy) };
     // Cancel the job's timeout. If the job hangs, that timer would otherwise keep the process alive after a
     // shutdown.
     this.#cancelTimeout();
+    this.#lease?.end();
     this.#controller.abort(reason);
     onChange();
   }
@@ -167,6 +260,7 @@ export class Attempt {
   #settle(failure: { readonly cause: unknown } | null): void {
     this.checkLeadership();
     this.#cancelTimeout();
+    this.#lease?.end();
     this.isSettled = true;
     if (this.#run.result === 'timedOut') this.#options.onChange();
     else if (failure !== null) this.#fail(this.#hang === null ? 'failed' : 'interrupted', failure.cause);
@@ -179,21 +273,34 @@ export class Attempt {
     const wasAborted = this.#hang !== null;
     this.#notes = { ...this.#notes, wasAborted };
     this.#record({ ...this.#run, result: 'succeeded', finishedAtMs: hooks.options.clock.wallNow() });
-    schedule.reports.attemptSucceeded(this.#run, wasAborted);
+    schedule.reports.attemptSucceeded(this.#run);
+    if (wasAborted)
+      this.#announce = (state) => schedule.reports.announceAbortedSuccess(this.#run, state, this.#remedy);
   }
 
   #fail(result: Run['result'], cause: unknown): void {
     const { schedule, hooks } = this.#options;
     const now = hooks.options.clock.wallNow();
     const { nextDueMs } = schedule.seen;
-    const limit = attemptLimit(schedule, this.#run, now >= nextDueMs);
+    // A handover excuses only an attempt that was cut short, and not one that went on and failed by itself.
+    const run = result === 'interrupted' ? this.#run : this.#claim;
+    const limit = attemptLimit(schedule, run, now >= nextDueMs);
     this.#notes = { ...this.#notes, error: shortError(cause) };
-    this.#record(failedRun(schedule, this.#run, result, { now, nextDueMs }));
-    schedule.reports.attemptFailed(this.#run, this.#notes, limit, cause);
+    this.#record(failedRun(schedule, run, result, { now, nextDueMs }));
+    schedule.reports.attemptFailed(this.#run, this.#notes);
+    const announce = (stored: Run | null): void =>
+      schedule.reports.announceFailure(this.#run, stored, limit, cause);
+    // If another leader may have made an attempt too, only the stored state can tell what follows.
+    if (run.attempt === 1 && this.#leader?.signal.aborted === false) announce(null);
+    else this.#announce = (state) => announce(schedule.seen.resetAtMs === null ? state.run : null);
   }
 
   #record(run: Run): void {
     this.#run = this.unsaved = run;
     this.#options.onChange();
   }
+}
+
+function leaseLost(reason: string): RaftError {
+  return new RaftError('NOT_LEADER', `the attempt lost its run lease, because ${reason}`);
 }

@@ -19,7 +19,6 @@ import type { Registration } from '../registration.js';
 import { AdoptionWatch } from '../reporting/adoption.js';
 import { HungWatch } from '../reporting/hung-watch.js';
 import { OverdueWatch } from '../reporting/overdue.js';
-import { withOutcome } from '../state/outcomes.js';
 import { withRecent } from '../state/recent.js';
 import {
   decodeState,
@@ -31,7 +30,10 @@ import {
   type State,
 } from '../state/state.js';
 import { Attempt } from './attempt.js';
+import { Hold } from './hold.js';
 import { Planner, type Transition } from './planner.js';
+import { renewalIntervalMs } from './run-lease.js';
+import { TakeoverWait } from './takeover-wait.js';
 import { Sleeper } from './timers.js';
 
 /**
@@ -61,6 +63,9 @@ export class Runner implements Task {
   readonly #overdue: OverdueWatch;
   readonly #hung: HungWatch;
   readonly #adoption: AdoptionWatch;
+  readonly #takeover: TakeoverWait;
+  readonly #handoverHold: Hold;
+  readonly #stopHold: Hold;
   /** Null unless this node is the leader. */
   #planner: Planner | null = null;
   #attempt: Attempt | null = null;
@@ -77,13 +82,12 @@ export class Runner implements Task {
   /** The last write whose outcome is unknown. */
   #inDoubt: Transition | null = null;
   /** How many calls to `#step` in a row have failed, and since when. */
-  #failures: { count: number; readonly since: number } | null = null;
+  #failures: { count: number; readonly since: number; hasWarned?: boolean } | null = null;
   /**
    * Whether this node, after losing leadership, has stopped trying to store the result of its job attempt.
    * The node tries to store the result again if it is re-elected.
    */
   #hasGivenUp = false;
-  #releaseHandover: (() => void) | null = null;
   #isInStep = false;
   #cancelStepLimit: (() => void) | null = null;
 
@@ -94,6 +98,9 @@ export class Runner implements Task {
     this.#overdue = new OverdueWatch(schedule);
     this.#adoption = new AdoptionWatch(schedule);
     this.#hung = new HungWatch(schedule, hooks.options.handoverMs);
+    this.#takeover = new TakeoverWait(schedule);
+    this.#handoverHold = new Hold(hooks.running);
+    this.#stopHold = new Hold(schedule.shared.leasedRuns);
   }
 
   /**
@@ -135,6 +142,8 @@ export class Runner implements Task {
     this.#attempt?.checkLeadership();
     this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
     this.#limitStep();
+    const run = this.#attempt?.leasedRun;
+    if (run && !this.#hooks.isRunning()) this.#schedule.reports.stopWaits(run, this.#schedule.timeoutMs);
   }
 
   /**
@@ -190,7 +199,7 @@ export class Runner implements Task {
       const untilMs = await this.#step();
       this.#endStep();
       this.#failures = null;
-      this.#holdHandover();
+      this.#updateHolds();
       await (untilMs === null ? this.#schedule.shared.pacer.turn() : this.#sleep({ untilMs }));
     } catch (cause) {
       this.#endStep();
@@ -200,9 +209,10 @@ export class Runner implements Task {
 
   /**
    * After the node has stopped, limits how long the runner waits for the store. Closing the store makes its
-   * pending calls reject with `NOT_RUNNING`.
+   * pending calls reject with `NOT_RUNNING`. A leased attempt has its own limit, in `#backOff`.
    */
   #limitStep(): void {
+    if (this.#attempt?.isLeased === true) return;
     const { clock, store } = this.#schedule;
     if (this.#isInStep && this.#isClosed && !this.#hooks.isRunning())
       this.#cancelStepLimit ??= clock.setTimer(() => store.close(), STOPPED_STEP_MS);
@@ -218,19 +228,20 @@ export class Runner implements Task {
    * Makes one state transition and returns null. If there is nothing to do, returns the wall-clock time to
    * sleep until. The first of these exits that applies ends the step:
    *
-   * 1. A follower with nothing to store only watches. This comes before the read, so that it costs no query.
+   * 1. A follower with nothing to store or renew only watches. This comes before the read, to save a query.
    * 2. The state was deleted under this leader's attempt: store the attempt again. Exit 3 would otherwise find
    *    no run to update, and drop its result.
-   * 3. A write in doubt took effect, or the attempt has an update: record it. This comes before exit 4, because
-   *    a former leader must still store its result, or the next leader repeats the run.
+   * 3. A write in doubt took effect, or the attempt has an update or a renewal: record it. This comes before
+   *    exit 4, because a former leader must still store its result, or the next leader repeats the run.
    * 4. A former leader has nothing left to store. The state shows that any write in doubt failed, so forget it.
-   * 5. The job is still running: watch it. The planner would take it for a crashed attempt, and retry it.
+   * 5. The job is still running, here or under another instance's run lease: watch it. The planner would take
+   *    it for a crashed attempt, and retry it.
    * 6. Nothing is due: sleep. After a store failure, step once more first, which clears the fault.
    * 7. Write what the planner chose, unless leadership changed while it was planning.
    */
   async #step(): Promise<number | null> {
     const planner = this.#currentPlanner();
-    if (planner === null && !this.#hasUnsaved) return this.#watch(false);
+    if (planner === null && !this.#hasUnsaved && !this.#attempt?.needsRenewal) return this.#watch(false);
     const state = this.#state ?? (await this.#read());
     if (planner !== null && (await this.#restoreAttempt(planner, state))) return null;
     if (await this.#recordAttempt(state)) return null;
@@ -239,11 +250,13 @@ export class Runner implements Task {
       return null;
     }
     if (this.#attempt !== null) return this.#watch(true);
-    this.#overdue.reset();
-    if (this.#failures === null) this.#schedule.reports.onTime();
     // Observe `state` again, because this process may have seen another version in the meantime.
     // The next write replaces `state`, so the write must be planned from `state`.
     this.#observe(state);
+    const leasedMs = this.#takeover.check(true);
+    if (leasedMs > 0) return this.#watch(true, leasedMs);
+    this.#overdue.reset();
+    if (this.#failures === null) this.#schedule.reports.onTime();
     this.#adoption.check();
     const next = await planner.next(state);
     if ('untilMs' in next) return this.#failures === null ? next.untilMs : null;
@@ -277,7 +290,7 @@ export class Runner implements Task {
   /**
    * Records the progress of the attempt. An earlier write may have taken effect even though its reply was
    * lost. If `state` shows that this happened, this method handles that write as a success. Otherwise it
-   * stores any unsaved update to the attempt. Returns false if there was nothing to do.
+   * stores any unsaved update or renewal. Returns false if there was nothing to do.
    */
   async #recordAttempt(state: State): Promise<boolean> {
     const attempt = this.#attempt;
@@ -285,23 +298,26 @@ export class Runner implements Task {
       await this.#onWritten(this.#inDoubt);
       return true;
     }
-    const next = attempt?.unsaved ? withOutcome(state, attempt.unsaved, this.#schedule.calendar) : null;
+    const next = attempt && (attempt.save(state) ?? attempt.renew(state));
     if (next === null && this.#schedule.seen.resetAtMs !== null) attempt?.onStateDeleted();
-    if (next !== null) await this.#write({ state: next });
+    if (next !== null) await this.#write(next);
     else if (attempt?.isSettled === true) this.#attempt = null;
     else attempt?.onSaved();
     return next !== null;
   }
 
-  async #watch(isBlocked: boolean): Promise<number | null> {
+  async #watch(isBlocked: boolean, maxMs: number = Infinity): Promise<number | null> {
     const { clock } = this.#schedule;
     if (this.#isClosed && this.#attempt?.isSettled !== false) return null;
     // Set no timer unless the node is running, because a timer would keep the process alive.
     if (!this.#hooks.isRunning()) return Infinity;
     if (!this.#isClosed) this.#adoption.check();
     const untilMs = this.#isClosed ? Infinity : await this.#overdue.check(isBlocked, () => this.#read());
-    const forMs = this.#hung.check(this.#attempt, this.#hooks.leadership() !== null);
-    return Math.min(untilMs, clock.wallNow() + Math.ceil(forMs));
+    const hungMs = this.#hung.check(this.#attempt, this.#hooks.leadership() !== null);
+    // Poll for the end of a leased attempt's term, because a replica is not woken by every election.
+    const termMs =
+      this.#takeover.check(false) === Infinity ? this.#hooks.options.timing.leaderTimeoutMs : Infinity;
+    return Math.min(untilMs, clock.wallNow() + Math.ceil(Math.min(hungMs, termMs, maxMs)));
   }
 
   async #read(): Promise<State> {
@@ -330,7 +346,7 @@ export class Runner implements Task {
     // follows, `#onChange` clears `#state`.
     this.#state = write.state;
     this.#isWriting = true;
-    this.#holdHandover();
+    this.#updateHolds();
     try {
       await this.#schedule.store.write(write.state);
       await this.#onWritten(write);
@@ -357,7 +373,7 @@ export class Runner implements Task {
     const leader = this.#leader;
     const onChange = (): void => {
       this.#hasGivenUp = false;
-      this.#holdHandover();
+      this.#updateHolds();
       this.#sleeper.wake();
     };
     this.#attempt = new Attempt(claim, { schedule, hooks: this.#hooks, onChange });
@@ -382,31 +398,53 @@ export class Runner implements Task {
   }
 
   async #backOff(cause: unknown): Promise<void> {
-    const { clock, reports } = this.#schedule;
+    const { clock, reports, seen, runLeaseMs = Infinity } = this.#schedule;
     this.#failures ??= { count: 0, since: clock.now() };
-    const { since } = this.#failures;
-    const count = ++this.#failures.count;
-    const forMs = storeDelayMs(count);
-    if (this.#planner === null) {
-      this.#hasGivenUp =
-        hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= since + this.#hooks.options.handoverMs;
-      if (this.#hasGivenUp) reports.outcomeNotRecorded(cause);
-    } else if (this.#leader !== null && !(hasCode(cause, 'CONFLICT') && count < MAX_QUIET_CONFLICTS))
-      reports.stateUnavailable(cause);
-    this.#holdHandover();
+    const failures = this.#failures;
+    const count = ++failures.count;
+    const isQuiet = hasCode(cause, 'CONFLICT') && count < MAX_QUIET_CONFLICTS;
+    const attempt = this.#attempt;
+    // Retry a leased attempt's writes often, or the backoff would use up what an outage leaves of the lease.
+    const forMs = Math.min(
+      storeDelayMs(count),
+      attempt?.isLeased ? renewalIntervalMs(runLeaseMs) / 4 : Infinity,
+    );
+    if (!isQuiet) attempt?.announce(seen.state);
+    if (attempt?.leasedRun) {
+      if (!isQuiet && !failures.hasWarned) reports.renewalFailed(attempt.leasedRun, cause);
+      failures.hasWarned ||= !isQuiet;
+    } else if (this.#planner === null) {
+      if (hasCode(cause, 'NOT_RUNNING') || clock.now() + forMs >= failures.since + this.#saveLimitMs)
+        this.#giveUp(cause);
+    } else if (this.#leader !== null && !isQuiet) reports.stateUnavailable(cause);
+    this.#updateHolds();
     if (!this.#hasGivenUp) await this.#sleep({ forMs });
   }
 
+  /** How long a former leader keeps trying to store a result. */
+  get #saveLimitMs(): number {
+    const { runLeaseMs } = this.#schedule;
+    if (runLeaseMs === undefined || !this.#attempt?.isLeased) return this.#hooks.options.handoverMs;
+    return this.#hooks.isRunning() ? Infinity : runLeaseMs;
+  }
+
+  #giveUp(cause: unknown): void {
+    const { reports, seen } = this.#schedule;
+    this.#hasGivenUp = true;
+    this.#attempt?.announce(seen.state);
+    reports.outcomeNotRecorded(cause);
+  }
+
   /**
-   * Makes a leadership handover wait until all updates to the schedule's state are stored. A handover already
-   * waits for the job function itself.
+   * Makes a handover wait until all updates to the state are stored, except while a job runs under its run
+   * lease, and makes `stop()` wait for the result of such a job. Both already wait for the job function itself.
    */
-  #holdHandover(): void {
-    if (this.#isWriting || this.#hasUnsaved) this.#releaseHandover ??= this.#hooks.running.hold();
-    else {
-      this.#releaseHandover?.();
-      this.#releaseHandover = null;
-    }
+  #updateHolds(): void {
+    const attempt = this.#attempt;
+    const isPending = this.#isWriting || this.#hasUnsaved;
+    const hasResult = (attempt?.unsaved?.result ?? 'running') !== 'running';
+    this.#handoverHold.set(isPending && !attempt?.leasedRun);
+    this.#stopHold.set(isPending && hasResult && attempt?.isLeased === true);
   }
 
   #sleep(time: { readonly untilMs: number } | { readonly forMs: number }): Promise<void> {

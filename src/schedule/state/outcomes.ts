@@ -22,13 +22,22 @@ export function withRun(state: State, run: Run, calendar: Calendar): State {
  * leader running the attempt has begun a handover. Returns null if the outcome is already stored or has been
  * superseded.
  */
-export function withOutcome(state: State, outcome: Run, calendar: Calendar): State | null {
+export function withOutcome(
+  state: State,
+  outcome: Run,
+  calendar: Calendar,
+  wasAborted: boolean = false,
+): State | null {
   const { run } = state;
   if (run?.scheduledAtMs !== outcome.scheduledAtMs || run.isManual !== outcome.isManual) return null;
-  if (run.result === 'succeeded') return null;
+  if (run.result === 'succeeded') {
+    // A retry that has done all the work replaces the late success of an attempt that may have stopped early.
+    const isCompleteRetry = outcome.result === 'succeeded' && !wasAborted && outcome.attempt > run.attempt;
+    return isCompleteRetry ? withRun(state, outcome, calendar) : null;
+  }
   // Store a success even if a later leader has already begun a retry, because the success prevents further
-  // retries.
-  if (outcome.result === 'succeeded') return withRun(state, outcome, calendar);
+  // retries. Keep that leader's term, which tells whether its retry can still be running.
+  if (outcome.result === 'succeeded') return withRun(state, { ...outcome, term: run.term }, calendar);
   if (run.attemptId !== outcome.attemptId || (outcome.result === 'running' && run.term === null)) return null;
   // Let `pending` replace `interrupted`. The next leader records an unfinished attempt as `interrupted`,
   // because that leader cannot know that the job never started.

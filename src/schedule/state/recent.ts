@@ -26,10 +26,16 @@ export function recentOf(state: unknown): readonly ScheduleAttempt[] {
   return Array.isArray(recent) ? recent.filter(isAttempt) : [];
 }
 
-/** Returns the history as operators see it. Only the state's current attempt can still be running. */
-export function attemptsOf(state: State): readonly ScheduleAttempt[] {
+/**
+ * Returns the history as operators see it. Only the state's current attempt can still be running, or the
+ * current leader's retry if a former leader has stored a late success.
+ */
+export function attemptsOf(state: State, leaderTerm: number | null = null): readonly ScheduleAttempt[] {
   const { run } = state;
-  const isRunning = (entry: ScheduleAttempt): boolean => run?.result === 'running' && isEntryOf(run, entry);
+  const isRunning = (entry: ScheduleAttempt): boolean => {
+    if (run?.result === 'running') return isEntryOf(run, entry);
+    return leaderTerm !== null && run?.term === leaderTerm && isRetryOf(run, entry);
+  };
   return withSuperseded(recentOf(state), run).map((entry) =>
     entry.result === 'running' && !isRunning(entry) ? { ...entry, result: 'unknown' } : entry,
   );
@@ -44,6 +50,17 @@ export function withRecent(state: State, mode: HistoryMode, own: AttemptNotes | 
   const { run } = state;
   const entries = run === null ? recentOf(state) : withSuperseded(updated(recentOf(state), run, own), run);
   return withEntries(state, mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry));
+}
+
+/**
+ * Adds the outcome of an attempt that no longer decides its run. Returns null if the history already has that
+ * outcome, or lacks the attempt.
+ */
+export function withLateEntry(state: State, outcome: Run, notes: AttemptNotes): State | null {
+  const entries = recentOf(state);
+  const known = entries.find((entry) => isEntryOf(outcome, entry));
+  if (known === undefined || [null, known.finishedAtMs].includes(outcome.finishedAtMs)) return null;
+  return withEntries(state, entries.with(entries.indexOf(known), { ...known, ...entryOf(outcome, notes) }));
 }
 
 export function withEntries(state: State, recent: readonly ScheduleAttempt[]): State {
@@ -78,11 +95,13 @@ function updated(
   const others = entries.filter((entry) => entry !== known);
   const entry = entryOf(run, notes);
   if (entry === null) return others;
+  const withEntry = (next: ScheduleAttempt): readonly ScheduleAttempt[] =>
+    trimmed(known === undefined ? [...entries, next] : entries.with(entries.indexOf(known), next));
   // Another instance only knows when it noticed the interruption, which can be long after a crash.
   if (own === null && entry.result === 'interrupted')
-    return trimmed([...others, { ...entry, finishedAtMs: known?.finishedAtMs ?? null }]);
+    return withEntry({ ...entry, finishedAtMs: known?.finishedAtMs ?? null });
   // An attempt in progress displaces nothing, or every success would first push out a failure.
-  return entry.result === 'running' ? [...trimmed(others), entry] : trimmed([...others, entry]);
+  return entry.result === 'running' ? [...trimmed(others), entry] : withEntry(entry);
 }
 
 /**
@@ -119,6 +138,10 @@ function isEntryOf(run: Run, entry: ScheduleAttempt): boolean {
     entry.attempt === attempt &&
     entry.isManual === run.isManual
   );
+}
+
+function isRetryOf(run: Run, { scheduledAtMs, isManual, attempt }: ScheduleAttempt): boolean {
+  return scheduledAtMs === run.scheduledAtMs && isManual === run.isManual && attempt > run.attempt;
 }
 
 function isAttempt(value: unknown): value is ScheduleAttempt {

@@ -14,7 +14,7 @@ export interface State {
   readonly version: typeof FORMAT_VERSION;
   /**
    * Identifies a leader's write, so that the leader can recognize it if the reply is lost. An operator's
-   * writes leave the id unchanged.
+   * writes leave the id unchanged. A new id also renews a run lease.
    */
   readonly writeId: string;
   /**
@@ -29,7 +29,7 @@ export interface State {
   readonly definitions: readonly Definition[];
   readonly run: Run | null;
   readonly lastSuccessAtMs: number | null;
-  // Build ae39967 ignores the fields below, but preserves them when it writes the state.
+  // Releases without `controlSchedule` ignore the fields below, but preserve them when they write the state.
   readonly pausedAtMs?: number | undefined;
   readonly resumedAtMs?: number | undefined;
   /** The `scheduledAt` of a manual run that has yet to start. */
@@ -66,7 +66,7 @@ interface Definition {
 
 export interface Run extends ScheduleRunStatus {
   readonly attemptId: string;
-  /** The term of the leader that started the attempt; null after that leader has begun a handover. */
+  /** The term of the leader that started the run's latest attempt; null after it has begun a handover. */
   readonly term?: number | null | undefined;
   /** How many of the attempts were cut short by a graceful handover. */
   readonly handovers?: number | undefined;

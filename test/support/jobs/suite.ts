@@ -172,6 +172,7 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await untilFailover();
       await world.advance(L);
       expect(faultsOf(leader)).toEqual(['hung']);
+      expect(warnings.splice(1)).toEqual(['JOB_NOT_RUNNING']);
       void others[0].raft.resign();
       await until(() => leader.raft.isLeader());
       // The new leader waits for `handoverMs` before it warns, in case the job is about to end.

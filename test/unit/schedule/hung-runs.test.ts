@@ -112,11 +112,13 @@ describe('a former leader whose job still hangs', () => {
     expect(counts).toEqual([0, 1, 1, 2]);
   });
 
-  test('emits no warning while there is no leader, but still lists the hung job in its health report', async () => {
+  test('warns a minute later if it knows of no leader, and meanwhile lists the hung job in its health report', async () => {
     const { cluster, leader } = await hanging();
     cluster.network.isolate(leader.ip);
     await cluster.runTo(25);
     expect(cluster.faults(leader)).toMatchObject([{ state: 'hung' }]);
     expect(cluster.warned('JOB_NOT_RUNNING')).toEqual([]);
+    await cluster.runTo(81);
+    expect(cluster.warned('JOB_NOT_RUNNING')).toHaveLength(1);
   });
 });

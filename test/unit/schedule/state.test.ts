@@ -127,7 +127,7 @@ describe('the outcome of an attempt', () => {
     ],
   ])('%s', (_name, stored, change, isStored) => {
     const outcome = { ...RUN, ...change };
-    expect(withOutcome({ ...STATE, run: { ...RUN, ...stored } }, outcome, CALENDAR)?.run).toBe(
+    expect(withOutcome({ ...STATE, run: { ...RUN, ...stored } }, outcome, CALENDAR)?.run).toEqual(
       isStored ? outcome : undefined,
     );
   });

@@ -1,0 +1,86 @@
+import { leaseMs } from '../../core/timing.js';
+import type { TaskHooks } from '../../runtime/jobs/types.js';
+
+/** Returns how often an attempt renews its run lease. */
+export function renewalIntervalMs(runLeaseMs: number): number {
+  return Math.min(runLeaseMs / 4, 5_000);
+}
+
+/**
+ * The holder's side of `runLeaseMs`; `TakeoverWait` is the other side. At first, the lease of the leader that
+ * started the attempt covers the run, so nothing is written. After `detach`, the attempt has to renew.
+ *
+ * Time counts from when a renewal of either lease was sent. Other instances count from when they see that
+ * renewal or a later term, so the holder's time ends first.
+ */
+export class RunLease {
+  readonly #hooks: TaskHooks;
+  readonly #intervalMs: number;
+  readonly #durationMs: number;
+  readonly #check: () => void;
+  #renewedAt = -Infinity;
+  #state: 'attached' | 'detached' | 'ended' = 'attached';
+  #cancelTimer: () => void = () => {};
+
+  /** @param check called once per heartbeat, and when a renewal or the expiry is due */
+  constructor(runLeaseMs: number, hooks: TaskHooks, check: () => void) {
+    this.#hooks = hooks;
+    this.#intervalMs = renewalIntervalMs(runLeaseMs);
+    this.#durationMs = leaseMs({ ...hooks.options.timing, leaderTimeoutMs: runLeaseMs });
+    this.#check = check;
+    this.followLeaderLease();
+    this.#arm();
+  }
+
+  get isHeld(): boolean {
+    return this.#state !== 'ended';
+  }
+
+  get needsRenewal(): boolean {
+    return this.#state === 'detached' && this.#ageMs >= this.#intervalMs;
+  }
+
+  get hasExpired(): boolean {
+    return this.#state === 'detached' && this.#ageMs >= this.#durationMs;
+  }
+
+  /** Counts the last renewal of the leader's lease as a renewal of the run lease. */
+  followLeaderLease(): void {
+    if (this.#state !== 'attached') return;
+    const { clock, timing } = this.#hooks.options;
+    this.#renewedAt = clock.now() - Math.max(0, leaseMs(timing) - this.#hooks.leaseLeftMs());
+  }
+
+  /** This is final. A re-election does not cover the run, because other instances look at the run's term. */
+  detach(): void {
+    if (this.#state !== 'attached') return;
+    this.#state = 'detached';
+    this.#arm();
+  }
+
+  onRenewed(sentAt: number): void {
+    this.#renewedAt = sentAt;
+    this.#arm();
+  }
+
+  end(): void {
+    this.#state = 'ended';
+    this.#cancelTimer();
+  }
+
+  get #ageMs(): number {
+    return this.#hooks.options.clock.now() - this.#renewedAt;
+  }
+
+  #arm(): void {
+    this.#cancelTimer();
+    if (this.#state === 'ended') return;
+    const { clock, timing } = this.#hooks.options;
+    const leftMs = (this.needsRenewal ? this.#durationMs : this.#intervalMs) - this.#ageMs;
+    const delayMs = Math.min(timing.heartbeatMs, this.#state === 'attached' ? Infinity : Math.max(1, leftMs));
+    this.#cancelTimer = clock.setTimer(() => {
+      this.#check();
+      this.#arm();
+    }, delayMs);
+  }
+}

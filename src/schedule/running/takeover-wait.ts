@@ -1,0 +1,34 @@
+import type { Registration } from '../registration.js';
+
+/**
+ * Measures how long the holder of a run lease has been silent; `RunLease` is the holder's side. Followers
+ * measure too, or every election would restart the wait. A renewal that this instance has missed does no harm,
+ * because the takeover is a compare-and-swap.
+ */
+export class TakeoverWait {
+  readonly #schedule: Registration;
+  /** The last write that this instance has seen, and since when on the monotonic clock. */
+  #silence: { readonly writeId: string; readonly since: number } | null = null;
+
+  constructor(schedule: Registration) {
+    this.#schedule = schedule;
+  }
+
+  /**
+   * Returns how many ms the stored attempt remains protected: 0 if it is not, and Infinity while its term may
+   * still be in progress. The holder does not renew during that term, so its silence means nothing.
+   */
+  check(isLeader: boolean): number {
+    const { runLeaseMs, seen, clock, leaderTerm } = this.#schedule;
+    const { run, writeId } = seen.state;
+    if (runLeaseMs === undefined || run?.result !== 'running') return 0;
+    // An attempt that was restored from a backup has no holder.
+    if (seen.resetAtMs !== null || seen.successOf(run) !== null) return 0;
+    if (this.#silence?.writeId !== writeId) {
+      const hasTermEnded = isLeader || run.term === null || (leaderTerm() ?? 0) > (run.term ?? Infinity);
+      if (!hasTermEnded) return Infinity;
+      this.#silence = { writeId, since: clock.now() };
+    }
+    return Math.max(0, this.#silence.since + runLeaseMs - clock.now());
+  }
+}
