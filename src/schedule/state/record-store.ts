@@ -4,7 +4,13 @@ import { RecordClient } from '../../replicas/record-client.js';
 import type { Clock } from '../../runtime/clock.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { withEntries } from './recent.js';
-import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.js';
+import {
+  type Document,
+  decodeDocument,
+  encodeDocument,
+  fallbackDocument,
+  reservedBytes,
+} from './record-document.js';
 import type { State } from './state.js';
 import type { StateStore } from './store.js';
 
@@ -162,7 +168,8 @@ export class RecordStore {
   /** Swaps the record. If the history may have caused a rejection, tries once more with less of it. */
   async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
     // Test with `in` first, because a proxy of a record may treat every property as a method.
-    const document = encodeDocument(states, 'maxBytes' in this.#record ? this.#record.maxBytes : undefined);
+    const { maxBytes = Infinity } = 'maxBytes' in this.#record ? this.#record : {};
+    const document = encodeDocument(states, maxBytes - reservedBytes(states));
     try {
       const isStored = await this.#swap(document);
       this.#wasSwapRejected = false;

@@ -92,7 +92,7 @@ test.each<[unknown, unknown, RegExp]>([
   [null, {}, /cron: expected a cron expression/],
   ['@daily', { utcOffset: 0 }, /utcOffset is not supported. Set timeZone/],
   ['@daily', { utcOffset: 60, disabled: true }, /utcOffset is not supported/],
-  ['@daily', { waitForCompletion: false }, /runs never overlap. Remove it/],
+  ['@daily', { waitForCompletion: false }, /one job at a time. Remove it/],
   ['@daily', { initialDelay: 1 }, /initialDelay is not supported. Remove it/],
   ['@daily', { threshold: 1 }, /threshold is not supported. .*catchUp/],
   ['@daily', { unrefTimeout: true }, /unrefTimeout is not supported. .*RAFTBEAT_DISABLED/],
