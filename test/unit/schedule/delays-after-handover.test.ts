@@ -1,0 +1,17 @@
+import { expect, test } from 'vitest';
+import { kindsOr } from '../../support/schedules/kinds.js';
+import { fail, untilAborted } from '../../support/schedules/schedule-cluster.js';
+import { elected } from '../../support/schedules/service.js';
+
+test.each(kindsOr('replicas'))('on %s, a handover does not advance retryDelaysMs', async (kind) => {
+  const service = await elected(kind);
+  service.add({ cron: '30 * * * * *', retryDelaysMs: [3_000, 8_000] }, (context) =>
+    context.attempt === 1 ? untilAborted(context) : fail(),
+  );
+  await service.runTo(11);
+  await service.stop(service.leader);
+  await service.runTo(35);
+
+  const [, ...failures] = service.starts.map(({ at }) => at);
+  expect(failures.map((at) => Math.round((at - failures[0]!) / 1_000))).toEqual([0, 3, 11]);
+});
