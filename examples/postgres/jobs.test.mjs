@@ -4,7 +4,9 @@ import { expect, test, vi } from 'vitest';
 import { runJobs } from './jobs.mjs';
 
 // Fake timers do not affect node:timers/promises.
-vi.mock('node:timers/promises', () => ({ setTimeout: (ms) => new Promise((done) => setTimeout(done, ms)) }));
+vi.mock('node:timers/promises', () => ({
+  setTimeout: (ms) => new Promise((done) => setTimeout(done, ms)),
+}));
 
 test('both jobs survive a failover', async () => {
   vi.useFakeTimers({ now: new Date('2027-01-10T02:59:48Z') });
@@ -16,7 +18,8 @@ test('both jobs survive a failover', async () => {
     return { raft, ...work };
   });
   await vi.advanceTimersByTimeAsync(10_000);
-  const [leader, follower] = instances[0].raft.isLeader() ? instances : instances.toReversed();
+  const [a, b] = instances;
+  const [leader, follower] = a.raft.isLeader() ? [a, b] : [b, a];
   expect(follower.poll).not.toHaveBeenCalled();
 
   for (const record of [lease, schedules]) record.isolate(leader.raft.label);
@@ -24,5 +27,5 @@ test('both jobs survive a failover', async () => {
   expect(follower.poll).toHaveBeenCalled();
   expect(follower.sendReport).toHaveBeenCalledOnce();
   expect(leader.sendReport).not.toHaveBeenCalled();
-  await Promise.all([...instances.map(({ raft }) => raft.stop()), vi.advanceTimersByTimeAsync(10_000)]);
+  await Promise.all([a.raft.stop(), b.raft.stop(), vi.advanceTimersByTimeAsync(10_000)]);
 });

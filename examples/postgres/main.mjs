@@ -22,8 +22,7 @@ process.once('SIGTERM', shutDown).once('SIGINT', shutDown);
 
 await runJobs(raft, inPostgres(pool, 'billing-schedules'), {
   poll: async (fencingToken) => console.log('polling with token', fencingToken),
-  async sendReport({ scheduledAt, signal }) {
-    signal.throwIfAborted();
+  async sendReport({ scheduledAt }) {
     console.log('sending the report for', scheduledAt);
   },
 });
