@@ -1,6 +1,7 @@
 import { describe, test } from 'vitest';
 import { seedCount } from '../../support/brief.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { LongRuns } from '../../support/schedules/long-runs.js';
 import { Operations } from '../../support/schedules/operations.js';
 import { KINDS } from '../../support/schedules/service.js';
 
@@ -13,12 +14,17 @@ const SEEDS = Array.from(
 
 test.each([371, 389, 742])(
   'if the schedule state is deleted, every lost run is still reported (seed %d)',
-  (seed) => new Operations('nodes', seed).check(),
+  (seed) => new Operations('nodes', seed, undefined, { usesRecord: false }).check(),
 );
 
 describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
   test.each(SEEDS)(
     'during random deploys and faults, every dropped scheduled run is reported (seed %d)',
     (seed) => new Operations(kind, seed).check(),
+  );
+
+  test.each(SEEDS)(
+    'with runLeaseMs, a job that ignores its signal never overlaps, and its result is stored (seed %d)',
+    (seed) => new LongRuns(kind, seed).check(),
   );
 });

@@ -66,7 +66,8 @@ export class FaultyRun {
       const success = runs.findIndex(({ result }) => result === 'succeeded');
       if (success < 0) expect(runs.at(-1)?.attempt, `${label} used all attempts`).toBe(this.#maxAttempts);
       else {
-        expect(success, `${label} is final after its success`).toBe(runs.length - 1);
+        const undone = runs.slice(success).filter(({ result }) => result !== 'succeeded');
+        expect(undone, `${label} remains a success`).toEqual([]);
         expect(this.#succeeded).toContain(label);
       }
       const started = this.#cluster.attempts.filter(

@@ -1,6 +1,8 @@
 import type { SharedRecord } from 'raftbeat/replicas';
+import type { ScheduleOptions } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
+import { SimRandom } from '../../../src/testing/sim/random.js';
 import { L } from '../constants.js';
 import { fail, START } from './schedule-cluster.js';
 import { FAILOVER_MS, type Instance, type Job, type Kind, Service } from './service.js';
@@ -28,6 +30,23 @@ const OPERATIONS = [
  */
 const CALM_MS = 3 * FAILOVER_MS + 2 * L;
 
+/** How long the platform waits for a process to stop before it kills the process. */
+const GRACE_MS = 10_000;
+
+interface Variant extends Pick<ScheduleOptions, 'runLeaseMs' | 'retryDelaysMs'> {
+  readonly usesRecord: boolean;
+}
+
+function drawVariant(kind: Kind, seed: number): Variant {
+  const random = new SimRandom(seed, 'variant');
+  const usesRecord = kind !== 'nodes' || random.chance(0.4);
+  return {
+    usesRecord,
+    runLeaseMs: usesRecord ? random.pick([undefined, 6_000]) : undefined,
+    retryDelaysMs: random.pick([undefined, undefined, [3_000], [500, 20_000]]),
+  };
+}
+
 /** Returns the first and last run time that a message mentions. They are equal if it mentions only one. */
 function rangeIn(message: string): readonly [number, number] {
   const [first = 0, last = first] = (message.match(/\S+Z/g) ?? []).map(Date.parse);
@@ -41,7 +60,7 @@ function rangeIn(message: string): readonly [number, number] {
  */
 export class Operations {
   readonly #service: Service;
-  readonly #options: object;
+  readonly #options: Partial<ScheduleOptions>;
   /** When each instance registered the schedule, and when it stopped. */
   readonly #lives = new Map<Instance, { from: number; until: number }>();
   /** When each run completed. */
@@ -58,11 +77,17 @@ export class Operations {
   #isFaulty = true;
 
   /** @param open creates a `SharedRecord`, which stores either the lease or the state of the schedules */
-  constructor(kind: Kind, seed: number, open = (): SharedRecord => new MemoryRecord()) {
-    this.#service = new Service(kind, { seed, lease: open(), record: open() as MemoryRecord });
+  constructor(
+    kind: Kind,
+    seed: number,
+    open = (): SharedRecord => new MemoryRecord(),
+    { usesRecord, ...options }: Variant = drawVariant(kind, seed),
+  ) {
+    this.#service = new Service(kind, { seed, usesRecord, lease: open(), record: open() as MemoryRecord });
     const { random } = this.#service;
     this.#options = {
-      catchUp: random.pick<string | number>(['latest', 'none', 3]),
+      ...options,
+      catchUp: random.pick<ScheduleOptions['catchUp']>(['latest', 'none', 3]),
       maxAttempts: random.pick([undefined, undefined, 1, 2]),
       timeoutMs: random.pick([undefined, 4_000]),
     };
@@ -202,8 +227,12 @@ export class Operations {
     const service = this.#service;
     const life = this.#lives.get(instance);
     if (life !== undefined) life.until = START + service.world.now;
-    if (how === 'deploy') await service.stop(instance);
-    else service.kill(instance);
+    if (how === 'deploy') {
+      // With a run lease, `stop()` waits for a job that hangs.
+      const grace = this.#options.runLeaseMs === undefined ? [] : [instance.work(GRACE_MS)];
+      await service.finish(Promise.race([instance.process.stop(), ...grace]));
+    }
+    service.kill(instance);
     await this.#advance(service.random.below(3_000));
     this.#register(service.launch(instance.ip));
   }

@@ -45,7 +45,9 @@ export class Instance {
   readonly ip: string;
   readonly clock: VirtualProcess;
   readonly process: RaftNode | RaftHost | Replica;
-  readonly raft: ScheduleTarget;
+  raft: ScheduleTarget;
+  /** While true, this instance can reach neither the schedules' record nor a replica's lease. */
+  isDisconnected = false;
   /**
    * The `SharedRecord` that stores the state of this instance's schedules, or undefined if they use the
    * registry.
@@ -59,8 +61,7 @@ export class Instance {
     this.clock = service.world.host();
     this.process = this.#create();
     this.raft = this.process instanceof RaftHost ? this.process.group('jobs') : this.process;
-    this.record =
-      service.kind === 'nodes' ? undefined : this.#connect(service.record, () => service.isRecordDown);
+    this.record = service.usesRecord ? this.#connect(service.record, () => service.isRecordDown) : undefined;
     for (const name of ['warning', 'error'] as const)
       (this.process as RaftNode).on(name, ({ code, message }) => {
         service.problems.push({ code, message, at: service.world.now, instance: this });
@@ -119,7 +120,7 @@ export class Instance {
       store,
     };
     return kind === 'nodes'
-      ? new RaftNode({ ...options, registry: true } as never)
+      ? new RaftNode({ ...options, registry: !this.#service.usesRecord } as never)
       : new RaftHost(options as never);
   }
 
@@ -130,7 +131,7 @@ export class Instance {
   #connect(record: SharedRecord, isDown: () => boolean): SharedRecord {
     const travel = async (): Promise<void> => {
       await this.work(1);
-      if (isDown()) throw new Error('ECONNREFUSED');
+      if (isDown() || this.isDisconnected) throw new Error('ECONNREFUSED');
     };
     const call = async <T>(apply: () => Promise<T>): Promise<T> => {
       const result = await travel().then(apply);
@@ -145,11 +146,12 @@ export class Instance {
 }
 
 /**
- * A service of three instances on virtual time. Nodes keep schedule state in the registry; groups and
- * replicas keep it in a `SharedRecord`.
+ * A service of three instances on virtual time. Nodes keep schedule state in the registry, unless
+ * `usesRecord` is set. Groups and replicas keep it in a `SharedRecord`.
  */
 export class Service {
   readonly kind: Kind;
+  readonly usesRecord: boolean;
   readonly world: World;
   readonly network: Network;
   readonly random: SimRandom;
@@ -168,6 +170,7 @@ export class Service {
     kind: Kind,
     {
       seed = 1,
+      usesRecord = kind !== 'nodes',
       world = new World(),
       record = new MemoryRecord(),
       lease = new MemoryRecord() as SharedRecord,
@@ -180,6 +183,7 @@ export class Service {
     this.leaderTimeoutMs = leaderTimeoutMs;
     this.logger = logger;
     this.kind = kind;
+    this.usesRecord = usesRecord;
     this.world = world;
     this.record = record;
     this.lease = lease;
@@ -240,7 +244,7 @@ export class Service {
    * `deleteState`.
    */
   async eraseState(): Promise<void> {
-    if (this.kind !== 'nodes') this.record.value = null;
+    if (this.usesRecord) this.record.value = null;
     else await this.finish((this.leader.raft as RaftNode).remove('raftbeat/schedules/report'));
   }
 

@@ -100,9 +100,9 @@ export class Kubernetes {
     return () => this.kubectl(`delete secret ${secret}`);
   }
 
-  /** Kills and restarts the API server, and waits until it is ready. */
-  async restart(): Promise<void> {
-    await this.#api.restart();
+  /** Kills the API server, starts it again after `downMs`, and waits until it is ready. */
+  async restart(downMs = 0): Promise<void> {
+    await this.#api.restart(downMs);
     await this.#ready();
   }
 

@@ -46,9 +46,10 @@ export class Server {
     return Number(this.address.split(':')[1]);
   }
 
-  /** Kills and restarts the server. */
-  async restart(): Promise<void> {
+  /** Kills the server, and starts it again after `downMs`. */
+  async restart(downMs = 0): Promise<void> {
     await this.end();
+    if (downMs > 0) await delay(downMs);
     this.#process = this.#spawn();
     await this.#waitForPort();
   }

@@ -1,0 +1,25 @@
+import { beforeAll, describe } from 'vitest';
+import { findMongo, startMongod } from '../../support/servers/mongo.js';
+import type { Server } from '../../support/servers/server.js';
+import { makeDirectory } from '../../support/temp-directory.js';
+import { runLeaseSuite } from '../schedules/run-lease/suite.js';
+import { describeOnKubernetes } from './cluster.js';
+
+describeOnKubernetes('with runLeaseMs on Kubernetes,', ({ cluster, account }) => {
+  runLeaseSuite({ url: () => account().url, restart: (downMs) => cluster().restart(downMs) });
+});
+
+const bin = await findMongo();
+
+describe.skipIf(bin === null)('with runLeaseMs on MongoDB,', () => {
+  let server: Server;
+  beforeAll(async () => {
+    const [directory, remove] = await makeDirectory();
+    server = await startMongod(bin!, directory);
+    return () => server.end().then(remove);
+  });
+  runLeaseSuite({
+    url: () => `mongodb://${server.address}/test`,
+    restart: (downMs) => server.restart(downMs),
+  });
+});
