@@ -78,6 +78,7 @@ export type {
   Health,
   HostMetrics,
   JobFault,
+  JobStatus,
   LeaderChange,
   LinkMetrics,
   PeerMetrics,

@@ -73,7 +73,7 @@ Exit codes: 0: this help was shown; 1: the witness failed; 2: usage error.`,
     await raft.start();
     console.log(`${ip} votes as a witness`);
     // A witness never runs the job. This call only waits until the node stops, and throws if the node failed.
-    await raft.whileLeader(() => {}, { signal: registry.signal });
+    await raft.whileLeader(() => {}, { name: 'raftbeat witness', signal: registry.signal });
     await raft.stop();
     if (registry.signal.aborted) throw new RaftError('UNSUPPORTED', HAS_REGISTRY);
     return 0;

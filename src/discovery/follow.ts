@@ -56,7 +56,7 @@ export async function follow(
       });
     }
   };
-  await raft.whileLeader(lead, signal === undefined ? {} : { signal });
+  await raft.whileLeader(lead, { name: 'raftbeat/discovery', ...(signal !== undefined && { signal }) });
 }
 
 /** A membership change; `action` is the `RaftNode` method to call. */

@@ -2,6 +2,7 @@
 
 import { channel } from 'node:diagnostics_channel';
 import type { RaftNode, RaftNodeEvents } from '../node/node.js';
+import { HAS_SUBSCRIBERS } from '../runtime/reporting/listeners.js';
 
 /** A message on a channel. Use `DiagnosticsMessage<Replica>` for a replica's events. */
 export interface DiagnosticsMessage<Node = RaftNode> {
@@ -29,7 +30,8 @@ const NAMES: Readonly<Record<keyof RaftNodeEvents, true>> = {
 /**
  * Publishes every event of `node` on the `node:diagnostics_channel` channel `raftbeat:<event>`, so
  * that monitoring tools can subscribe without a reference to the node. The overhead without
- * subscribers is negligible.
+ * subscribers is negligible. A node without a logger or listeners still prints its errors and
+ * warnings to stderr, unless their channel has a subscriber.
  *
  * @returns a function that stops publishing
  */
@@ -46,6 +48,7 @@ function publish(node: DiagnosticsSource, name: keyof RaftNodeEvents): () => voi
     if (events.hasSubscribers)
       events.publish({ node, event } satisfies DiagnosticsMessage<DiagnosticsSource>);
   };
+  HAS_SUBSCRIBERS.define(listener, () => events.hasSubscribers);
   node.on(name, listener);
   return () => node.off(name, listener);
 }

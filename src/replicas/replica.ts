@@ -25,6 +25,7 @@ import { viewOf } from '../runtime/operations/report.js';
 import { resolveRuntimeOptions } from '../runtime/options/options.js';
 import type { StopArgument } from '../runtime/options/stop-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
+import { isHandled } from '../runtime/reporting/listeners.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
 import { LOSS_REASONS } from '../runtime/reporting/loss-reason.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
@@ -232,7 +233,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     ...args: Parameters<EventEmitter.EventListener<ReplicaEvents, Name>>
   ): boolean {
     this.#counters.onEvent(name, args[0]);
-    this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
+    this.#reporter.report(name, args[0], isHandled(this.listeners(name)));
     return detached(() => super.emit(name, ...args));
   }
 

@@ -2,6 +2,8 @@ import { textOf } from '../core/errors.js';
 
 /** How many errors to include. The limit also prevents endless recursion if the causes form a cycle. */
 const MAX_ERRORS = 10;
+const MAX_FIELDS = 10;
+const PLAIN_OBJECT = '[object Object]';
 
 /**
  * Describes an error together with the errors that it wraps. The message alone is often useless: `fetch` only
@@ -28,5 +30,16 @@ function withoutMessage(thrown: object): string {
   const parts = [code, status, statusText, Object(error).message ?? error].filter((part) =>
     ['string', 'number'].includes(typeof part),
   );
-  return parts.join(' ').trim() || String(thrown);
+  return parts.join(' ').trim() || byFieldNames(thrown);
+}
+
+/** Describes an object by its own `toString`, or else by its field names. The values may be secrets. */
+function byFieldNames(thrown: object): string {
+  const text = 'toString' in thrown ? String(thrown) : PLAIN_OBJECT;
+  if (text !== PLAIN_OBJECT) return text;
+  const names = Object.keys(thrown);
+  if (names.length === 0) return 'an object without fields';
+  const more = names.length > MAX_FIELDS ? ` and ${names.length - MAX_FIELDS} more` : '';
+  const noun = names.length === 1 ? 'field' : 'fields';
+  return `an object with the ${noun} ${names.slice(0, MAX_FIELDS).join(', ')}${more}`;
 }

@@ -146,6 +146,8 @@ export interface CommonMetrics {
   readonly saves: SaveMetrics;
   /** The schedules registered with `raftbeat/schedule`; absent if there are none. */
   readonly schedules?: readonly ScheduleStatus[];
+  /** The first 100 `whileLeader` jobs of this node or host; absent if there are none. */
+  readonly jobs?: readonly JobStatus[];
   /** The number of `error` events, by code. */
   readonly errors: Tally<RaftErrorCode>;
 }
@@ -278,6 +280,21 @@ export interface ScheduleAttempt {
   readonly error?: string;
 }
 
+/** A `whileLeader` job on one instance. */
+export interface JobStatus {
+  /** See `JobOptions.name`. */
+  readonly name: string;
+  /** On a host, the job's group. */
+  readonly group?: string;
+  /**
+   * - `running`: the job function is in progress.
+   * - `waiting`: the job starts when this instance becomes the leader.
+   * - `returned`: the job function has returned, and runs again when this instance is next elected.
+   * - Any other state is that of the job's entry in `health.jobFaults`.
+   */
+  readonly state: 'running' | 'waiting' | 'returned' | JobFault['state'];
+}
+
 /**
  * A problem with a `whileLeader` job or a schedule. A job is reported if it would not run even if its node
  * became the leader. A schedule is reported if one of its runs is late, lost or waiting for a retry.
@@ -293,6 +310,8 @@ export interface JobFault {
   readonly message: string;
   /** On a host, the job's group. */
   readonly group?: string;
+  /** The name of the job, if the problem concerns a `whileLeader` job. */
+  readonly job?: string;
   /** The name of the schedule, if the problem concerns a schedule. */
   readonly schedule?: string;
 }

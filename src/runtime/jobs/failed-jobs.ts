@@ -1,10 +1,12 @@
-import { textOf } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import { HiddenGetter } from '../hidden-getter.js';
+import { shortError } from '../short-error.js';
+import type { JobName } from './job-name.js';
 import type { JobFunction } from './types.js';
 
 export interface FailedJob {
   readonly work: JobFunction;
+  readonly name: JobName;
   readonly signal: AbortSignal | undefined;
   readonly cause: unknown;
   readonly fault: JobFault;
@@ -26,9 +28,10 @@ export class FailedJobs {
     return this.#jobs;
   }
 
-  add(work: JobFunction, signal: AbortSignal | undefined, cause: unknown): void {
-    const message = `the whileLeader job failed: ${textOf(cause)}; call whileLeader again with the same function, use retry: true, or restart the process`;
-    this.#jobs.push({ work, signal, cause, fault: { state: 'failed', message }, mayBeReplaced: false });
+  add(work: JobFunction, name: JobName, signal: AbortSignal | undefined, cause: unknown): void {
+    const message = `${name.subject} failed: ${shortError(cause)}; call whileLeader again with the same function, use retry: true, or restart the process`;
+    const fault: JobFault = { state: 'failed', message, job: name.text };
+    this.#jobs.push({ work, name, signal, cause, fault, mayBeReplaced: false });
   }
 
   /** Whether a job has failed and the application has registered no other work since. */
@@ -36,11 +39,16 @@ export class FailedJobs {
     return this.all.some(({ mayBeReplaced }) => !mayBeReplaced);
   }
 
-  /** Stops reporting a job as failed when the application registers the job again. */
-  onRegistered(work: JobFunction): void {
+  /**
+   * Stops reporting a job as failed when the application registers the job again. If both jobs have the `name`
+   * option, that decides, because the jobs of different tenants often share their code.
+   */
+  onRegistered(work: JobFunction, given: string | undefined): void {
+    const candidates = this.all.filter(({ name }) => given === undefined || (name.given ?? given) === given);
     const same =
-      this.all.find((failed) => failed.work === work) ??
-      this.all.find((failed) => isSameCode(failed.work, work));
+      candidates.find(({ name }) => given !== undefined && name.given === given) ??
+      candidates.find((failed) => failed.work === work) ??
+      candidates.find((failed) => isSameCode(failed.work, work));
     if (same === undefined) this.onOtherWork();
     else this.#jobs = this.#jobs.filter((failed) => failed !== same);
   }

@@ -34,7 +34,7 @@
 
 import type { RaftError } from '../../core/errors.js';
 import type { PeerSnapshot } from '../../core/peer.js';
-import type { JobFault } from '../../wire/metrics-reply.js';
+import type { JobFault, JobStatus } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
 import { notRunning } from '../errors.js';
 import { Waiters } from '../waiters.js';
@@ -44,6 +44,7 @@ import { Handover } from './handover.js';
 import { IdleWarnings } from './idle-warnings.js';
 import { Job } from './job.js';
 import { JobFailover } from './job-failover.js';
+import { JobName, nameOf } from './job-name.js';
 import { Leadership } from './lease-signal.js';
 import { RunningJobs } from './running-jobs.js';
 import type {
@@ -135,6 +136,14 @@ export class JobRunner {
       if (fault) (fault.state === 'retrying' ? retrying : faults).push(fault);
     }
     return [...faults, ...retrying].slice(0, MAX_LISTED_FAULTS);
+  }
+
+  /** Lists each `whileLeader` job once. Those that failed without `retry` come first. */
+  jobStatuses(): readonly JobStatus[] {
+    return [
+      ...this.#failed.all.map(({ name }): JobStatus => ({ name: name.text, state: 'failed' })),
+      ...this.#openJobs().map((job) => job.status(this.#state.name === 'leading')),
+    ];
   }
 
   /** Whether a failed or hung job makes this node a poor choice as the leader. */
@@ -339,12 +348,15 @@ export class JobRunner {
   /** See `RaftNode.whileLeader`. */
   whileLeader(work: JobFunction, options: JobOptions = {}): Promise<void> {
     return this.#call(options.signal, (hooks) => {
-      this.#failed.onRegistered(work);
-      return new Job(work, options, {
+      const given = nameOf(options.name);
+      this.#failed.onRegistered(work, given);
+      const taken = [...this.#failed.all, ...this.#openJobs()].map((job) => job.name);
+      const name = new JobName(work, given, taken);
+      return new Job(work, name, options, {
         ...hooks,
         onFault: () => this.#onFault(),
         onRetry: (afterMs, isFirst) => this.#failover.turns.onFailure(afterMs, isFirst),
-        onFailure: (cause) => this.#onFailure(work, options, cause),
+        onFailure: (cause) => this.#onFailure(work, name, options, cause),
         emitError: (error) => this.#owner.emitError(error),
         warn: (code, message) => this.#owner.warn(code, message),
       });
@@ -407,6 +419,10 @@ export class JobRunner {
       await start.next(signal);
       if (cancellations !== this.#cancellations) throw notRunning('group');
     }
+  }
+
+  #openJobs(): readonly Job[] {
+    return [...this.#jobs].filter((job) => !job.isClosed);
   }
 
   #blockingFaults(): JobFault[] {
@@ -478,8 +494,8 @@ export class JobRunner {
    * Handles a job that failed without `retry`. Leadership is handed over regardless of any cooldown, because
    * the process is likely to exit when `whileLeader` rejects.
    */
-  async #onFailure(work: JobFunction, { signal }: JobOptions, cause: unknown): Promise<void> {
-    this.#failed.add(work, signal, cause);
+  async #onFailure(work: JobFunction, name: JobName, { signal }: JobOptions, cause: unknown): Promise<void> {
+    this.#failed.add(work, name, signal, cause);
     this.#failover.resetRepeats();
     const election = this.#owner.election();
     const handedOver = election?.canTransfer() ? this.#failOver(election) : null;

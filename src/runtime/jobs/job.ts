@@ -1,9 +1,12 @@
-import { RaftError, textOf } from '../../core/errors.js';
-import type { JobFault } from '../../wire/metrics-reply.js';
+import { RaftError } from '../../core/errors.js';
+import type { JobFault, JobStatus } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
 import { errorField } from '../errors.js';
+import { reasonOf } from '../reason.js';
+import { maskUrls, shortError } from '../short-error.js';
 import { FailureStreak } from './failure-streak.js';
 import { REPEAT_MS } from './idle-warnings.js';
+import type { JobName } from './job-name.js';
 import { LeaseAbortController } from './lease-signal.js';
 import { isGoodRun } from './turns.js';
 import type { JobFunction, JobOptions, JobOwner, LeaderContext, Task, TaskHooks } from './types.js';
@@ -34,6 +37,15 @@ type JobState =
   | { readonly name: 'hung'; readonly fault: JobFault }
   | { readonly name: 'backoff' };
 
+const SHOWN_STATES: Readonly<Record<JobState['name'], JobStatus['state']>> = {
+  waiting: 'waiting',
+  running: 'running',
+  returned: 'returned',
+  aborted: 'running',
+  hung: 'hung',
+  backoff: 'retrying',
+};
+
 /** What a job needs from its runner. */
 export interface JobHooks extends TaskHooks {
   /** Called when the job has thrown and will be retried. See `Turns.onFailure` for the parameters. */
@@ -49,6 +61,7 @@ export interface JobHooks extends TaskHooks {
 
 /** One `whileLeader` call. */
 export class Job implements Task {
+  readonly name: JobName;
   readonly #work: JobFunction;
   readonly #retry: boolean;
   readonly #callerSignal: AbortSignal | undefined;
@@ -66,7 +79,8 @@ export class Job implements Task {
   #cancelTimer: () => void = () => {};
   #wake: () => void = () => {};
 
-  constructor(work: JobFunction, { signal, retry = false }: JobOptions, hooks: JobHooks) {
+  constructor(work: JobFunction, name: JobName, { signal, retry = false }: JobOptions, hooks: JobHooks) {
+    this.name = name;
     this.#work = work;
     this.#retry = retry;
     this.#callerSignal = signal;
@@ -123,6 +137,14 @@ export class Job implements Task {
     if (state.name === 'hung') return state.fault;
     if (this.#retryFault === null || (state.name === 'waiting' && isLeader)) return null;
     return this.#hooks.options.clock.now() < this.#retryFault.expiresAt ? this.#retryFault.fault : null;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  status(isLeader: boolean): JobStatus {
+    return { name: this.name.text, state: this.fault(isLeader)?.state ?? SHOWN_STATES[this.#state.name] };
   }
 
   /**
@@ -194,8 +216,8 @@ export class Job implements Task {
 
   #awaitEnd({ fencingToken }: LeaderContext): void {
     const { handoverMs, timing } = this.#hooks.options;
-    const message = `the whileLeader job from term ${fencingToken} has not ended although its signal was aborted, so it cannot start again; make it return when the signal is aborted, or restart the process`;
-    const fault: JobFault = { state: 'hung', message };
+    const message = `${this.name.subject} from term ${fencingToken} has not ended although its signal was aborted, so it cannot start again; make it return when the signal is aborted, or restart the process`;
+    const fault: JobFault = { state: 'hung', message, job: this.name.text };
     this.#enter({ name: 'aborted' });
     this.#after(Math.max(handoverMs, timing.leaderTimeoutMs), () => {
       this.#enter({ name: 'hung', fault });
@@ -219,19 +241,21 @@ export class Job implements Task {
     const { clock, timing } = this.#hooks.options;
     const doubledMs = Math.max(2 * this.#backoffMs, MIN_BACKOFF * timing.leaderTimeoutMs);
     this.#backoffMs = Math.min(doubledMs, MAX_BACKOFF * timing.leaderTimeoutMs);
-    const message = `the whileLeader job failed: ${textOf(cause)}; this node backs off for ${this.#backoffMs} ms and then retries whenever it is the leader`;
+    const describe = (reason: string): string =>
+      `${this.name.subject} failed: ${reason}; this node backs off for ${this.#backoffMs} ms and then retries whenever it is the leader`;
     const expiresAt = clock.now() + FAULT_LIFETIME * this.#backoffMs;
-    this.#retryFault = { fault: { state: 'retrying', message }, expiresAt };
+    const fault: JobFault = { state: 'retrying', message: describe(shortError(cause)), job: this.name.text };
+    this.#retryFault = { fault, expiresAt };
     this.#enter({ name: 'backoff' });
     this.#after(this.#backoffMs, () => this.#enter({ name: 'waiting' }));
-    this.#hooks.emitError(new RaftError('JOB_FAILED', message, { cause }));
+    this.#hooks.emitError(new RaftError('JOB_FAILED', describe(maskUrls(reasonOf(cause))), { cause }));
     this.#hooks.onFault();
   }
 
   #reportLateFailure(cause: unknown, signal: AbortSignal): void {
     const isAbort = errorField(cause, 'name') === 'AbortError';
     if (isAbort || cause === signal.reason) return;
-    const message = `the whileLeader job failed after its signal was aborted: ${textOf(cause)}`;
+    const message = `${this.name.subject} failed after its signal was aborted: ${maskUrls(reasonOf(cause))}`;
     this.#hooks.emitError(new RaftError('LISTENER_FAILED', message, { cause }));
   }
 

@@ -27,6 +27,11 @@ export interface WaitOptions {
 /** Options of `whileLeader`. */
 export interface JobOptions extends WaitOptions {
   /**
+   * Identifies the job in errors, in `metrics()` and on the dashboard. The default is the name of the job
+   * function, or `unnamed`. Jobs that share a name are numbered: `poll`, `poll #2`.
+   */
+  readonly name?: string | undefined;
+  /**
    * Whether to run the job again after it throws. Either way, leadership is handed over so that every node
    * can try the job. With `false`, `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`)
    * reports the failure, and this node backs off before it runs the job again. The backoff starts at 2

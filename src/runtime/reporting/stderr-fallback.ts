@@ -25,6 +25,19 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
  */
 const MAX_PRINTED_PER_CODE = 100;
 
+/** The codes whose cause is in one group's own code. Other problems usually affect all groups alike. */
+const JOB_CODES: ReadonlySet<string> = new Set<RaftErrorCode>(['JOB_FAILED', 'LISTENER_FAILED']);
+
+const ISO_TIME = /\d{4}-\d\d-\d\dT[\d:.]+/g;
+
+/** Captures a quoted name or a word such as `tenant-1`, or else matches a number. */
+const NAME_OR_NUMBER = /("[^"]*"|\p{L}[\p{L}\d_-]*)|\d+/gu;
+
+/** Removes the terms, times and counts that differ between messages with the same cause. Names stay whole. */
+function causeOf(message: string): string {
+  return message.replace(ISO_TIME, '').replace(NAME_OR_NUMBER, '$1');
+}
+
 /** Prints errors and warnings that have no listener. Each cause is printed only one time. */
 export class StderrFallback {
   readonly #ip: string;
@@ -34,17 +47,20 @@ export class StderrFallback {
     this.#ip = ip;
   }
 
-  /** @param event the event that has no listener */
-  print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning): void {
+  /**
+   * @param event the event that has no listener
+   * @param group the name of the group that emitted the event, on a host
+   */
+  print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning, group?: string): void {
     if (event === 'warning' && NOT_PRINTED.has(code)) return;
-    // Ignore numbers, because messages with the same cause can contain different Raft terms and times.
-    const cause = message.replace(/\d+/g, '');
+    const where = group === undefined ? '' : `in group ${JSON.stringify(group)}, `;
+    const cause = (JOB_CODES.has(code) ? where : '') + causeOf(message);
     const printed = this.#printed.get(code) ?? new Set();
     if (printed.has(cause) || printed.size >= MAX_PRINTED_PER_CODE) return;
     this.#printed.set(code, printed.add(cause));
     const advice = ADVICE[code];
     const text = advice === undefined ? message : `${message}. What to do: ${advice}`;
     // biome-ignore lint/suspicious/noConsole: there is no logger or listener to report to
-    console.error(`raftbeat ${this.#ip}: ${code}: ${text} (listen for '${event}' to handle it)`);
+    console.error(`raftbeat ${this.#ip}: ${code}: ${where}${text} (listen for '${event}' to handle it)`);
   }
 }

@@ -3,6 +3,7 @@ import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { reasonOf } from '../../runtime/reason.js';
 import type { AttemptFields } from '../../runtime/reporting/logger.js';
 import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/reporter.js';
+import { maskUrls } from '../../runtime/short-error.js';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { type AttemptNotes, entryOf, recentOf } from '../state/recent.js';
 import type { Loss, Run, Runs, State } from '../state/state.js';
@@ -118,7 +119,7 @@ export class Reports {
 
   /** Reports that failure, and what follows from it given the `stored` attempt, which may be another one. */
   announceFailure(run: Run, stored: Run | null, limit: number, cause: unknown): void {
-    const what = `failed: ${reasonOf(cause)} (after ${durationOf(run)} ms)`;
+    const what = `failed: ${maskUrls(reasonOf(cause))} (after ${durationOf(run)} ms)`;
     if (stored === null || stored.attemptId === run.attemptId) {
       const { retryAtMs } = stored?.result === 'interrupted' ? stored : run;
       this.attemptEnded({ ...run, retryAtMs }, limit, what, cause);

@@ -4,7 +4,7 @@ import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { declareOpen } from '../../../src/runtime/open-endpoints.js';
-import { shortError } from '../../../src/schedule/state/short-error.js';
+import { shortError } from '../../../src/runtime/short-error.js';
 import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';
@@ -290,7 +290,7 @@ test.each([
   [new Response('', { status: 404, statusText: 'Not Found' }), '404 Not Found'],
   [{ error: { message: 'card declined', token: 'secret' } }, 'card declined'],
   [{ statusCode: 429, body: 'secret' }, '429'],
-  [{ error: { token: 'secret' } }, '[object Object]'],
+  [{ error: { token: 'secret' } }, 'an object with the field error'],
 ])('the thrown object %o is stored as %j', (thrown, stored) => {
   expect(shortError(thrown)).toBe(stored);
 });

@@ -1,0 +1,16 @@
+import type { CommonMetrics, JobStatus } from '../../wire/metrics-reply.js';
+
+/** Metrics are sent over the network, and a host can have thousands of groups with a job each. */
+const MAX_LISTED_JOBS = 100;
+
+/** Returns the `jobs` field of the metrics, for a node's runner or for groups. */
+export function listJobs(
+  owners: Iterable<{ jobStatuses(): readonly JobStatus[] }>,
+): Pick<CommonMetrics, 'jobs'> {
+  const jobs: JobStatus[] = [];
+  for (const owner of owners) {
+    jobs.push(...owner.jobStatuses().slice(0, MAX_LISTED_JOBS - jobs.length));
+    if (jobs.length === MAX_LISTED_JOBS) break;
+  }
+  return jobs.length === 0 ? {} : { jobs };
+}

@@ -1,0 +1,39 @@
+import { reasonOf } from './reason.js';
+
+const MAX_CHARACTERS = 200;
+
+/** A long error loses its middle, because its cause usually comes last, for example after an SQL statement. */
+const HEAD_CHARACTERS = 100;
+const GAP = '...';
+
+/** PostgreSQL's JSON functions reject NUL and unpaired surrogates. */
+const INVALID = /[\0\p{Surrogate}]/gu;
+
+/** Everything after the scheme of a URL. */
+const URL_REST = /(?<=:\/\/)[^\s"<>]+/g;
+
+/**
+ * The credentials at the start of `URL_REST`. The second alternative matches a password with an unescaped
+ * `/`, `?` or `#`, which is a common reason for the error. A colon that introduces a port does not count.
+ */
+const CREDENTIALS = /^(?:[^/?#]*|[^/?#:[]*:(?!\d+[/?#]).*)@/;
+
+/** The query string of a URL without a scheme, as in `GET /users?key=1`. */
+const RELATIVE_QUERY = /\?[^\s?=]+=[^\s"<>]*/g;
+
+/** Masks the credentials and query strings of the URLs in `text`. */
+export function maskUrls(text: string): string {
+  return text
+    .replace(URL_REST, (rest) => rest.replace(CREDENTIALS, '***@').replace(/\?.+/, '?***'))
+    .replace(RELATIVE_QUERY, '?***');
+}
+
+/** Returns the text of an error as it is stored: short, and without URL credentials or query strings. */
+export function shortError(error: unknown): string {
+  const masked = maskUrls(reasonOf(error)).replace(INVALID, '?');
+  // Count code points, so that a cut does not split a surrogate pair.
+  const start = [...masked.slice(0, 2 * MAX_CHARACTERS + 1)];
+  if (start.length <= MAX_CHARACTERS) return start.join('');
+  const end = [...masked.slice(-2 * MAX_CHARACTERS)].slice(HEAD_CHARACTERS + GAP.length - MAX_CHARACTERS);
+  return [...start.slice(0, HEAD_CHARACTERS), GAP, ...end].join('');
+}
