@@ -12,9 +12,20 @@ export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
  * - `postgres` and `mongodb`: a service that needs `DATABASE_URL`.
  * - `pod`: a service that needs a Kubernetes service account.
  * - `cluster`: a service that is started three times, with the variables that its page gives.
+ * - `express`: a node with its own transport, which `express-transport.test.ts` runs under faults.
  * - `vitest`: a test file.
  */
-const KINDS = ['script', 'commonjs', 'service', 'postgres', 'mongodb', 'pod', 'cluster', 'vitest'] as const;
+const KINDS = [
+  'script',
+  'commonjs',
+  'service',
+  'postgres',
+  'mongodb',
+  'pod',
+  'cluster',
+  'express',
+  'vitest',
+] as const;
 
 /** A program in a document. */
 export interface Snippet {

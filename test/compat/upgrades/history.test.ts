@@ -10,8 +10,9 @@ import { World } from '../../support/virtual/time.js';
 const ERROR = 'the mailbox of a customer is full';
 
 test.each(['ae39967', '19cd40e5', 'fc2324ef'] as const)(
-  'with %s, no run repeats, the history survives, and the older metrics show no error',
+  'with %s, no run repeats, the history survives, and only a release with history shows the error',
   async (version) => {
+    const hasHistory = version === 'fc2324ef';
     using previous = new Previous(version);
     const old = {
       ...(await previous.import<typeof current>('./replicas')),
@@ -38,7 +39,7 @@ test.each(['ae39967', '19cd40e5', 'fc2324ef'] as const)(
     await runTo(5);
     const older = launch(old, 'old');
     await runTo(12);
-    expect(JSON.stringify(older.metrics())).not.toContain(ERROR);
+    expect(JSON.stringify(older.metrics()).includes(ERROR)).toBe(hasHistory);
     await world.settle(first.stop(), 5_000);
     await runTo(22);
     expect(JSON.stringify(older.metrics())).not.toContain(ERROR);
@@ -50,7 +51,7 @@ test.each(['ae39967', '19cd40e5', 'fc2324ef'] as const)(
     expect(starts).toEqual(['10#1 on new', '10#2 on old', '20#1 on old', '30#1 on newer']);
     expect(attemptsOn(last)).toMatchObject([
       { scheduledAtMs: wallMs(10), result: 'failed', instance: 'new', error: ERROR },
-      ...(version === 'fc2324ef' ? [10, 20] : []).map((seconds) => ({
+      ...(hasHistory ? [10, 20] : []).map((seconds) => ({
         scheduledAtMs: wallMs(seconds),
         result: 'succeeded',
         instance: 'old',
