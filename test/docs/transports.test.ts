@@ -1,9 +1,11 @@
 // Runs every transport class in the README, the manual and the examples through the contract.
-import { EventEmitter } from 'node:events';
+import { EventEmitter, once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
+import type { Server } from 'node:http';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
+import express from 'express';
 import * as raftbeat from 'raftbeat';
 import { transportContract } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
@@ -31,7 +33,10 @@ const transports = [...DOCUMENTS.flatMap(({ snippets }) => snippets), ...example
 );
 
 /** Compiles `source`, and returns a function that evaluates it with the given `process`. */
-function compile(source: string, className: string): (process: object) => new () => raftbeat.Transport {
+function compile(
+  source: string,
+  className: string,
+): (process: object) => new (token: string) => raftbeat.Transport {
   const { code } = transformSync(source, { loader: 'ts', format: 'cjs', target: 'node20' });
   const load = (id: string): unknown => (id === 'raftbeat' ? raftbeat : createRequire(import.meta.url)(id));
   return new Function('require', 'module', 'process', `${code}\nreturn ${className};`).bind(null, load, {});
@@ -47,9 +52,18 @@ function fakeChildren(ips: readonly string[]): EventEmitter[] {
   return children;
 }
 
+/** Serves the route of a transport that relies on the application's server. */
+async function serve(transport: { readonly router?: express.Router }, ip = ''): Promise<Server | undefined> {
+  if (transport.router === undefined) return undefined;
+  const { port, hostname } = new URL(`http://${ip}`);
+  const server = express().use(transport.router).listen(Number(port), hostname);
+  await once(server, 'listening');
+  return server;
+}
+
 test('all four example transport classes are extracted from the documentation for testing', () => {
   expect(transports.map(({ className }) => className)).toEqual(
-    expect.arrayContaining(['BusTransport', 'UdpTransport', 'TcpTransport', 'IpcTransport']),
+    expect.arrayContaining(['BusTransport', 'ExpressTransport', 'TcpTransport', 'IpcTransport']),
   );
 });
 
@@ -61,7 +75,12 @@ describe.each(transports)('The transport $className in $name', ({ source, classN
       const classes = source.includes('process.send')
         ? fakeChildren(ips).map(evaluate)
         : Array(count).fill(evaluate(process));
-      return { ips, transports: classes.map((Transport) => new Transport()), dispose: async () => {} };
+      const made = classes.map((Transport) => new Transport('a token'));
+      const servers = await Promise.all(made.map((transport, at) => serve(transport, ips[at])));
+      const dispose = async (): Promise<void> => {
+        for (const server of servers) server?.close().closeAllConnections();
+      };
+      return { ips, transports: made, dispose };
     },
   });
   testContract(cases, { concurrent: true });
