@@ -15,15 +15,15 @@ const oldHosts = await previous.import<typeof import('raftbeat/host')>('./host')
 afterAll(() => previous[Symbol.dispose]());
 
 /**
- * The liveness checks, which may fail in a mixed cluster. Released versions can leave a cluster without a
- * leader, for example by promoting a learner.
+ * The checks that may fail in a mixed cluster. Released versions can leave a cluster without a
+ * leader, for example by promoting a learner, and do not always emit `leaderLost`.
  */
-const LIVENESS = ['L1', 'L3', 'HEALTH'] as const;
+const RELEASED_FAULTS = ['L1', 'L3', 'HEALTH', 'EVENTS'] as const;
 /**
  * The checks that may fail with the previous version. `JOB` is included because that version can start job
  * steps without holding the lease. Upgraded nodes do not have this bug.
  */
-const allowed = ['JOB', ...LIVENESS] as const;
+const allowed = ['JOB', ...RELEASED_FAULTS] as const;
 
 /** Simulates every kind of fault and expects no violations. */
 async function expectNoViolations(seeds: number, options: Omit<SimOptions, 'seed'>): Promise<void> {
@@ -58,9 +58,9 @@ describe('under simulated faults, every invariant holds', () => {
         (await release.import<typeof import('raftbeat/host')>('./host')).RaftHost,
         RaftHost,
       );
-      await expectNoViolations(10, { nodes, allowed: LIVENESS });
-      await expectNoViolations(6, { nodes, allowed: LIVENESS, registry: true });
-      await expectNoViolations(4, { hosts, allowed: LIVENESS, groups: 2 });
+      await expectNoViolations(10, { nodes, allowed: RELEASED_FAULTS });
+      await expectNoViolations(6, { nodes, allowed: RELEASED_FAULTS, registry: true });
+      await expectNoViolations(4, { hosts, allowed: RELEASED_FAULTS, groups: 2 });
     },
   );
 
