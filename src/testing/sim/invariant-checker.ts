@@ -5,6 +5,7 @@ import type { DataChanges } from '../../core/registry/datum.js';
 import type { BeatsReply, GroupReplies, RaftReply } from '../../wire/replies.js';
 import { CommitChecker } from './commit-checker.js';
 import type { SimDisk } from './disk.js';
+import { EventChecker } from './event-checker.js';
 import { FaultGuard } from './fault-guard.js';
 import { rounded } from './faults.js';
 import { GroupChecker } from './group-checker.js';
@@ -21,6 +22,7 @@ interface GroupRequest {
 export class InvariantChecker implements NetworkListener {
   /** The cluster's commit history, or null without a registry. */
   readonly commits: CommitChecker | null;
+  readonly events: EventChecker;
   readonly faultGuard: FaultGuard;
   /** One checker per group. A cluster of nodes counts as a single group. */
   readonly groupCheckers: readonly GroupChecker[];
@@ -34,6 +36,7 @@ export class InvariantChecker implements NetworkListener {
       registry === null
         ? null
         : new CommitChecker(state.report, state.firstVoters, machines[0]?.stored?.data);
+    this.events = new EventChecker(state);
     this.faultGuard = new FaultGuard(state, this.commits);
     this.groupCheckers = state.groups.map((group) => new GroupChecker(group, state));
     this.#groupLists = new GroupLists(state.report);

@@ -160,6 +160,8 @@ export class ProcessFactory {
     peer.on('leaderLost', ({ leader, term }: MakeLeaderEvent) =>
       note(`loses ${leader.ip}, the leader of term ${term}`),
     );
+    peer.on('makeLeader', (event: MakeLeaderEvent) => this.#checker.events.onMakeLeader(member, event));
+    peer.on('leaderLost', (event: MakeLeaderEvent) => this.#checker.events.onLeaderLost(member, event));
     peer.on('stateChange', ({ from, to, term }: { from: string; to: string; term: number }) =>
       note(`${from} > ${to} in term ${term}`),
     );

@@ -102,6 +102,7 @@ export class Simulation {
     void stopped.then(() => {
       if (machine.process !== process) return;
       this.#checkStepsFinished(working);
+      this.checker.events.onStopped(process.groupMembers.values());
       this.#end(process);
       machine.process = null;
     });
@@ -172,6 +173,7 @@ export class Simulation {
       .leave()
       .then(() => {
         this.#checkStepsFinished(working);
+        this.checker.events.onStopped([member]);
         member.isOpen = false;
         if (process.groupMembers.get(group) === member && !machine.left.has(group))
           this.#processFactory.joinGroup(machine, process, group);
@@ -219,6 +221,7 @@ export class Simulation {
       return;
     }
     process.hasStoreFailed = true;
+    this.checker.events.onStopped(process.groupMembers.values());
     this.state.scheduler.after(1, () => {
       if (machine.process !== process) return;
       this.crash(machine, true);

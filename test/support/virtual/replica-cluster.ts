@@ -34,6 +34,8 @@ export class SimProcess {
   /** The virtual time at which the process resumes. Infinity simulates a crash. */
   pausedUntil = 0;
   readonly #world: ReplicaCluster;
+  /** The terms that this replica announced as its own, and how often it has emitted `leaderLost` for each. */
+  readonly #losses = new Map<number, number>();
 
   constructor(world: ReplicaCluster, { clockRate = 1, wallOffsetMs = 0, ...options }: ProcessOptions) {
     this.#world = world;
@@ -52,6 +54,19 @@ export class SimProcess {
     const random = (): number => world.random.next();
     this.replica = new Replica({ record, clock, random, leaderTimeoutMs: TIMEOUT, ...options });
     this.replica.on('warning', (warning) => this.warnings.push(warning));
+    this.replica.on('makeLeader', ({ local, leader, term }) => {
+      if (local.state === 'LEADER' && leader.ip === local.ip) this.#losses.set(term, 0);
+    });
+    this.replica.on('leaderLost', ({ local, leader, term }) => {
+      const count = this.#losses.get(term);
+      if (count !== undefined && leader.ip === local.ip) this.#losses.set(term, count + 1);
+    });
+  }
+
+  /** Asserts that each of this replica's past leaderships ended with exactly one `leaderLost`. */
+  checkEvents(): void {
+    if (this.replica.state === 'LEADER') return;
+    for (const count of this.#losses.values()) assert.equal(count, 1, 'leaderLost events for one leadership');
   }
 
   /** Delays or fails only the next call to the storage backend, as `fate` specifies. */
@@ -159,6 +174,7 @@ export class ReplicaCluster {
   }
 
   #check(): void {
+    for (const process of this.processes) process.checkEvents();
     const { leader } = this;
     const token = leader?.replica.fencingToken ?? null;
     const last = this.tokens.at(-1) ?? 0;

@@ -1,0 +1,32 @@
+import { RaftNode } from 'raftbeat';
+import { formatReport, simulate } from 'raftbeat/testing';
+import { afterEach, expect, test, vi } from 'vitest';
+import { LeaderView } from '../../../src/runtime/leader-view.js';
+
+afterEach(() => vi.restoreAllMocks());
+
+test.each([
+  ['diskError', 'onStopped', 'stopped without'],
+  ['diskStall', 'onSave', 'was replaced without'],
+] as const)('after a %s, the simulator detects a missing leaderLost', async (kind, method, what) => {
+  const faults = [{ kind, at: 8_000, ms: 10_000, peer: 'leader', other: 0, choice: 0 }] as const;
+  const options = { seed: 1, peers: 3, registry: true, faults };
+  const report = await simulate(options);
+  expect(report.violations, formatReport(report)).toEqual([]);
+
+  vi.spyOn(LeaderView.prototype, method).mockImplementation(() => {});
+  const { violations } = await simulate(options);
+  expect(violations[0]).toMatchObject({ check: 'EVENTS', what: expect.stringContaining(what) });
+});
+
+test('the simulator detects a repeated leaderLost', async () => {
+  class Repeater extends RaftNode {
+    override start(): Promise<void> {
+      this.once('leaderLost', (event) => this.emit('leaderLost', event));
+      return super.start();
+    }
+  }
+  const faults = [{ kind: 'isolate', at: 8_000, ms: 5_000, peer: 'leader', other: 0, choice: 0 }] as const;
+  const { violations } = await simulate({ seed: 1, nodes: Repeater, faults });
+  expect(violations.map(({ check }) => check)).toEqual(['EVENTS']);
+});
