@@ -6,6 +6,7 @@ import type { Beat, Vote } from './messages.js';
 import { refusal, reportedRefusal } from './outgoing.js';
 import type { PeerSnapshot } from './peer.js';
 import { isBoundToAnother } from './promise.js';
+import { otherSender, wrongSenderError } from './reply-sender.js';
 import type { Revision } from './revision.js';
 import type { Core } from './state.js';
 import { isNewerMemberList, mayLead, pendingMemberEntries } from './voting-rights.js';
@@ -121,6 +122,13 @@ export function adoptTerm(core: Core, term: number): void {
   core.state.round = null;
   core.peers.adopt(term);
   scheduleCampaign(core);
+}
+
+/** Whether another member than `from` sent this reply (D6). If so, emits an `error` event. */
+export function isMisrouted({ peers }: Core, from: string, reply: PeerSnapshot): boolean {
+  const sender = peers.isNacos ? undefined : otherSender(from, reply.ip, peers.ips);
+  if (sender !== undefined) peers.report(wrongSenderError(from, sender));
+  return sender !== undefined;
 }
 
 /**

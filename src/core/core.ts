@@ -22,7 +22,14 @@ import * as leader from './leader.js';
 import { ageLease, holdsLease, leaseLeftMs } from './leadership.js';
 import type { Beat, BeatReply, PeerReply, RaftRequest, Transfer, Vote, VoteReply } from './messages.js';
 import type { NacosDatums } from './nacos/datums.js';
-import { checkCoreOptions, newNacosDatums, newRegistry, type RaftCoreOptions } from './options.js';
+import {
+  checkCoreOptions,
+  newNacosDatums,
+  newRegistry,
+  type RaftCoreOptions,
+  readStored,
+  reportMisplacedTiming,
+} from './options.js';
 import { refusal, snapshot } from './outgoing.js';
 import type { Output, StoredState } from './outputs.js';
 import type { PeerSnapshot, RaftPeer } from './peer.js';
@@ -84,13 +91,14 @@ export class RaftCore {
     this.peers = options.peers;
     this.self = options.peers.self;
     this.timing = resolveTiming(options.timing);
+    reportMisplacedTiming(options, this.timing);
     this.revision = options.revision ?? NO_REVISION;
     this.registry = newRegistry(this, options);
     this.#releases = options.releaseOnDisconnect ?? false;
     this.isBootstrap = options.bootstrap === true && options.rejoin !== 'strict';
     this.beatEveryMs = options.group === undefined ? this.timing.heartbeatMs : Infinity;
     this.timeouts = new ElectionTimeouts(this.peers, this.timing, options.random, options.group);
-    const stored = initialState(this.peers, options.stored);
+    const stored = initialState(this.peers, options.stored && readStored(options.stored));
     const durable = stored?.voteFor ? { ...stored, voteFor: this.peers.spelled(stored.voteFor) } : stored;
     this.state = newCoreState(Math.floor(options.random() * 2 ** 31), durable ?? undefined);
     restoreTerm(this.self, this.state.durable);
@@ -264,12 +272,13 @@ export class RaftCore {
   }
 
   /**
-   * Handles a vote or pre-vote reply. The vote is attributed to `from`, even if the reply names another id
-   * (D6).
+   * Handles a vote or pre-vote reply. The vote is attributed to `from`, even if the reply names an unlisted
+   * id. Like any reply, it is ignored if it names another member (D6).
    */
   receivedVoteReply(from: string, reply: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
     runInput(this, now, () => {
+      if (admission.isMisrouted(this, sender, reply)) return;
       if (admission.admitReply(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
     });
   }
@@ -278,6 +287,7 @@ export class RaftCore {
   receivedBeatReply(from: string, reply: BeatReply, now: number): void {
     const sender = this.peers.spelled(from);
     runInput(this, now, () => {
+      if (admission.isMisrouted(this, sender, reply)) return;
       if (admission.admitReply(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
     });
   }
@@ -300,6 +310,7 @@ export class RaftCore {
   receivedPeer(from: string, reply: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
     runInput(this, now, () => {
+      if (admission.isMisrouted(this, sender, reply)) return this.peers.fetchFailed(sender);
       if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
       onPeerReply(this, sender, reply);
     });

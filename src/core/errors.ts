@@ -100,7 +100,7 @@ export function textOf(cause: unknown, convert: (cause: unknown) => string = Str
 export function shortText(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, 50));
   if (typeof value === 'object' && value !== null) return Array.isArray(value) ? 'an array' : 'an object';
-  return String(value);
+  return typeof value === 'bigint' ? `${value}n` : String(value);
 }
 
 /**

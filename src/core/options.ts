@@ -1,5 +1,5 @@
 import { postponeElection } from './election-timer.js';
-import { checkOption } from './errors.js';
+import { checkOption, RaftError } from './errors.js';
 import { runInput } from './input.js';
 import type { NacosDatums, NacosHost } from './nacos/datums.js';
 import { snapshot } from './outgoing.js';
@@ -98,6 +98,30 @@ export function checkCoreOptions(options: RaftCoreOptions): void {
   );
   const matchesRules = peers.isNacos === (nacosDatums !== undefined);
   checkOption('nacosDatums', matchesRules, "a function if rules is 'nacos', otherwise undefined");
+}
+
+/** Reports timing options that were passed at the top level, as a `RaftNode` takes them. */
+export function reportMisplacedTiming(options: RaftCoreOptions, timing: Timing): void {
+  for (const [name, used] of Object.entries(timing))
+    if ((Reflect.get(options, name) ?? used) !== used)
+      options.peers.reportLater(
+        new RaftError('BAD_OPTION', `RaftCore ignores ${name}; pass timing: { ${name} }`),
+      );
+}
+
+/**
+ * Reads a state from the caller's own storage, which may keep only the term and the vote, or return numbers as
+ * strings. Without `promisedMs`, the startup wait lasts this node's own election timeout.
+ */
+export function readStored(stored: StoredState): StoredState {
+  const { term, voteFor, promisedMs, learner, ...rest } = stored;
+  const state = {
+    ...rest,
+    term: Number(term),
+    voteFor: voteFor || null,
+    promisedMs: Number(promisedMs) || 0,
+  };
+  return learner === undefined || learner === null ? state : { ...state, learner: Number(learner) };
 }
 
 export function newRegistry(core: Core, { registry, releaseOnDisconnect }: RaftCoreOptions): Registry | null {

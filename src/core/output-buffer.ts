@@ -32,6 +32,12 @@ export class OutputBuffer extends Emitter<RaftEvents> {
     this.queue(() => this.emit('error', error));
   }
 
+  /** @internal Emits an `error` event with the next input, when the caller has had time to add a listener. */
+  reportLater(error: RaftError): void {
+    this.#events ??= [];
+    this.#events.push(() => this.emit('error', error));
+  }
+
   /** Defers events until the matching `release`. Calls may be nested. */
   hold(): void {
     this.#holds++;

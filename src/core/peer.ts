@@ -64,7 +64,7 @@ export class RaftPeer implements PeerSnapshot {
 
 /**
  * Returns the peer fields of `reply`. The result always has the id `ip` of the node that was asked, even if
- * the reply names another id (D6).
+ * the reply names an alias (D6).
  */
 export function reportedBy(ip: string, reply: PeerSnapshot): PeerSnapshot {
   const { voteFor, term, leaderDueMs, heartbeatDueMs, state } = reply;

@@ -5,6 +5,7 @@ import type { Output, SaveOutput } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import type { SharedLease } from '../core/shared-lease.js';
 import { notRunning } from '../runtime/errors.js';
+import type { MessageChecker } from '../runtime/health/message-checker.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
 import type { RpcClient } from '../runtime/rpc-client.js';
 import type { DeadlineHeap, HeapItem } from './deadline-heap.js';
@@ -39,6 +40,7 @@ export class GroupPeers extends RaftPeerSet {
 export interface RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
+  readonly messages: MessageChecker;
   readonly saveBatcher: SaveBatcher;
   readonly groupDrivers: ReadonlyMap<string, GroupDriver>;
   readonly heartbeats: {

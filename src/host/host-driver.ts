@@ -10,7 +10,9 @@ import { suspendAwareNow } from '../runtime/clock.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { notRunning, toRaftError } from '../runtime/errors.js';
 import { redactJobErrors } from '../runtime/health/health.js';
+import { MessageChecker } from '../runtime/health/message-checker.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { Input } from '../runtime/mailbox.js';
 import type { Counters } from '../runtime/reporting/counters.js';
 import { RpcClient } from '../runtime/rpc-client.js';
@@ -46,6 +48,7 @@ type GroupReply = GroupReplies['replies'][number];
 export class HostDriver implements RunningHost {
   readonly options: ResolvedHostOptions;
   readonly requests: RpcClient;
+  readonly messages: MessageChecker;
   readonly saveBatcher: SaveBatcher;
   readonly heartbeats: CoalescedHeartbeats;
   readonly groupDrivers: Map<string, GroupDriver> = new Map();
@@ -87,6 +90,7 @@ export class HostDriver implements RunningHost {
     monitor: HealthMonitor,
     metrics: () => HostMetrics,
     failed: (error: RaftError) => void,
+    warn: (warning: RaftWarning) => void,
   ) {
     this.options = options;
     this.#counters = counts;
@@ -103,6 +107,11 @@ export class HostDriver implements RunningHost {
       counts.rpcStats,
       () => members.ips,
     );
+    this.messages = new MessageChecker(options, {
+      rpcStats: counts.rpcStats,
+      members: () => members.ips,
+      warn,
+    });
     this.saveBatcher = new SaveBatcher({ save: (states) => counts.timeSave(() => store.save(states)) });
     const others = members.ips.filter((one) => one !== ip);
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));
@@ -179,7 +188,7 @@ export class HostDriver implements RunningHost {
   }
 
   /** Handles a request. Never rejects: errors are returned as an `ErrorReply`. */
-  async receive(raw: unknown): Promise<RaftReply> {
+  async receive(raw: unknown, from?: string): Promise<RaftReply> {
     let type: RaftRequest['type'] | 'unknown' = 'unknown';
     try {
       if (!this.isRunning) throw notRunning('host');
@@ -191,6 +200,7 @@ export class HostDriver implements RunningHost {
       return reply;
     } catch (error) {
       this.#counters.rpcStats.received(type, true);
+      if (type === 'unknown') this.messages.onUndecodable(raw, from, error);
       return errorReply(error);
     }
   }

@@ -19,6 +19,7 @@ import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
+import { stopTransport } from '../runtime/stop-transport.js';
 import { Waiters } from '../runtime/waiters.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import type { HostMetrics } from '../wire/metrics-reply.js';
@@ -316,13 +317,21 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const isEmpty = this.#stored.size === 0;
     const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();
-    const driver = new HostDriver(this.#options, this.#counters, this.#newMonitor(), metrics, (error) =>
-      this.#failed(error),
+    const driver = new HostDriver(
+      this.#options,
+      this.#counters,
+      this.#newMonitor(),
+      metrics,
+      (error) => this.#failed(error),
+      (warning) => this.emit('warning', warning),
     );
     this.#driver = driver;
     try {
       for (const group of this.#groups.values()) this.#open(driver, group);
-      const receive = withSchedulesCommand((request) => driver.receive(request), OPERATIONS.of(this));
+      const receive = withSchedulesCommand(
+        (request, from) => driver.receive(request, from),
+        OPERATIONS.of(this),
+      );
       await transport.start(
         ip,
         receive,
@@ -395,10 +404,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #close(): Promise<void> {
-    const { transport, store } = this.#options;
     await closeAll(
-      () => transport.stop(),
-      () => store.close(),
+      () => stopTransport(this.#options, (warning) => this.emit('warning', warning)),
+      () => this.#options.store.close(),
     );
   }
 

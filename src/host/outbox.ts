@@ -220,7 +220,9 @@ export class Outbox {
     const onReply = (raw: unknown): void => {
       let replies: readonly unknown[];
       try {
-        replies = decodeGroupReplies(raw, entries.length);
+        replies = this.#host.messages.readReply(this.#to, 'groups', raw, () =>
+          decodeGroupReplies(raw, entries.length),
+        );
       } catch (error) {
         onFailure(error as RaftError);
         return;
@@ -239,7 +241,9 @@ export class Outbox {
     const { groupDriver, request, isAwaited, onSettled } = entry;
     let input: Input<void>;
     try {
-      input = inputOf(this.#to, request, reply);
+      input = this.#host.messages.readReply(this.#to, request.type, reply, () =>
+        inputOf(this.#to, request, reply),
+      );
     } catch (error) {
       this.#reject(entry, error as RaftError);
       return;

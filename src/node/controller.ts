@@ -50,6 +50,8 @@ export interface Watch {
   readonly metrics: () => RaftMetrics;
   /** Called with each request whose sender is not a member. */
   readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
+  /** Called with each request that cannot be decoded, and with its sender according to the transport. */
+  readonly undecodable?: (raw: unknown, from: string | undefined, error: unknown) => void;
   /** The remaining startup wait. */
   readonly startupWaitMs?: () => number;
   /** Whether this node has a failed `retry` job that has not succeeded since. */
@@ -97,8 +99,9 @@ export class RaftController {
    * Handles any request. Never rejects: errors are returned as an `ErrorReply`.
    *
    * @param gone aborted if the sender disconnects before the reply
+   * @param from the sender according to the transport, for diagnostics
    */
-  async receive(raw: unknown, gone?: AbortSignal): Promise<RaftReply> {
+  async receive(raw: unknown, gone?: AbortSignal, from?: string): Promise<RaftReply> {
     let request: RaftRequest | undefined;
     try {
       request = decodeRequest(raw);
@@ -108,6 +111,7 @@ export class RaftController {
       return reply;
     } catch (error) {
       this.#watch?.received(request?.type ?? 'unknown', true);
+      if (request === undefined) this.#watch?.undecodable?.(raw, from, error);
       if (request && error instanceof RaftError && error.code === 'UNKNOWN_PEER')
         this.#watch?.isUnknown?.(raw, request);
       return errorReply(error);

@@ -13,6 +13,8 @@ import { CoreElection } from '../runtime/core-election.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { Dispatcher } from '../runtime/dispatcher.js';
 import { notRunning, stored, toRaftError } from '../runtime/errors.js';
+import { MessageChecker } from '../runtime/health/message-checker.js';
+import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
 import type { Election } from '../runtime/jobs/types.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
@@ -44,6 +46,7 @@ export interface DriverHooks {
   readonly becameLearner: () => void;
   /** Called when `NodeDriver.isLeaderDeparting` has changed. */
   readonly departureChanged: () => void;
+  readonly warn: (warning: RaftWarning) => void;
   /** Called when a save begins. */
   readonly saving: () => void;
   /** The node's jobs. A leadership transfer waits for them to end. */
@@ -65,6 +68,8 @@ export class NodeDriver extends Mailbox {
   readonly election: Election = new CoreElection(this);
   /** Handles writes under the Nacos rules. */
   readonly nacos: NacosRegistry;
+  /** Null under the Nacos rules, whose peers may be Nacos servers. */
+  readonly messages: MessageChecker | null;
   protected override readonly now: () => number;
   readonly options: ResolvedOptions;
   readonly #hooks: DriverHooks;
@@ -86,8 +91,13 @@ export class NodeDriver extends Mailbox {
     this.now = suspendAwareNow(clock, (ms) => core.wallClockGained(ms));
     // Requests time out after one lease, because a later reply could not renew the lease.
     const deadlineMs = Math.floor(leaseMs(core.timing));
-    this.#requests = new RpcClient(transport, clock, deadlineMs, counts.rpcStats, () => core.peers.ips);
-    this.#dispatcher = new Dispatcher(this, this.#requests);
+    const { rpcStats } = counts;
+    const members = (): readonly string[] => core.peers.ips;
+    this.#requests = new RpcClient(transport, clock, deadlineMs, rpcStats, members);
+    this.messages = core.peers.isNacos
+      ? null
+      : new MessageChecker(options, { rpcStats, members, warn: hooks.warn });
+    this.#dispatcher = new Dispatcher(this, this.#requests, this.messages);
     this.nacos = new NacosRegistry(
       core,
       (input) => this.submit(input),

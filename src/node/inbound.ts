@@ -31,7 +31,7 @@ export function createReceive(parts: InboundParts): Receive {
   const controller = new RaftController(submit, driver, driver.nacos, createWatch(parts), registry);
   return (request, from, gone) => {
     debug('request from %s', from);
-    return detached(() => controller.receive(request, gone));
+    return detached(() => controller.receive(request, gone, from));
   };
 }
 
@@ -46,6 +46,7 @@ function createWatch({ driver, monitor, counters, warnings, jobs, metrics }: Inb
     isUnknown: (raw, request) => {
       if (core.registry?.soleFounder.supersededBy === undefined) monitor.checkSender(request, raw);
     },
+    undecodable: (raw, from, error) => driver.messages?.onUndecodable(raw, from, error),
     asked: (id, sender) => {
       monitor.onPeerRequest(id);
       if (id !== undefined && sender !== undefined) driver.onQuery(sender, id);

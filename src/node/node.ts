@@ -33,6 +33,7 @@ import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
+import { stopTransport } from '../runtime/stop-transport.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { createCore, createPeers } from './create-core.js';
 import { type DriverHooks, NodeDriver } from './driver.js';
@@ -489,7 +490,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   async #close(): Promise<void> {
     const { transport, store, nacosDatums } = this.#options;
     await closeAll(
-      () => transport.stop(),
+      // A replica's transport is internal, and limits its own calls.
+      () =>
+        REPLICA_LABEL.isOn(this)
+          ? transport.stop()
+          : stopTransport(this.#options, (warning) => this.emit('warning', warning)),
       () => store.close(),
       () => nacosDatums?.close(),
     );
@@ -540,6 +545,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   #newHooks(): DriverHooks {
     return {
       emit: (name, event) => this.#view.onEvent(name, event),
+      warn: (warning) => this.emit('warning', warning),
       saving: () => this.#view.onSave(),
       changed: (changes) => {
         this.#watchers.changed(changes);

@@ -3,9 +3,11 @@ import type { BeatReply, RaftRequest } from '../core/messages.js';
 import type { FetchPeerOutput, SendOutput } from '../core/outputs.js';
 import { decodeDatumsReply, decodeKeysReply } from '../wire/data.js';
 import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../wire/decode.js';
+import { checkEcho } from '../wire/error-reply.js';
 import { decodeDoneReply, decodeNacosDatumsReply } from '../wire/nacos.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';
 import { toRaftError } from './errors.js';
+import type { MessageChecker } from './health/message-checker.js';
 import type { Input, Mailbox } from './mailbox.js';
 import type { RpcClient } from './rpc-client.js';
 
@@ -18,6 +20,7 @@ type OnSettled = (error: RaftError | null) => void;
 export class Dispatcher {
   readonly #mailbox: Mailbox;
   readonly #rpc: RpcClient;
+  readonly #checker: MessageChecker | null;
   /** The peers that have not yet answered a state request that this node sent while joining. */
   readonly #pendingStateRequests = new Set<string>();
   /** The process id in the latest state request from each member. */
@@ -29,7 +32,8 @@ export class Dispatcher {
   /** The outcome of the latest leadership transfer request: null if it was accepted. */
   transfer: Promise<RaftError | null> = Promise.resolve(null);
 
-  constructor(mailbox: Mailbox, requests: RpcClient) {
+  constructor(mailbox: Mailbox, requests: RpcClient, checker: MessageChecker | null) {
+    this.#checker = checker;
     this.#mailbox = mailbox;
     this.#rpc = requests;
   }
@@ -132,7 +136,9 @@ export class Dispatcher {
     const onReply = (reply: unknown, from: string): void => {
       let input: Input<unknown>;
       try {
-        input = inputOf(from, request, reply);
+        const decode = (): Input<void> => inputOf(from, request, reply);
+        input =
+          this.#checker === null ? decode() : this.#checker.readReply(from, request.type, reply, decode);
       } catch (cause) {
         onFailure(cause, from);
         return;
@@ -185,6 +191,7 @@ export function inputOf(from: string, request: RaftRequest, raw: unknown): Input
       return (core, now) => core.nacosDatums?.receivedDeleteAck(now);
     default: {
       const reply = decodePeerReply(raw);
+      if (request.type === 'peer') checkEcho('id', request.id, reply.id);
       return (core, now) => core.receivedPeer(from, reply, now);
     }
   }

@@ -17,6 +17,15 @@ export function replyFields(raw: unknown, knownCodes: ReadonlySet<string> = REMO
   return fields;
 }
 
+/**
+ * Checks a field that a reply must repeat if its request had it.
+ * @throws RaftError `BAD_REPLY`
+ */
+export function checkEcho(name: string, sent: number | undefined, received: number | undefined): void {
+  if (sent !== undefined && received !== sent)
+    throw new RaftError('BAD_REPLY', `reply.${name}: expected ${sent} as in the request, got ${received}`);
+}
+
 /** Converts an error reply to a `RaftError`. Returns null for a successful reply. */
 export function readErrorReply(
   fields: Fields,

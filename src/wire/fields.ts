@@ -156,6 +156,8 @@ export class Fields {
   }
 
   invalid(name: string, expected: string, actual: unknown): RaftError {
+    if (ArrayBuffer.isView(this.#source))
+      return new RaftError(this.#code, `${this.#path}: expected an object, got undecoded bytes`);
     return new RaftError(this.#code, `${this.#path}.${name}: expected ${expected}, got ${shortText(actual)}`);
   }
 }

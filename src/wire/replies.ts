@@ -31,6 +31,8 @@ export interface RefusedBeat {
 
 /** The reply to a coalesced heartbeat. It acknowledges every listed group except those in `refused`. */
 export interface BeatsReply {
+  /** The id of the host that replies; absent in older versions. */
+  readonly ip?: string;
   /** A random number that distinguishes processes with the same node id. */
   readonly process: number;
   readonly sentAt: number;

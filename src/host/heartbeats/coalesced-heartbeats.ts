@@ -1,5 +1,6 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import type { Beats } from '../../core/messages.js';
+import { checkEcho } from '../../wire/error-reply.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
 import { messageCapacity } from '../../wire/limits.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
@@ -200,7 +201,7 @@ export class CoalescedHeartbeats {
       leader.record(beats, now, this.#sequence);
       refused = await this.#deliverToUnconfirmed(leader);
     }
-    return { process: this.#process, sentAt: beats.sentAt, version, refused };
+    return { ip: this.#host.options.ip, process: this.#process, sentAt: beats.sentAt, version, refused };
   }
 
   #leaderOf(ip: string): RemoteLeader {
@@ -296,12 +297,25 @@ export class CoalescedHeartbeats {
     };
     const onReply = (raw: unknown): void => {
       if (follower.inFlight === beats) follower.inFlight = null;
-      const reply = matchingReply(beats, raw);
+      const reply = this.#readReply(follower.ip, beats, raw);
       if (reply === null) onFailure();
       else if (follower.listResets === listResets)
         this.#onReply(follower, beats, reply, beats.version < newest);
     };
     requests.begin([follower.ip], { type: 'beats', ...beats }, onReply, onFailure);
+  }
+
+  /** Decodes a reply. Returns null if it is invalid, comes from another host or answers another heartbeat. */
+  #readReply(from: string, { sentAt }: Beats, raw: unknown): BeatsReply | null {
+    try {
+      return this.#host.messages.readReply(from, 'beats', raw, () => {
+        const reply = decodeBeatsReply(raw);
+        checkEcho('sentAt', sentAt, reply.sentAt);
+        return reply;
+      });
+    } catch {
+      return null;
+    }
   }
 
   /** Returns the term in which this host leads a group, or null. */
@@ -405,18 +419,6 @@ function isFollowing({ name, core }: GroupDriver, host: RemoteLeader): boolean {
   const { self, leader } = core.peers;
   const isLeader = leader?.ip === host.ip && leader.term === self.term;
   return isLeader && self.state === 'FOLLOWER' && self.term === host.termOf(name);
-}
-
-/**
- * Decodes the reply to this heartbeat. Returns null if the reply is invalid or answers a different heartbeat.
- */
-function matchingReply({ sentAt }: Beats, raw: unknown): BeatsReply | null {
-  try {
-    const reply = decodeBeatsReply(raw);
-    return reply.sentAt === sentAt ? reply : null;
-  } catch {
-    return null;
-  }
 }
 
 const nothing = (): void => {};

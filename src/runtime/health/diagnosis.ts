@@ -1,7 +1,7 @@
 import { canLead } from '../../core/registry/members.js';
 import { compareRevisions } from '../../core/revision.js';
 import type { ClusterView, HealthInput, Votes } from './cluster-view.js';
-import { hasData, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
+import { hasBadMessages, hasData, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
 import { describeRecovery, hasRegistryState } from './recovery-advice.js';
 import { supersededText } from './warnings.js';
 
@@ -118,6 +118,9 @@ function diagnoseFirstStart({ self, peers, isHost, awaited = [] }: ClusterView):
       cause: `The first election is waiting for the startup wait of ${idsOf(awaited).join(', ')}`,
       advice: [],
     };
+  const garbled = idsOf(peers.filter(hasBadMessages));
+  if (absent.every(({ ip }) => garbled.includes(ip)))
+    return { cause: `${self.ip} is waiting for a valid reply from ${idsOf(absent).join(', ')}`, advice: [] };
   return {
     cause: `${self.ip} is waiting for ${idsOf(absent).join(', ')}`,
     advice: [...adviseStart(peers.filter(({ observer }) => !observer)), describeFirstStart(isHost)],

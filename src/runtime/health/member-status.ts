@@ -36,6 +36,11 @@ export function isUnreachable({ problem }: MemberStatus): boolean {
   return problem?.code === 'UNREACHABLE' || problem?.code === 'TIMEOUT';
 }
 
+/** Whether something answers for the member, but the messages are malformed or reach another member. */
+export function hasBadMessages({ problem }: Pick<MemberStatus, 'problem'>): boolean {
+  return problem?.code === 'BAD_REPLY' || problem?.code === 'BAD_REQUEST';
+}
+
 const NO_VOTE: Readonly<Record<NoVoteReason, string>> = {
   emptyStore: 'has an empty store and cannot vote until it has heard from enough members',
   lostData: 'lost its data and cannot vote until a leader readmits it',
@@ -67,6 +72,9 @@ export function describeMissing(peer: MemberStatus, viewpoint: Viewpoint): strin
       return `${silence} (${problem.message})`;
     case 'UNAUTHORIZED':
       return `Authentication with ${ip} failed: give all members the same secret and synchronize their clocks (${problem.message})`;
+    case 'BAD_REPLY':
+    case 'BAD_REQUEST':
+      return `Communication with ${ip} fails: ${problem.message}`;
     case 'UNKNOWN_PEER':
       return describeUnlisted(peer, problem.message, viewpoint);
     case 'NOT_A_VOTER':

@@ -1,7 +1,13 @@
 import { isSameNodeId } from '../../core/node-id.js';
 import type { PeerProblem } from '../../wire/metrics-reply.js';
 import type { VotingStatus } from '../../wire/voting-status.js';
-import { hasData, hasNewerData, type MemberStatus, type NoVoteReason } from './member-status.js';
+import {
+  hasBadMessages,
+  hasData,
+  hasNewerData,
+  type MemberStatus,
+  type NoVoteReason,
+} from './member-status.js';
 import type { PollResult } from './peer-poller.js';
 
 /** Updates the status of `peer` from a poll, which is more recent and more specific than election traffic. */
@@ -10,6 +16,8 @@ export function withPollResult(
   { status, problem }: PollResult,
   self: MemberStatus,
 ): MemberStatus {
+  // A poll can succeed although election messages are damaged, and the wrong member may have answered it.
+  if (hasBadMessages(peer) && (problem === null || hasBadMessages({ problem }))) return peer;
   const sinceMs = Math.max(peer.problem?.sinceMs ?? 0, problem?.sinceMs ?? 0);
   if (status === null) return { ...peer, problem: { ...problem, sinceMs } };
   const difference = findMismatch(status, peer, self);

@@ -14,9 +14,24 @@ interface Link {
    * reply.
    */
   problem: (Failure & { readonly since: number }) | null;
+  /** The latest malformed or misrouted message. It outlasts replies of other types, which may be intact. */
+  badMessage: BadMessage | null;
 }
 
-const NEW_LINK: Readonly<Link> = { roundTripMs: null, smoothedMs: null, answeredAt: null, problem: null };
+interface BadMessage extends Failure {
+  /** The type of this node's request, or null for an inbound request. */
+  readonly type: RequestType | null;
+  readonly since: number;
+  readonly until: number;
+}
+
+const NEW_LINK: Readonly<Link> = {
+  roundTripMs: null,
+  smoothedMs: null,
+  answeredAt: null,
+  problem: null,
+  badMessage: null,
+};
 
 /** Errors that mean a peer is not participating. Other rejections are normal protocol traffic. */
 const PROBLEMS: ReadonlySet<unknown> = new Set<RaftErrorCode>([
@@ -67,7 +82,29 @@ export class RpcStats {
     const sent = this.#sentOf(type);
     if (error.code === 'TIMEOUT') sent.timedOut++;
     else sent.failed++;
-    if (error.code !== 'NOT_RUNNING') recordProblem(this.#linkOf(to), error, now);
+    if (error.code === 'NOT_RUNNING') return;
+    const link = this.#linkOf(to);
+    link.badMessage = null;
+    recordProblem(link, error, now);
+  }
+
+  /** Records a malformed or misrouted message as the problem of its link, for at most `forMs`. */
+  badMessage(
+    ip: string,
+    type: RequestType | null,
+    { code, message }: Failure,
+    now: number,
+    forMs: number,
+  ): void {
+    const link = this.#linkOf(ip);
+    const since = badMessageOf(link, now)?.since ?? now;
+    link.badMessage = { code, message: message.slice(0, MAX_TEXT), type, since, until: now + forMs };
+  }
+
+  /** Records that a reply was decoded. A heartbeat's reply clears any bad message, as a leader sends little else. */
+  validReply(from: string, type: RequestType): void {
+    const link = this.#linkOf(from);
+    if (type === 'beat' || type === 'beats' || type === link.badMessage?.type) link.badMessage = null;
   }
 
   received(type: RequestType | 'unknown', isRefused: boolean): void {
@@ -81,7 +118,9 @@ export class RpcStats {
   }
 
   linkTo(ip: string, now: number): LinkMetrics {
-    const { roundTripMs, smoothedMs, answeredAt, problem } = this.#links.get(ip) ?? NEW_LINK;
+    const link = this.#links.get(ip) ?? NEW_LINK;
+    const { roundTripMs, smoothedMs, answeredAt } = link;
+    const problem = badMessageOf(link, now) ?? link.problem;
     return {
       ip,
       roundTripMs,
@@ -103,6 +142,10 @@ export class RpcStats {
     this.#links.set(ip, link);
     return link;
   }
+}
+
+function badMessageOf({ badMessage }: Link, now: number): BadMessage | null {
+  return badMessage !== null && now < badMessage.until ? badMessage : null;
 }
 
 function recordProblem(link: Link, { code, message }: Failure, now: number): void {

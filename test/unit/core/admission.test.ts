@@ -33,13 +33,17 @@ describe('when RaftCore checks the sender of a message,', () => {
     expect(node.core.peers.contains(stranger)).toBe(false);
   });
 
-  test('a reply is attributed to the peer that was asked, even if the reply names another id', () => {
+  test('a reply is attributed to the peer that was asked, even if the reply names an unlisted id', () => {
     const node = startNode();
     node.core.receivedTransfer({ peer: leaderOf(B, 5) }, 1);
     node.core.saved({ ...IN_USE, term: 6, voteFor: A }, 1);
     node.core.receivedVoteReply(B, { ...peer(stranger, { term: 6, voteFor: A }), granted: true }, 1);
     expect(node.self.state).toBe('LEADER');
-    node.core.receivedBeatReply(C, { ...peer(B, { term: 6, voteFor: A }), requestTerm: 6, sentAt: 1 }, 1);
+    node.core.receivedBeatReply(
+      C,
+      { ...peer(stranger, { term: 6, voteFor: A }), requestTerm: 6, sentAt: 1 },
+      1,
+    );
     expect(node.core.peers.get(C)).toMatchObject({ ip: C, term: 6 });
     expect(node.core.isLeader(1)).toBe(true);
   });

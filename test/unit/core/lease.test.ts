@@ -44,8 +44,8 @@ describe('leases', () => {
     node.core.tick(2 * L + 2 * H);
     node.core.receivedBeatReply(B, ack(2 * L + 2 * H), 2 * L + 2 * H);
     expect(node.core.isLeader(2 * L + 2 * H)).toBe(false);
-    node.core.receivedBeatReply(C, ack(2 * L), 2 * L + 2 * H);
-    node.core.receivedBeatReply(D, ack(2 * L + H), 2 * L + 2 * H);
+    node.core.receivedBeatReply(C, { ...ack(2 * L), ip: C }, 2 * L + 2 * H);
+    node.core.receivedBeatReply(D, { ...ack(2 * L + H), ip: D }, 2 * L + 2 * H);
     expect(node.core.isLeader(2 * L + H + LEASE - 0.01)).toBe(true);
     expect(node.core.isLeader(2 * L + H + LEASE)).toBe(false);
   });
@@ -93,7 +93,7 @@ describe('leases', () => {
 
   test('acknowledgements from an earlier term do not count toward a quorum in the current term', () => {
     const node = winner(2 * L, [A, B, C, D, E]);
-    for (const ip of [B, C]) node.core.receivedBeatReply(ip, ack(2 * L), 2 * L);
+    for (const ip of [B, C]) node.core.receivedBeatReply(ip, { ...ack(2 * L), ip }, 2 * L);
     expect(node.core.isLeader(2 * L)).toBe(true);
     node.core.receivedPeer(D, peer(D, { term: 8 }), 2 * L + 1);
     node.core.receivedTransfer({ peer: leaderOf(B, 8) }, 2 * L + 2);
@@ -101,14 +101,14 @@ describe('leases', () => {
     for (const ip of [D, E]) {
       node.core.receivedVoteReply(ip, { ...peer(ip, { term: 9, voteFor: A }), granted: true }, 2 * L + 2);
     }
-    node.core.receivedBeatReply(D, ack(2 * L + 2, 9), 2 * L + 3);
+    node.core.receivedBeatReply(D, { ...ack(2 * L + 2, 9), ip: D }, 2 * L + 3);
     expect(node.self).toMatchObject({ state: 'LEADER', term: 9 });
     expect(node.core.isLeader(2 * L + 3)).toBe(false);
   });
 
   test('acknowledgements from observers are ignored', () => {
     const node = winner(2 * L, [A, B, C, { ip: D, observer: true }]);
-    node.core.receivedBeatReply(D, ack(2 * L), 2 * L);
+    node.core.receivedBeatReply(D, { ...ack(2 * L), ip: D }, 2 * L);
     expect(node.core.isLeader(2 * L)).toBe(false);
   });
 
@@ -129,7 +129,7 @@ describe('leases', () => {
     expect(node.core.isLeader(3 * L)).toBe(false);
     expect(node.core.isLeader(2 * L + 1)).toBe(false);
     expect(node.self.state).toBe('LEADER');
-    node.core.receivedBeatReply(C, ack(2 * L), 2 * L + 1);
+    node.core.receivedBeatReply(C, { ...ack(2 * L), ip: C }, 2 * L + 1);
     expect(node.self.state).toBe('FOLLOWER');
     expect(node.events.at(-1)).toBe('leaderLost a:1 6');
     expect(node.core.isLeader(2 * L + 1)).toBe(false);

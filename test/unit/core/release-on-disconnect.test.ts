@@ -153,7 +153,7 @@ describe('a leader that loses the connection to a follower', () => {
   test('ignores acknowledgements of heartbeats sent at or before the disconnect', () => {
     const node = withoutC();
     for (const sentAt of [2 * L + H, 2 * L + 2 * H])
-      node.core.receivedBeatReply(C, ack(sentAt), 2 * L + 2 * H);
+      node.core.receivedBeatReply(C, { ...ack(sentAt), ip: C }, 2 * L + 2 * H);
     expect(node.core.isLeader(2 * L + LEASE - 0.01)).toBe(true);
     expect(node.core.isLeader(2 * L + LEASE)).toBe(false);
   });
@@ -161,7 +161,7 @@ describe('a leader that loses the connection to a follower', () => {
   test('still renews its lease when that follower acknowledges a heartbeat sent after the disconnect', () => {
     const node = withoutC();
     node.core.tick(2 * L + 3 * H);
-    node.core.receivedBeatReply(C, ack(2 * L + 3 * H), 2 * L + 3 * H);
+    node.core.receivedBeatReply(C, { ...ack(2 * L + 3 * H), ip: C }, 2 * L + 3 * H);
     expect(node.core.isLeader(2 * L + 3 * H + LEASE - 0.01)).toBe(true);
   });
 

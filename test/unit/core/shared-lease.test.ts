@@ -17,7 +17,7 @@ function elected(acknowledgedBy: readonly string[] = [B, C]) {
   const { core } = winner(ELECTED, [A, B, C, D, { ip: OBSERVER, observer: true }], { group: 'g' });
   const shared = new SharedLease(core.peers, core.timing);
   for (const ip of acknowledgedBy) {
-    core.receivedBeatReply(ip, ack(ELECTED), ELECTED);
+    core.receivedBeatReply(ip, { ...ack(ELECTED), ip }, ELECTED);
     shared.acknowledged(ip, ELECTED, ELECTED);
   }
   const quorumAt = (now: number): void => {
@@ -40,7 +40,7 @@ test('a lease has the same expiry whether it is extended from a shared lease or 
       let now = ELECTED;
       for (const { from, afterMs, ageMs } of replies) {
         now += afterMs;
-        eager.receivedBeatReply(from, ack(now - ageMs), now);
+        eager.receivedBeatReply(from, { ...ack(now - ageMs), ip: from }, now);
         shared.acknowledged(from, now - ageMs, now);
       }
       core.extendLease(shared);

@@ -27,6 +27,7 @@ async function busyOutbox(isAnyDown = false) {
     onReplies: () => {},
     heartbeats: { isDown: () => false, isAnyDown },
     options: { clock, members: { ips: [A, B] }, transport: {}, timing: resolveTiming({ clockDrift: 0 }) },
+    messages: { readReply: (_from: string, _type: string, _raw: unknown, decode: () => unknown) => decode() },
     requests: { begin: (...message: Message) => messages.push(message) },
   } as unknown as RunningHost);
   const ask = async (name: string) => {

@@ -1,0 +1,57 @@
+import { RaftCore, RaftPeerSet } from 'raftbeat';
+import { expect, test } from 'vitest';
+import { A, B, C, L } from '../../support/core/cluster.js';
+import { candidate, leaderOf } from '../../support/core/helpers.js';
+
+function start(options: object) {
+  const peers = new RaftPeerSet({ local: A, members: [A, B, C] });
+  const core = new RaftCore({ peers, random: () => 0, timing: { leaderTimeoutMs: L }, ...options });
+  const errors: string[] = [];
+  peers.on('error', ({ code, message }) => errors.push(`${code}: ${message}`));
+  core.tick(0);
+  return { core, errors };
+}
+
+test.each([
+  [undefined, L],
+  [null, L],
+  [`${2 * L}`, 2 * L],
+])('with a stored promise of %j, a core denies votes for %i ms', (promisedMs, waitMs) => {
+  const { core } = start({ stored: { term: 7, voteFor: B, promisedMs } });
+  const grants = (now: number): boolean => core.receivedVote({ peer: candidate(C, 8) }, now).granted;
+  expect([grants(waitMs - 1), grants(waitMs)]).toEqual([false, true]);
+});
+
+test.each(['7', 7n])('a stored term of %o is followed by term 8', (term) => {
+  const { core } = start({ stored: { term, voteFor: B, learner: null } });
+  expect(core.receivedTransfer({ peer: leaderOf(B, 7) }, L).term).toBe(8);
+});
+
+test('a timing option at the top level is reported once, unless the core uses that value anyway', () => {
+  const { core, errors } = start({ leaderTimeoutMs: L, heartbeatMs: 7, randomMs: undefined });
+  core.tick(1);
+  expect(errors).toEqual(['BAD_OPTION: RaftCore ignores heartbeatMs; pass timing: { heartbeatMs }']);
+});
+
+test('votes and acknowledgements count under an alias, but not under the id of another member', () => {
+  const { core, errors } = start({});
+  core.receivedTransfer({ peer: leaderOf(B, 0) }, L);
+  for (const output of core.takeOutputs()) if (output.type === 'save') core.saved(output.state, L);
+  const replyOf = (ip: string) =>
+    ({
+      ...candidate(ip, 1),
+      state: 'FOLLOWER',
+      voteFor: A,
+      granted: true,
+      requestTerm: 1,
+      sentAt: L,
+    }) as const;
+  core.receivedVoteReply(B, replyOf(C.toUpperCase()), L);
+  expect(core.peers.self.state).toBe('CANDIDATE');
+  core.receivedVoteReply(B, replyOf('alias'), L);
+  core.receivedBeatReply(B, replyOf(A), L);
+  expect(core.isLeader(L)).toBe(false);
+  core.receivedBeatReply(B, replyOf('alias'), L);
+  expect(core.isLeader(L)).toBe(true);
+  expect(errors).toEqual([C, A].map((ip) => expect.stringContaining(`${ip} answered a request for ${B}`)));
+});

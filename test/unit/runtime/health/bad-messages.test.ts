@@ -1,0 +1,164 @@
+import type { RaftNode, RaftWarning } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { A, B, C, L } from '../../../support/constants.js';
+import { sweepOr } from '../../../support/sweeps.js';
+import { HostCluster } from '../../../support/virtual/host-cluster.js';
+import { LOSE } from '../../../support/virtual/network.js';
+import { NodeCluster, smallNumbers } from '../../../support/virtual/node-cluster.js';
+
+type Damage = (message: unknown) => unknown;
+
+/** Passes every field of a message through `change`, and drops the field if that returns undefined. */
+function eachField(change: (value: unknown, name: string) => unknown): Damage {
+  return (message) => JSON.parse(JSON.stringify(message), (name, value) => change(value, name));
+}
+
+const snakeCase: Damage = (message) =>
+  JSON.parse(JSON.stringify(message).replace(/(?<=[a-z])[A-Z]/g, (letter) => `_${letter.toLowerCase()}`));
+
+const MISTAKES: readonly (readonly [string, Damage, RegExp])[] = [
+  ['no JSON.parse', (message) => JSON.stringify(message), /expected an object, got "/],
+  ['undecoded bytes', (message) => Buffer.from(JSON.stringify(message)), /got undecoded bytes/],
+  ['a missing body', () => undefined, /expected an object, got undefined/],
+  ['a serialized promise', () => ({}), /got undefined/],
+  ['an envelope', (data) => ({ code: 200, data }), /got undefined/],
+  ['an argument list', (message) => [message], /got an array/],
+  ['terms as strings', eachField((value, name) => (name === 'term' ? `${value}` : value)), /term: .*got "\d/],
+  ['BigInt terms', eachField((value, name) => (name === 'term' ? BigInt(`${value}`) : value)), /got \dn/],
+  [
+    'booleans as numbers',
+    eachField((value) => (typeof value === 'boolean' ? +value : value)),
+    /true or false/,
+  ],
+  ['an enum as a number', eachField((value, name) => (name === 'state' ? 1 : value)), /state: .*got 1/],
+  ['dropped zeros', eachField((value) => value || undefined), /got undefined/],
+  ['snake_case names', snakeCase, /leaderDueMs/],
+];
+
+function createNodes(members: readonly string[], isNew: boolean) {
+  const cluster = new NodeCluster(members, { random: smallNumbers(), ...(isNew && { stored: null }) });
+  const processes = cluster.peers.map((peer) => ({
+    ...peer,
+    raft: peer.node,
+    elector: peer.node,
+    clock: peer.host,
+  }));
+  return { cluster, processes };
+}
+
+function createHosts(members: readonly string[], isNew: boolean) {
+  const cluster = new HostCluster(members, { groups: 1, empty: isNew });
+  const processes = cluster.sites.map((site) => ({
+    ...site,
+    elector: site.raft.group('g0'),
+    clock: site.process,
+  }));
+  return { cluster, processes };
+}
+
+describe.each([
+  ['nodes', createNodes],
+  ['hosts', createHosts],
+])('%s', (_kind, create) => {
+  async function start(members: readonly string[], isNew = false) {
+    const { cluster, processes } = create(members, isNew);
+    const all = processes.map((process) => {
+      const warnings: RaftWarning[] = [];
+      (process.raft as RaftNode).on('warning', (warning) => warnings.push(warning));
+      return { ...process, warnings, health: () => process.raft.metrics().health };
+    });
+    await cluster.start();
+    cluster.network.onLeaving = () => {};
+    return { cluster, all };
+  }
+
+  async function expectReport(direction: string, isNew: boolean, damage: Damage, detail: RegExp) {
+    const { cluster, all } = await start([A, B, C], isNew);
+    if (direction === 'reply') cluster.network.treat(() => ({ does: 'carry', alter: damage }));
+    else
+      for (const {
+        ip,
+        clock,
+        transport: { receive },
+      } of all)
+        if (receive !== null) cluster.network.attach(ip, clock, (raw, from) => receive(damage(raw), from));
+    await cluster.advance(5.5 * L);
+    for (const { warnings, health } of all) {
+      expect(warnings.filter(({ code }) => code === 'BAD_MESSAGE').length).toBeLessThanOrEqual(2);
+      for (const text of [warnings[0]?.message, health().text]) {
+        expect(text).toMatch(new RegExp(`${direction} (from|to) [abc]:1 arrived malformed`));
+        expect(text).toMatch(detail);
+        expect(text).not.toMatch(/Start or|bootstrap|recover/);
+      }
+    }
+  }
+
+  describe.each(sweepOr([true, false], [true]))('the first warning and health (new cluster: %s)', (isNew) => {
+    describe.each(['request', 'reply'])('explain a %s with', (direction) => {
+      test.each(sweepOr(MISTAKES, MISTAKES.slice(0, 2)))('%s', (_name, damage, detail) =>
+        expectReport(direction, isNew, damage, detail),
+      );
+    });
+  });
+
+  test('dropped empty arrays are explained, although votes succeed', () => {
+    const damage = eachField((value) => (Array.isArray(value) && value.length === 0 ? undefined : value));
+    return expectReport('request', false, damage, /expected an array/);
+  });
+
+  test('a schema that lacks an optional field is explained', () => {
+    const damage = eachField((value, name) => (name === 'id' ? undefined : value));
+    return expectReport('reply', true, damage, /reply\.id/);
+  });
+
+  /** Elects one of five, whose requests for `missed` then reach `reached`. */
+  async function withStaleAddress() {
+    const { cluster, all } = await start([A, B, C, 'd:1', 'e:1']);
+    await cluster.advance(2 * L);
+    const leader = all.find(({ elector }) => elector.isLeader());
+    const [reached, missed] = all.filter((other) => other !== leader).map(({ ip }) => ip);
+    if (!leader || !reached || !missed) throw new Error('there is no leader');
+    const stale = new Map([[missed, reached]]);
+    const request = leader.transport.request.bind(leader.transport);
+    leader.transport.request = (to, ...rest) => request(stale.get(to) ?? to, ...rest);
+    return { cluster, all, leader, reached, stale, text: `${reached} answered a request for ${missed}` };
+  }
+
+  test('a follower that answers for two members does not give a minority a leader', async () => {
+    const { cluster, all, leader, reached, text } = await withStaleAddress();
+    const minority = [leader.ip, reached];
+    cluster.network.treat((from, to) => (minority.includes(from) === minority.includes(to) ? null : LOSE));
+    await cluster.advance(4 * L);
+    const leaders = all.filter(({ elector }) => elector.isLeader());
+    expect(leaders.map(({ ip }) => minority.includes(ip))).toEqual([false]);
+    expect(leader.health().text).toContain(text);
+  });
+
+  test('a stale address causes one warning, and bad health until it is corrected', async () => {
+    const { cluster, leader, stale, text } = await withStaleAddress();
+    await cluster.advance(1.5 * L);
+    expect(leader.warnings).toEqual([{ code: 'BAD_MESSAGE', message: expect.stringContaining(text) }]);
+    expect(leader.health()).toMatchObject({ ok: false, missing: [...stale.keys()] });
+    stale.clear();
+    await cluster.advance(L / 2);
+    expect(leader.health().ok).toBe(true);
+  });
+
+  test('replies under an unlisted alias count', async () => {
+    const { cluster, all } = await start([A, B]);
+    const alter = eachField((value, name) => (name === 'ip' ? 'alias:1' : value));
+    cluster.network.treat(() => ({ does: 'carry', alter }));
+    await cluster.until(() => all.some(({ elector }) => elector.isLeader()));
+    expect(all.flatMap(({ warnings }) => warnings)).toEqual([]);
+  });
+
+  test('only a transport whose stop() hangs causes a warning', async () => {
+    const { cluster, all } = await start([A, B]);
+    for (const { ip, transport, raft } of all) {
+      if (ip === A) transport.stop = () => new Promise(() => {});
+      void raft.stop();
+    }
+    await cluster.advance(10 * L);
+    expect(all.map(({ warnings }) => warnings.map(({ code }) => code))).toEqual([['STOP_DELAYED'], []]);
+  });
+});
