@@ -10,6 +10,7 @@ import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
+import { listJobs } from '../runtime/jobs/job-list.js';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { closeAll, Lifecycle } from '../runtime/lifecycle.js';
 import { withSchedulesCommand } from '../runtime/operations/command.js';
@@ -17,6 +18,7 @@ import { createOperations, OPERATIONS } from '../runtime/operations/operations.j
 import { viewOf } from '../runtime/operations/report.js';
 import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
+import { isHandled } from '../runtime/reporting/listeners.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
 import { stopTransport } from '../runtime/stop-transport.js';
@@ -207,7 +209,11 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * groups.
    */
   metrics(): HostMetrics {
-    return { ...hostMetricsOf(this.#state), ...this.#groupHost.schedules.metrics() };
+    return {
+      ...hostMetricsOf(this.#state),
+      ...listJobs(this.#groups.values()),
+      ...this.#groupHost.schedules.metrics(),
+    };
   }
 
   get #state(): HostState {
@@ -227,7 +233,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   ): boolean {
     if (name === 'error') this.#counters.onEvent('error', args[0]);
     if (name === 'error' || name === 'warning')
-      this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
+      this.#reporter.report(name, args[0], isHandled(this.listeners(name)));
     return detached(() => super.emit(name, ...args));
   }
 
@@ -302,7 +308,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     this.#counters.onEvent(name, event);
     if ((name === 'makeLeader' || name === 'leaderLost') && this.#driver?.groupDrivers.has(group.name))
       this.#driver.monitor.setLeaderless(name === 'leaderLost', group.name);
-    const hasErrorListener = group.facade.listenerCount('error') + this.listenerCount('error') > 0;
+    const hasErrorListener = isHandled(group.facade.listeners('error')) || isHandled(this.listeners('error'));
     this.#reporter.report(name, event, hasErrorListener, group.name);
     if (name === 'makeLeader') this.emit('makeLeader', group.facade, event as MakeLeaderEvent);
     else if (name === 'leaderLost') this.emit('leaderLost', group.facade, event as LeaderLostEvent);

@@ -3,12 +3,13 @@ import type { RaftEvents } from '../core/events.js';
 import { detached } from '../runtime/async-context.js';
 import { CoreElection } from '../runtime/core-election.js';
 import { notRunning } from '../runtime/errors.js';
+import { listJobs } from '../runtime/jobs/job-list.js';
 import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
 import type { InstanceView } from '../runtime/operations/report.js';
 import type { Waiters } from '../runtime/waiters.js';
-import type { JobFault } from '../wire/metrics-reply.js';
+import type { JobFault, JobStatus } from '../wire/metrics-reply.js';
 import { type GroupBackend, RaftGroup } from './group.js';
 import type { GroupCallbacks, GroupDriver } from './group-driver.js';
 
@@ -95,6 +96,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
       isRunning: this.#driver !== null,
       leader: this.view.leader?.ip ?? null,
       jobFaults: this.jobFaults().map((fault) => ({ ...fault, group: this.name })),
+      ...listJobs([this]),
     };
   }
 
@@ -161,6 +163,11 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   /** See `JobRunner.exemptCaller`. */
   exemptCaller(call: Promise<void>): Promise<void> {
     return this.#jobs?.exemptCaller(call) ?? call;
+  }
+
+  /** See `JobRunner.jobStatuses`. */
+  jobStatuses(): readonly JobStatus[] {
+    return this.#jobs?.jobStatuses().map((job) => ({ ...job, group: this.name })) ?? [];
   }
 
   /** See `JobRunner.faults`. */

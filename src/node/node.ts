@@ -15,6 +15,7 @@ import { ExitSignals } from '../runtime/exit-signals.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
+import { listJobs } from '../runtime/jobs/job-list.js';
 import {
   type JobOptions,
   type JobOwner,
@@ -31,6 +32,7 @@ import { createOperations, OPERATIONS } from '../runtime/operations/operations.j
 import { viewOf } from '../runtime/operations/report.js';
 import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
+import { isHandled } from '../runtime/reporting/listeners.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
 import { Reporter } from '../runtime/reporting/reporter.js';
 import { stopTransport } from '../runtime/stop-transport.js';
@@ -380,7 +382,12 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       isLeader: this.isLeader(),
       leader: this.leader?.ip ?? null,
     });
-    return { ...metrics, state: this.state, ...SCHEDULING.of(this).host.metrics() };
+    return {
+      ...metrics,
+      state: this.state,
+      ...listJobs([this.#jobs]),
+      ...SCHEDULING.of(this).host.metrics(),
+    };
   }
 
   /** Counts and logs each event before its listeners run. */
@@ -389,7 +396,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     ...args: Parameters<EventEmitter.EventListener<RaftNodeEvents, Name>>
   ): boolean {
     this.#counters.onEvent(name, args[0]);
-    this.#reporter.report(name, args[0], this.listenerCount(name) > 0);
+    this.#reporter.report(name, args[0], isHandled(this.listeners(name)));
     return detached(() => super.emit(name, ...args));
   }
 

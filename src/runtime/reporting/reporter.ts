@@ -5,6 +5,7 @@ import type { Clock } from '../clock.js';
 import { errorField } from '../errors.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
+import { maskUrls } from '../short-error.js';
 import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
 import { LOSS_REASONS } from './loss-reason.js';
 import { StderrFallback } from './stderr-fallback.js';
@@ -78,7 +79,7 @@ export class Reporter {
     const { code, message } = problem;
     debug('%s: %s %s', event, code, message);
     const fallBack = (): void => {
-      if (!hasListener) this.#stderr.print(event, problem);
+      if (!hasListener) this.#stderr.print(event, problem, group);
     };
     const fields = {
       ...this.#fields(event, group),
@@ -119,5 +120,5 @@ export class Reporter {
  */
 function stackOf(problem: RaftWarning | RaftError): Pick<LogFields, 'stack'> {
   const stack = errorField((problem as RaftError).cause, 'stack');
-  return stack === undefined ? {} : { stack };
+  return stack === undefined ? {} : { stack: maskUrls(stack) };
 }
