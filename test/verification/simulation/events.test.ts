@@ -9,8 +9,8 @@ test.each([
   ['diskError', 'onStopped', 'stopped without'],
   ['diskStall', 'onSave', 'was replaced without'],
 ] as const)('after a %s, the simulator detects a missing leaderLost', async (kind, method, what) => {
-  const faults = [{ kind, at: 8_000, ms: 10_000, peer: 'leader', other: 0, choice: 0 }] as const;
-  const options = { seed: 1, peers: 3, registry: true, faults };
+  const schedule = [{ kind, at: 8_000, ms: 10_000, peer: 'leader', other: 0, choice: 0 }] as const;
+  const options = { seed: 1, peers: 3, registry: true, schedule };
   const report = await simulate(options);
   expect(report.violations, formatReport(report)).toEqual([]);
 
@@ -26,7 +26,7 @@ test('the simulator detects a repeated leaderLost', async () => {
       return super.start();
     }
   }
-  const faults = [{ kind: 'isolate', at: 8_000, ms: 5_000, peer: 'leader', other: 0, choice: 0 }] as const;
-  const { violations } = await simulate({ seed: 1, nodes: Repeater, faults });
+  const schedule = [{ kind: 'isolate', at: 8_000, ms: 5_000, peer: 'leader', other: 0, choice: 0 }] as const;
+  const { violations } = await simulate({ seed: 1, nodes: Repeater, schedule });
   expect(violations.map(({ check }) => check)).toEqual(['EVENTS']);
 });
