@@ -1,6 +1,6 @@
 // Fits the histories of all schedules in a shared record into a number of bytes.
-import { isIncomplete } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
+import { rankAttempts } from './history-ranking.js';
 import { recentOf, withEntries } from './recent.js';
 import type { State } from './state.js';
 
@@ -14,19 +14,18 @@ const encoder = new TextEncoder();
 export const byteLength = (text: string): number => encoder.encode(text).length;
 
 /**
- * Returns `states` with at most `budgetBytes` of history. Entries are evicted from the longest lists first,
- * and successes before failures.
+ * Returns `states` with at most `budgetBytes` of history. Entries are evicted by rank, and within a rank
+ * from the longest lists first.
  */
 export function fitHistory(
   states: ReadonlyMap<string, unknown>,
   budgetBytes: number,
 ): ReadonlyMap<string, unknown> {
   const ranked = [...states.values()]
-    .flatMap((state) => byValue(recentOf(state)).map((entry, depth) => ({ entry, depth })))
-    .sort(
-      (a, b) =>
-        a.depth - b.depth || rankOf(a.entry) - rankOf(b.entry) || b.entry.startedAtMs - a.entry.startedAtMs,
-    );
+    .flatMap((state) =>
+      rankAttempts(recentOf(state)).map(({ entry, rank }, depth) => ({ entry, rank, depth })),
+    )
+    .sort((a, b) => a.rank - b.rank || a.depth - b.depth || b.entry.startedAtMs - a.entry.startedAtMs);
   const kept = new Set<ScheduleAttempt>();
   let bytes = 0;
   for (const { entry, depth } of ranked) {
@@ -41,29 +40,4 @@ export function fitHistory(
     return left.length === entries.length ? state : withEntries(state as State, left);
   };
   return new Map([...states].map(([name, state]) => [name, evict(state)]));
-}
-
-/**
- * Orders one schedule's entries by how much an operator needs them: the latest failure, the attempt in
- * progress, the earlier failures, the failures that a later attempt made up for, and the successes.
- */
-function byValue(entries: readonly ScheduleAttempt[]): readonly ScheduleAttempt[] {
-  const withRank = (rank: number): ScheduleAttempt[] =>
-    entries.filter((entry) => rankOf(entry) === rank).reverse();
-  const failures = withRank(FAILURE);
-  return [
-    ...failures.slice(0, 1),
-    ...withRank(RUNNING),
-    ...failures.slice(1),
-    ...withRank(SUPERSEDED),
-    ...withRank(SUCCESS),
-  ];
-}
-
-const [FAILURE, RUNNING, SUPERSEDED, SUCCESS] = [0, 1, 2, 3];
-
-/** A success after an abort ranks as a failure, because its work may be incomplete. */
-function rankOf(entry: ScheduleAttempt): number {
-  if (isIncomplete(entry)) return entry.isSuperseded === true ? SUPERSEDED : FAILURE;
-  return entry.result === 'running' ? RUNNING : SUCCESS;
 }

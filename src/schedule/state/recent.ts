@@ -4,7 +4,8 @@
 // (`history-budget.ts`), and a damaged entry is ignored.
 import { isIncomplete } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
-import { isTime, type Run, type State } from './state.js';
+import { rankAttempts } from './history-ranking.js';
+import { isTime, isUnfinished, type Run, type State } from './state.js';
 
 /** How many successes a schedule keeps. It separately keeps as many attempts that did not succeed. */
 const KEPT = 5;
@@ -48,7 +49,8 @@ export function attemptsOf(state: State, leaderTerm: number | null = null): read
 export function withRecent(state: State, mode: HistoryMode, own: AttemptNotes | null): State {
   if (mode === 'none') return withEntries(state, []);
   const { run } = state;
-  const entries = run === null ? recentOf(state) : withSuperseded(updated(recentOf(state), run, own), run);
+  const entries =
+    run === null ? recentOf(state) : trimmed(withSuperseded(updated(recentOf(state), run, own), run), run);
   return withEntries(state, mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry));
 }
 
@@ -92,16 +94,12 @@ function updated(
   const known = entries.find((entry) => isEntryOf(run, entry));
   const notes = own ?? known;
   if (notes === undefined) return entries;
-  const others = entries.filter((entry) => entry !== known);
   const entry = entryOf(run, notes);
-  if (entry === null) return others;
-  const withEntry = (next: ScheduleAttempt): readonly ScheduleAttempt[] =>
-    trimmed(known === undefined ? [...entries, next] : entries.with(entries.indexOf(known), next));
+  if (entry === null) return entries.filter((other) => other !== known);
+  if (known === undefined) return [...entries, entry];
   // Another instance only knows when it noticed the interruption, which can be long after a crash.
-  if (own === null && entry.result === 'interrupted')
-    return withEntry({ ...entry, finishedAtMs: known?.finishedAtMs ?? null });
-  // An attempt in progress displaces nothing, or every success would first push out a failure.
-  return entry.result === 'running' ? [...trimmed(others), entry] : withEntry(entry);
+  const { finishedAtMs } = own === null && entry.result === 'interrupted' ? known : entry;
+  return entries.with(entries.indexOf(known), { ...entry, finishedAtMs });
 }
 
 /**
@@ -116,17 +114,18 @@ function withSuperseded(entries: readonly ScheduleAttempt[], run: Run | null): r
   return entries.map((entry) => (isEarlier(entry) ? { ...entry, isSuperseded: true } : entry));
 }
 
-function trimmed(entries: readonly ScheduleAttempt[]): readonly ScheduleAttempt[] {
+/** The attempts of an unfinished run displace no lost run, because a retry may still make up for them. */
+function trimmed(entries: readonly ScheduleAttempt[], run: Run): readonly ScheduleAttempt[] {
   if (entries.length <= KEPT) return entries;
-  const successes = entries.filter(({ result }) => result === 'succeeded').slice(-KEPT);
-  // A failure that a later attempt made up for goes first, so that it never pushes out a lost run.
-  const others = entries
-    .filter(({ result }) => result !== 'succeeded')
-    .sort((a, b) => Number(b.isSuperseded === true) - Number(a.isSuperseded === true))
-    .slice(-KEPT);
-  // No fault reports an aborted success, so the last one stays too.
-  const aborted = entries.findLast(({ wasAborted }) => wasAborted);
-  return entries.filter((entry) => successes.includes(entry) || others.includes(entry) || entry === aborted);
+  const isOpen = (entry: ScheduleAttempt): boolean =>
+    isUnfinished(run) && entry.scheduledAtMs === run.scheduledAtMs;
+  // Two extra places hold that run's latest attempt and the one before, whose error explains the retry.
+  const extra = entries.filter(isOpen).slice(-2);
+  const ranked = rankAttempts(entries).flatMap(({ entry }) => (extra.includes(entry) ? [] : entry));
+  const successes = ranked.filter(({ result }) => result === 'succeeded').slice(0, KEPT);
+  const others = ranked.filter(({ result }) => result !== 'succeeded').slice(0, KEPT);
+  const kept = [...extra, ...successes, ...others];
+  return entries.filter((entry) => kept.includes(entry));
 }
 
 function isEntryOf(run: Run, entry: ScheduleAttempt): boolean {

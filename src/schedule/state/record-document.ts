@@ -12,6 +12,8 @@ const SIZE_ERROR = /too (?:large|long|big)|size|length|check constraint/i;
 /** How PostgreSQL and MySQL describe a character that their encoding lacks. */
 const ENCODING_ERROR = /encoding|incorrect string value/i;
 
+const NON_ASCII = /\P{ASCII}/gu;
+
 /** By this much a schedule's state can grow: a lost run, a second definition, a pause and a request. */
 const GROWTH_BYTES = 300;
 
@@ -65,19 +67,21 @@ export function fallbackDocument(
   const isEncoding = ENCODING_ERROR.test(reason);
   const isSize = code === 'TOO_LARGE' || SIZE_ERROR.test(reason);
   if (!isEncoding && !isSize && (!isRepeated || code === 'TIMEOUT')) return null;
-  const states = isSize ? rejected.states : withAsciiHistory(rejected.states);
+  const states = isSize ? rejected.states : withKnownCharacters(rejected.states, storedText);
   const sizeLimit = code === 'TOO_LARGE' ? 0 : byteLength(storedText);
   const document = encodeDocument(states, isEncoding && !isSize ? Infinity : sizeLimit);
   return document.text === rejected.text ? null : document;
 }
 
-function withAsciiHistory(states: Document['states']): Document['states'] {
-  const toAscii = (state: unknown): unknown => {
+/** Replaces the non-ASCII characters of the history, except those that the record already holds. */
+function withKnownCharacters(states: Document['states'], storedText: string): Document['states'] {
+  const known = new Set(storedText.match(NON_ASCII));
+  const replace = (state: unknown): unknown => {
     const entries = recentOf(state);
-    const ascii = JSON.stringify(entries).replace(/\P{ASCII}/gu, '?');
-    return entries.length === 0 ? state : withEntries(state as State, JSON.parse(ascii));
+    const text = JSON.stringify(entries).replace(NON_ASCII, (each) => (known.has(each) ? each : '?'));
+    return entries.length === 0 ? state : withEntries(state as State, JSON.parse(text));
   };
-  return new Map([...states].map(([name, state]) => [name, toAscii(state)]));
+  return new Map([...states].map(([name, state]) => [name, replace(state)]));
 }
 
 /** @throws RaftError `STORE_TOO_NEW`, `STORE_MISMATCH` */

@@ -2,6 +2,7 @@ import { RaftError } from '../../core/errors.js';
 import type { SharedRecord } from '../../replicas/record.js';
 import { RecordClient } from '../../replicas/record-client.js';
 import type { Clock } from '../../runtime/clock.js';
+import { errorField } from '../../runtime/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { withEntries } from './recent.js';
 import {
@@ -178,8 +179,11 @@ export class RecordStore {
       const fallback = fallbackDocument(document, cause, this.#text ?? '', this.#wasSwapRejected);
       this.#wasSwapRejected = true;
       // A mismatch is not a conflict here, because the rejected swap may have taken effect.
-      if (fallback !== null && (await this.#swap(fallback))) return true;
-      throw cause;
+      if (fallback === null || !(await this.#swap(fallback))) throw cause;
+      // The fallback may have succeeded only because an outage ended, so offer the full history once more.
+      if (errorField(cause, 'code') !== 'TOO_LARGE' && (await this.#swap(document).catch(() => false)))
+        this.#wasSwapRejected = false;
+      return true;
     }
   }
 

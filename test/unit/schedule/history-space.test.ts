@@ -1,8 +1,9 @@
 import fc from 'fast-check';
-import { RaftError } from 'raftbeat';
+import { RaftError, type ScheduleAttempt } from 'raftbeat';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
 import { fitHistory } from '../../../src/schedule/state/history-budget.js';
+import { rankAttempts } from '../../../src/schedule/state/history-ranking.js';
 import { recentOf } from '../../../src/schedule/state/recent.js';
 import {
   encodeDocument,
@@ -12,7 +13,7 @@ import {
 import { INITIAL } from '../../../src/schedule/state/state.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
-import { fail, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
+import { EVERY_SECOND, fail, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 import { slowTest } from '../../support/sweeps.js';
 
@@ -25,7 +26,7 @@ const statesOf = (lists: readonly string[], padding = '') =>
   new Map(
     lists.map((letters, name) => {
       const recent = [...letters].map((letter, at) => ({
-        scheduledAtMs: 0,
+        scheduledAtMs: at,
         attempt: 1,
         result: RESULTS[letter],
         startedAtMs: 100 + 10 * at + name,
@@ -39,8 +40,8 @@ const statesOf = (lists: readonly string[], padding = '') =>
 test.each([
   [['ssss', 's', 'ff'], 5, ['ss', 's', 'ff']],
   [['fss', 'sfs'], 4, ['fs', 'fs']],
-  [['fss', 'ss'], 2, ['f', 's']],
-  [['f', 'r', 's'], 2, ['f', 'r', '']],
+  [['fss', 'ss'], 3, ['fs', 's']],
+  [['f', 'r', 's'], 2, ['f', '', 's']],
   [['f', 'r', 's'], 1, ['f', '', '']],
   [['ffsr'], 3, ['ffr']],
   [['ffsr'], 2, ['fr']],
@@ -52,21 +53,48 @@ test.each([
   expect(letters.map((list) => list.join(''))).toEqual(kept);
 });
 
-test('eviction treats an aborted success as a failure', () => {
-  const states = statesOf(['fss']);
-  const aborted = Object.assign(recentOf(states.get('0'))[1] ?? {}, { wasAborted: true });
-  expect(recentOf(fitHistory(states, 1_200).get('0'))).toEqual([aborted]);
+test('attempts rank as: the newest failure, the latest attempt, lost runs and an aborted success, the rest', () => {
+  const entries = [
+    { scheduledAtMs: 0, result: 'succeeded', wasAborted: true },
+    { scheduledAtMs: 1, result: 'succeeded', wasAborted: true },
+    { scheduledAtMs: 2, result: 'failed' },
+    { scheduledAtMs: 2, result: 'timedOut' },
+    { scheduledAtMs: 3, result: 'interrupted' },
+    { scheduledAtMs: 4, result: 'failed', isSuperseded: true },
+    { scheduledAtMs: 4, result: 'succeeded' },
+    { scheduledAtMs: 5, result: 'succeeded' },
+  ] as ScheduleAttempt[];
+  expect(rankAttempts(entries).map(({ entry }) => entries.indexOf(entry))).toEqual([4, 7, 3, 1, 6, 5, 2, 0]);
 });
 
-test.each([
-  [1, [100]],
-  [2, [100, 110]],
-])('with room for %i entries, a superseded failure ranks between a lost run and a success', (count, kept) => {
-  const states = statesOf(['ffs']);
-  Object.assign(recentOf(states.get('0'))[1] ?? {}, { isSuperseded: true });
-  expect(recentOf(fitHistory(states, count * 1_200).get('0')).map(({ startedAtMs }) => startedAtMs)).toEqual(
-    kept,
+test('five lost runs all stay in the history, despite their retries and those of later runs', async () => {
+  const { cluster } = singleNode(
+    { cron: EVERY_SECOND, retryDelaysMs: [0, 0, 0] },
+    ({ scheduledAt, attempt }) => (scheduledAt.getTime() <= wallMs(5) || attempt < 4) && fail(),
   );
+  await cluster.runTo(7.5);
+  expect(cluster.history.filter(({ result }) => result === 'failed')).toMatchObject(
+    [1, 2, 3, 4, 5].map((second) => ({ scheduledAtMs: wallMs(second), attempt: 4 })),
+  );
+});
+
+test.each([1, 2, 3, 4])('an outage that rejects %i swaps damages no error', async (count) => {
+  const errors = ['余额不足', '无法扣款'];
+  const { cluster, record } = singleNode({ maxAttempts: 1 }, ({ scheduledAt }) => {
+    const isSecond = scheduledAt.getTime() === wallMs(20);
+    for (let left = isSecond ? count : 0; left > 0; left--)
+      swap.mockRejectedValueOnce(new Error('lock timeout'));
+    throw new Error(errors[Number(isSecond)]);
+  });
+  const swap = vi.spyOn(record, 'swap');
+  await cluster.runTo(22);
+  expect(recentOf(record.state).map(({ error }) => error)).toEqual(errors);
+});
+
+test('a fallback keeps the characters that the record has accepted', () => {
+  const stored = encodeDocument(statesOf(['f'], 'é')).text;
+  const rejected = encodeDocument(statesOf(['f'], 'é❌'));
+  expect(fallbackDocument(rejected, new Error('invalid encoding'), stored, false)?.text).toContain('xé?"');
 });
 
 test('eviction keeps the newest entries of each kind', () => {
@@ -96,7 +124,7 @@ test.each([
   ['a timeout is never repeated', new RaftError('TIMEOUT', 'no reply'), true, null],
 ])('after a rejected swap, %s', (_, cause, isRepeated, entries) => {
   const stored = encodeDocument(statesOf(['f'], 'é')).text;
-  const fallback = fallbackDocument(encodeDocument(statesOf(['ff'], 'é')), cause, stored, isRepeated);
+  const fallback = fallbackDocument(encodeDocument(statesOf(['ff'], 'è')), cause, stored, isRepeated);
   expect(fallback && recentOf(fallback.states.get('0')).length).toBe(entries);
 });
 

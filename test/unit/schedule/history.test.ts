@@ -151,7 +151,7 @@ describe('the history', () => {
     );
     await cluster.runTo(20.5);
     const failures = cluster.history.filter(({ result }) => result === 'failed');
-    expect(failures.map(({ scheduledAtMs }) => scheduledAtMs)).toEqual([1, 1, 18, 19, 20].map(wallMs));
+    expect(failures.map(({ scheduledAtMs }) => scheduledAtMs)).toEqual([1, 17, 18, 19, 20].map(wallMs));
   });
 
   test('keeps the last aborted success, until a rerun supersedes it', async () => {
@@ -163,10 +163,11 @@ describe('the history', () => {
     await cluster.runTo(1);
     expect(cluster.history).toEqual(recent);
     await cluster.runTo(71);
-    expect(cluster.history.slice(0, -5)).toEqual(recent);
+    expect(cluster.history.slice(0, -4)).toEqual(recent);
     await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(0)) }));
     await cluster.runTo(73);
-    expect(cluster.history.filter(({ isSuperseded }) => isSuperseded)).toHaveLength(2);
+    expect(cluster.history.filter(({ isSuperseded }) => isSuperseded)).toMatchObject([recent[0]]);
+    expect(cluster.history.some(({ wasAborted }) => wasAborted)).toBe(false);
   });
 
   test('costs no extra write', async () => {

@@ -1,0 +1,31 @@
+// Decides which attempts an operator needs most, both within one history and in a record that is short of space.
+import { isIncomplete } from '../../wire/attempts.js';
+import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
+
+export interface RankedAttempt {
+  readonly entry: ScheduleAttempt;
+  /** A lower rank is kept first. */
+  readonly rank: number;
+}
+
+/**
+ * Orders one schedule's history, which is given oldest first. Within a rank, newer attempts come first.
+ *
+ * 0. The newest failure that no later attempt made up for.
+ * 1. The latest attempt.
+ * 2. The last attempt of each lost run, and the last aborted success, which no fault reports.
+ * 3. The rest.
+ */
+export function rankAttempts(entries: readonly ScheduleAttempt[]): readonly RankedAttempt[] {
+  const newestFirst = entries.toReversed();
+  const incomplete = newestFirst.filter((entry) => isIncomplete(entry) && entry.isSuperseded !== true);
+  const failures = incomplete.filter(({ result }) => result !== 'succeeded');
+  const abortedSuccess = incomplete.find(({ result }) => result === 'succeeded');
+  const rankOf = (entry: ScheduleAttempt): number => {
+    if (entry === failures[0]) return 0;
+    if (entry === newestFirst[0]) return 1;
+    const lastFailureOfRun = failures.find(({ scheduledAtMs }) => scheduledAtMs === entry.scheduledAtMs);
+    return entry === lastFailureOfRun || entry === abortedSuccess ? 2 : 3;
+  };
+  return newestFirst.map((entry) => ({ entry, rank: rankOf(entry) })).sort((a, b) => a.rank - b.rank);
+}
