@@ -1,1 +1,0 @@
-export { shortError } from '../../runtime/short-error.js';
