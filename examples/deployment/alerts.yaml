@@ -31,8 +31,9 @@ groups:
         annotations:
           summary: 'Node {{ $labels.ip }} has stopped, but its process is still running'
 
+      # A retry may make up for JOB_FAILED, so the rules below decide whether it needs attention.
       - alert: MemberFailed
-        expr: increase(raftbeat_errors_total{job="billing"}[10m]) > 0
+        expr: increase(raftbeat_errors_total{job="billing", code!="JOB_FAILED"}[10m]) > 0
         annotations:
           summary: '{{ $labels.ip }} reported {{ $labels.code }}'
 
@@ -42,10 +43,42 @@ groups:
         annotations:
           summary: 'A job or scheduled run on {{ $labels.ip }} ignores its aborted signal and blocks later runs'
 
+      # Lost runs also count as failed jobs. They are left to ScheduleLostRun.
       - alert: JobFailed
-        expr: max(raftbeat_job_faults{job="billing", state="failed"}) > 0
+        expr: |
+          sum by (ip) (raftbeat_job_faults{job="billing", state="failed"}) > 0
+          unless
+          sum by (ip) (raftbeat_job_faults{job="billing", state="failed"})
+            <= sum by (ip) (raftbeat_schedule_lost_run{job="billing"} == 1)
         annotations:
-          summary: 'A job has failed or a scheduled run was lost: see health.jobFaults'
+          summary: 'A job on {{ $labels.ip }} has failed and will not be retried: see health.jobFaults'
+
+      # Counts the failures that are not those of schedules. The 5m must exceed the longest
+      # backoff, which is 20 election timeouts, plus the time that the job takes to fail.
+      - alert: JobKeepsFailing
+        expr: |
+          sum(increase(raftbeat_errors_total{job="billing", code="JOB_FAILED"}[5m]))
+            - (sum(increase(raftbeat_schedule_attempts_total{job="billing", outcome="failed"}[5m])) or vector(0))
+            > 0.5
+        for: 15m
+        annotations:
+          summary: 'A whileLeader job keeps failing despite its retries: see health.jobFaults'
+
+      - alert: ScheduleLostRun
+        expr: max by (schedule) (raftbeat_schedule_lost_run{job="billing"}) == 1
+        annotations:
+          summary: 'Schedule {{ $labels.schedule }} gave up on a run or skipped one'
+
+      # Fires for a day after a schedule disappears. If every node is down, NoLeader fires instead.
+      # OpenTelemetry reports -1 for a schedule that is gone.
+      - alert: ScheduleMissing
+        expr: |
+          max by (schedule) (max_over_time(raftbeat_schedule_lost_run{job="billing"}[1d])) >= 0
+          unless max by (schedule) (raftbeat_schedule_lost_run{job="billing"}) >= 0
+          and on () max(raftbeat_running{job="billing"}) == 1
+        for: 10m
+        annotations:
+          summary: 'Schedule {{ $labels.schedule }} is no longer registered on any instance'
 
       # 26 hours suits daily schedules. For other periods, copy the rule and filter on the `schedule` label.
       - alert: ScheduleNotSucceeding
@@ -54,7 +87,8 @@ groups:
         annotations:
           summary: 'Schedule {{ $labels.schedule }} has not succeeded for 26 hours'
 
+      # OpenTelemetry reports 0 for a paused schedule.
       - alert: ScheduleOverdue
-        expr: time() - max by (schedule) (raftbeat_schedule_next_run_timestamp_seconds{job="billing"}) > 15 * 60
+        expr: time() - max by (schedule) (raftbeat_schedule_next_run_timestamp_seconds{job="billing"} > 0) > 15 * 60
         annotations:
           summary: 'Schedule {{ $labels.schedule }} is more than 15 minutes behind'

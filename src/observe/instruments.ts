@@ -1,5 +1,6 @@
 import type { RaftErrorCode } from '../core/errors.js';
 import type { Health, HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
+import { ERROR_CODES } from './error-codes.js';
 
 /** A `RaftNode` or a `RaftHost`. */
 export interface Watched {
@@ -31,16 +32,6 @@ export interface Instrument {
   /** The value of a gauge that no longer applies, for exporters that cannot remove a series. @default 0 */
   readonly absentValue?: number;
 }
-
-const ERRORS: readonly RaftErrorCode[] = [
-  'CONFLICTING_LEADER',
-  'DUPLICATE_PEER',
-  'INTERNAL',
-  'JOB_FAILED',
-  'LISTENER_FAILED',
-  'STORE_FAILED',
-  'UNREACHABLE',
-];
 
 const gauge = instrument('gauge');
 const counter = instrument('counter');
@@ -150,7 +141,7 @@ export const INSTRUMENTS: readonly Instrument[] = [
   gauge('save.longest', 's', 'Duration of the slowest store write', ({ saves }) =>
     sampleOf(saves, 'longestMs'),
   ),
-  counter('errors', '{error}', 'Error events, by code', ({ errors }) => byName('code', errors, ERRORS), [
+  counter('errors', '{error}', 'Error events, by code', ({ errors }) => byName('code', errors, ERROR_CODES), [
     'code',
   ]),
   gauge(
@@ -188,6 +179,16 @@ export const INSTRUMENTS: readonly Instrument[] = [
     scheduleAttempts,
     ['schedule', 'outcome'],
   ),
+  {
+    ...gauge(
+      'schedule.lost_run',
+      '{schedule}',
+      'Whether a registered schedule has given up on a run or skipped one (1) or not (0)',
+      lostRun,
+      ['schedule'],
+    ),
+    absentValue: -1,
+  },
 ];
 
 function instrument(kind: Instrument['kind']) {
@@ -264,6 +265,16 @@ function scheduleAttempts({ schedules = [] }: RaftMetrics | HostMetrics): readon
       value,
     })),
   );
+}
+
+/** Needs both sources: `lostRuns` lacks a loss that could not be stored, and the list of faults may be full. */
+function lostRun(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
+  const { jobFaults: faults = [] } = healthOf(metrics);
+  const failed = new Set(faults.filter(({ state }) => state === 'failed').map(({ schedule }) => schedule));
+  return (metrics.schedules ?? []).map(({ name, lostRuns }) => ({
+    labels: { schedule: name },
+    value: Number(lostRuns !== undefined || failed.has(name)),
+  }));
 }
 
 function behind(metrics: RaftMetrics | HostMetrics): readonly Sample[] {

@@ -1,6 +1,6 @@
 rule_files:
   - ../../../examples/deployment/alerts.yaml
-evaluation_interval: 15s
+evaluation_interval: 1m
 tests:
   - name: NoLeader fires when every node is down
     interval: 15s
@@ -18,15 +18,15 @@ tests:
   - name: MemberFailed fires on the first error
     interval: 15s
     input_series:
-      - series: 'raftbeat_errors_total{job="billing", ip="a", code="JOB_FAILED"}'
+      - series: 'raftbeat_errors_total{job="billing", ip="a", code="STORE_FAILED"}'
         values: 0x10 1x10
     alert_rule_test:
       - { eval_time: 2m, alertname: MemberFailed, exp_alerts: [] }
       - eval_time: 3m
         alertname: MemberFailed
         exp_alerts:
-          - exp_labels: { job: billing, ip: a, code: JOB_FAILED }
-            exp_annotations: { summary: a reported JOB_FAILED }
+          - exp_labels: { job: billing, ip: a, code: STORE_FAILED }
+            exp_annotations: { summary: a reported STORE_FAILED }
 
   - name: ScheduleOverdue and ScheduleNotSucceeding fire when a daily schedule stops running
     interval: 5m
@@ -49,7 +49,7 @@ tests:
           - exp_labels: { schedule: report }
             exp_annotations: { summary: Schedule report has not succeeded for 26 hours }
 
-  - name: JobHung fires while a scheduled run hangs, and JobFailed once the run is abandoned
+  - name: JobHung fires while a scheduled run hangs, and JobFailed once a job has failed
     interval: 1m
     input_series:
       - series: 'raftbeat_job_faults{job="billing", ip="a", state="hung"}'
@@ -67,4 +67,22 @@ tests:
       - eval_time: 8m
         alertname: JobFailed
         exp_alerts:
-          - exp_annotations: { summary: 'A job has failed or a scheduled run was lost: see health.jobFaults' }
+          - exp_labels: { ip: a }
+            exp_annotations: { summary: 'A job on a has failed and will not be retried: see health.jobFaults' }
+
+  - name: the values that OpenTelemetry reports for a removed schedule mean missing, not overdue
+    interval: 1m
+    input_series:
+      - series: 'raftbeat_running{job="billing"}'
+        values: 1x30
+      - series: 'raftbeat_schedule_lost_run{job="billing", schedule="report"}'
+        values: 0x5 -1x25
+      - series: 'raftbeat_schedule_next_run_timestamp_seconds{job="billing", schedule="report"}'
+        values: 86400x5 0x25
+    alert_rule_test:
+      - { eval_time: 30m, alertname: ScheduleOverdue, exp_alerts: [] }
+      - eval_time: 30m
+        alertname: ScheduleMissing
+        exp_alerts:
+          - exp_labels: { schedule: report }
+            exp_annotations: { summary: Schedule report is no longer registered on any instance }

@@ -1,6 +1,7 @@
 import { Counter, type OpenMetricsContentType, Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
+import { ERROR_CODES } from '../../../src/observe/error-codes.js';
 import { A, H } from '../../support/constants.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 import { ALONE, FOLLOWER, HOST, LEADER, telling } from '../../support/virtual/watched.js';
@@ -65,13 +66,9 @@ test("the Prometheus exporter reports a leader's metrics with escaped labels and
     'raftbeat_saves_total{ip="a:1"} 8',
     'raftbeat_save_time_seconds_total{ip="a:1"} 0.024',
     'raftbeat_save_longest_seconds{ip="a:1"} 0.009',
-    'raftbeat_errors_total{ip="a:1",code="CONFLICTING_LEADER"} 0',
-    'raftbeat_errors_total{ip="a:1",code="DUPLICATE_PEER"} 0',
-    'raftbeat_errors_total{ip="a:1",code="INTERNAL"} 0',
-    'raftbeat_errors_total{ip="a:1",code="JOB_FAILED"} 0',
-    'raftbeat_errors_total{ip="a:1",code="LISTENER_FAILED"} 4',
-    'raftbeat_errors_total{ip="a:1",code="STORE_FAILED"} 0',
-    'raftbeat_errors_total{ip="a:1",code="UNREACHABLE"} 0',
+    ...ERROR_CODES.map(
+      (code) => `raftbeat_errors_total{ip="a:1",code="${code}"} ${code === 'LISTENER_FAILED' ? 4 : 0}`,
+    ),
     'raftbeat_job_faults{ip="a:1",state="failed"} 0',
     'raftbeat_job_faults{ip="a:1",state="retrying"} 0',
     'raftbeat_job_faults{ip="a:1",state="hung"} 0',
@@ -133,7 +130,7 @@ test('the names and units of the metrics follow Prometheus conventions', async (
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(34);
+  expect(metrics).toHaveLength(35);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');
@@ -170,6 +167,8 @@ test('the Prometheus exporter reports the last success, next run and attempts of
     'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="succeeded"} 1',
     'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="failed"} 1',
     'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="interrupted"} 0',
+    'raftbeat_schedule_lost_run{ip="h:1",schedule="eu/<b>report</b>"} 0',
+    'raftbeat_schedule_lost_run{ip="h:1",schedule="eu/new"} 0',
   ]);
 });
 
@@ -194,4 +193,13 @@ test.each([
   const series = await scraped({ ...HOST, health } as never, { ...LEADER, health } as never);
   expect(series).toContain('raftbeat_leader{ip="a:1"} 1');
   expect(series.filter((line) => /job_faults|failures_tolerated/.test(line))).toEqual([]);
+});
+
+test('a lost run is exported if only the stored state, or only the list of faults, has it', async () => {
+  const schedules = (HOST.schedules ?? []).map((status) =>
+    status.name === 'eu/new' ? status : { ...status, lostRuns: { firstMs: 1, lastMs: 1 } },
+  );
+  const jobFaults = [{ state: 'failed', message: 'gave up', schedule: 'eu/new' }] as const;
+  const lines = await scraped({ ...HOST, schedules, health: { ...HOST.health, jobFaults } });
+  expect(lines.filter((line) => /^raftbeat_schedule_lost_run.* 1$/.test(line))).toHaveLength(2);
 });

@@ -12,6 +12,11 @@ test.each([
   ['failed: reset', new Error('failed: reset', { cause: new Error('reset') })],
   ['a; b', new AggregateError([new Error('a'), new Error('b'), new Error('a')])],
   ['EPIPE', Object.assign(new Error(), { code: 'EPIPE' })],
+  ['an object with the fields user, token', { user: 'ann', token: 'secret' }],
+  ['an object with the field token', Object.assign(Object.create(null), { token: 'secret' })],
+  ['outer: an object without fields', new Error('outer', { cause: {} })],
+  ['an object with the fields 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more', { ...Array(12).fill('secret') }],
+  ['its own text', { toString: () => 'its own text' }],
   ['loop', circular],
 ])('reasonOf summarizes an error and its causes as %j', (reason, error) => {
   expect(reasonOf(error)).toBe(reason);

@@ -1,0 +1,164 @@
+// Runs the shipped alert rules on what the exporter reports for a replica on virtual time.
+import { execFile } from 'node:child_process';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { Registry } from 'prom-client';
+import { exportToPrometheus } from 'raftbeat/prometheus';
+import { Replica } from 'raftbeat/replicas';
+import { controlSchedule, type ScheduleContext, schedule } from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { isInstalled } from '../../support/debian.js';
+import { fail } from '../../support/schedules/schedule-cluster.js';
+import { World } from '../../support/virtual/time.js';
+
+const RULES = fileURLToPath(new URL('../../../examples/deployment/alerts.yaml', import.meta.url));
+const ignore = (): void => {};
+
+/** A service with one replica, which is scraped once a minute. */
+class Service {
+  readonly record = new MemoryRecord();
+  readonly #lease = new MemoryRecord();
+  readonly #world = new World();
+  readonly #epochSeconds = this.#world.host().wallNow() / 1_000;
+  readonly #registry = new Registry();
+  readonly #scrapes: Map<string, number>[] = [];
+  raft = this.#start('a');
+
+  #start(label: string): Replica {
+    const raft = new Replica({ record: this.#lease, label, clock: this.#world.host() });
+    exportToPrometheus(raft, this.#registry);
+    void raft.on('error', ignore).on('warning', ignore).start();
+    return raft;
+  }
+
+  stop(): void {
+    void this.raft.stop();
+    this.#registry.clear();
+  }
+
+  deploy(): void {
+    this.stop();
+    this.raft = this.#start('b');
+  }
+
+  schedule(name: string, job: (context: ScheduleContext) => unknown = ignore): void {
+    void schedule(this.raft, { name, cron: '*/3 * * * *', record: this.record }, job);
+  }
+
+  async run(minutes: number): Promise<void> {
+    for (let minute = 0; minute < minutes; minute++) {
+      await this.#world.advance(60_000);
+      const scrape = new Map<string, number>();
+      const text = await this.#registry.metrics();
+      for (const [, name = '', labels, value] of text.matchAll(/^(\w+)\{(.*)\} (\S+)$/gm)) {
+        // The clock of promtool starts at 0.
+        const offset = name.includes('timestamp') ? this.#epochSeconds + 60 : 0;
+        scrape.set(`${name}{job="billing",${labels}}`, Number(value) - offset);
+      }
+      this.#scrapes.push(scrape);
+    }
+  }
+
+  /** Expects that exactly the alerts with these labels have fired within `period`. */
+  async expectAlerts(labels: readonly string[], period = '1d'): Promise<void> {
+    const names = new Set(this.#scrapes.flatMap((scrape) => [...scrape.keys()]));
+    const scenario = {
+      interval: '1m',
+      input_series: [...names].map((series) => ({
+        series,
+        values: this.#scrapes.map((scrape) => scrape.get(series) ?? 'stale').join(' '),
+      })),
+      promql_expr_test: [
+        {
+          expr: `max by (alertname, schedule, code) (max_over_time(ALERTS{alertstate="firing"}[${period}]))`,
+          eval_time: `${this.#scrapes.length - 1}m`,
+          exp_samples: labels.map((each) => ({ labels: `{${each}}`, value: 1 })),
+        },
+      ],
+    };
+    const folder = await mkdtemp(join(tmpdir(), 'raftbeat-alerts-'));
+    onTestFinished(() => rm(folder, { recursive: true }));
+    const file = join(folder, 'test.json');
+    await writeFile(file, JSON.stringify({ rule_files: [RULES], tests: [scenario] }));
+    const { stdout } = await promisify(execFile)('promtool', ['test', 'rules', file]);
+    expect(stdout).toContain('SUCCESS');
+  }
+}
+
+describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules', () => {
+  test('stay silent if retries succeed, even if every run needs one', async () => {
+    const service = new Service();
+    service.schedule('report', ({ attempt }) => attempt === 1 && fail());
+    await service.run(2);
+    void service.raft.whileLeader(vi.fn().mockImplementationOnce(fail), { retry: true });
+    await service.run(22);
+    expect(service.raft.metrics().errors.JOB_FAILED).toBeGreaterThan(7);
+    await service.expectAlerts([]);
+  });
+
+  test('name the schedule that lost a run, until it succeeds', async () => {
+    const service = new Service();
+    let isBroken = true;
+    service.schedule('report', () => isBroken && fail());
+    service.schedule('healthy');
+    await service.run(4);
+    isBroken = false;
+    await service.run(4);
+    await service.expectAlerts(['alertname="ScheduleLostRun",schedule="report"']);
+    await service.expectAlerts([], '1m');
+  });
+
+  test('name a schedule that a deploy no longer registers, but not a paused one', async () => {
+    const service = new Service();
+    for (const name of ['kept', 'paused', 'forgotten']) service.schedule(name);
+    await service.run(1);
+    service.deploy();
+    for (const name of ['kept', 'paused']) service.schedule(name);
+    await service.run(1);
+    void controlSchedule(service.raft, 'paused').pause();
+    await service.run(12);
+    await service.expectAlerts(['alertname="ScheduleMissing",schedule="forgotten"']);
+  });
+
+  test('report only the missing leader if every instance is down', async () => {
+    const service = new Service();
+    service.schedule('report');
+    await service.run(1);
+    service.stop();
+    await service.run(13);
+    await service.expectAlerts(['alertname="NoLeader"']);
+  });
+
+  test('report a poller whose retries keep failing', async () => {
+    const service = new Service();
+    void service.raft.whileLeader(fail, { retry: true });
+    await service.run(20);
+    await service.expectAlerts(['alertname="JobKeepsFailing"'], '1m');
+  });
+
+  test('report a failed job beside a lost run', async () => {
+    const service = new Service();
+    void service.raft.whileLeader(fail).catch(ignore);
+    await service.run(1);
+    service.schedule('report', fail);
+    await service.run(4);
+    await service.expectAlerts(
+      ['alertname="JobFailed"', 'alertname="ScheduleLostRun",schedule="report"'],
+      '1m',
+    );
+  });
+
+  test("report the first failure to store a schedule's state", async () => {
+    const service = new Service();
+    service.schedule('report');
+    await service.run(1);
+    vi.spyOn(service.record, 'read').mockImplementation(fail);
+    vi.spyOn(service.record, 'swap').mockImplementation(fail);
+    await service.run(4);
+    await service.expectAlerts(['alertname="MemberFailed",code="SCHEDULE_STATE_FAILED"']);
+  });
+});

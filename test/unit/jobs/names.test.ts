@@ -1,0 +1,115 @@
+import { type RaftMetrics, RaftNode } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
+import { Replica } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, test, vi } from 'vitest';
+import { L } from '../../support/constants.js';
+import {
+  type CreateCluster,
+  type JobMember,
+  PEER_CLUSTERS,
+  untilAborted,
+} from '../../support/jobs/clusters.js';
+import { startCluster } from '../../support/jobs/suite.js';
+import { settle } from '../../support/promises.js';
+import { World } from '../../support/virtual/time.js';
+
+const ignore = (): void => {};
+const poll = (): never => {
+  throw new Error('cannot reach https://ann:secret@api/?key=secret now', {
+    cause: new Error('ECONNREFUSED'),
+  });
+};
+const REASON = 'cannot reach https://***@api/?*** now: ECONNREFUSED';
+
+const replicas: CreateCluster = (size) => {
+  const world = new World();
+  const options = { record: new MemoryRecord(), leaderTimeoutMs: L };
+  const all = Array.from({ length: size }, () => new Replica({ ...options, clock: world.host() }));
+  return { world, members: all.map((replica) => ({ raft: replica, service: replica })) };
+};
+
+const jobsOf = ({ service }: JobMember) =>
+  (service.metrics() as RaftMetrics).jobs?.map(({ name, state }) => `${name}: ${state}`);
+
+describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, create) => {
+  test('lists each healthy job once, under the same name on every instance', async () => {
+    const { members, leader, others } = await startCluster(create(2));
+    expect(jobsOf(leader)).toBeUndefined();
+    for (const { raft } of members) {
+      void raft.whileLeader(untilAborted, { name: 'orders' });
+      void raft.whileLeader(ignore);
+      void raft.whileLeader(ignore.bind(null), { name: '' });
+      void raft.whileLeader(() => {});
+    }
+    await settle();
+    expect(jobsOf(leader)).toEqual([
+      'orders: running',
+      'ignore: returned',
+      'ignore #2: returned',
+      'unnamed: returned',
+    ]);
+    expect(jobsOf(others[0])).toEqual([
+      'orders: waiting',
+      'ignore: waiting',
+      'ignore #2: waiting',
+      'unnamed: waiting',
+    ]);
+  });
+
+  test.each([
+    ['retrying', true],
+    ['failed', false],
+  ])('describes a %s job by its name and cause, without URL passwords', async (state, retry) => {
+    const { world, leader } = await startCluster(create(1));
+    const messages: string[] = [];
+    leader.raft.on('error', ({ message }) => void messages.push(message));
+    void leader.raft.whileLeader(poll, { retry }).catch(ignore);
+    await world.advance(L / 2);
+    const message = expect.stringContaining(`the whileLeader job "poll" failed: ${REASON};`);
+    expect(leader.service.metrics().health.jobFaults).toMatchObject([{ state, job: 'poll', message }]);
+    expect(jobsOf(leader)).toEqual([`poll: ${state}`]);
+    if (retry) expect(messages).toEqual([message]);
+  });
+
+  test("a failure is cleared by a job with the same name, but not by another tenant's", async () => {
+    const { world, leader } = await startCluster(create(1));
+    const register = (name: string, work: () => void): void =>
+      void leader.raft.whileLeader(() => work(), { name }).catch(ignore);
+    register('tenant-1', poll);
+    await world.advance(L / 2);
+    register('tenant-2', ignore);
+    expect(jobsOf(leader)).toEqual(['tenant-1: failed', 'tenant-2: waiting']);
+    register('tenant-1', ignore);
+    expect(jobsOf(leader)).toEqual(['tenant-2: waiting', 'tenant-1: waiting']);
+  });
+
+  test('a cancelled job frees its name at once', async () => {
+    const { leader } = await startCluster(create(1));
+    const cancel = new AbortController();
+    void leader.raft.whileLeader(ignore, { signal: cancel.signal });
+    cancel.abort();
+    void leader.raft.whileLeader(ignore);
+    expect(jobsOf(leader)).toEqual(['ignore: waiting']);
+  });
+});
+
+test('a host lists the first 100 jobs, with their groups', () => {
+  const host = new RaftHost({ ip: 'a', clock: new World().host() });
+  for (let at = 0; at < 120; at++) void host.group(`g${Math.floor(at / 3)}`).whileLeader(ignore);
+  expect(host.metrics().jobs?.slice(99)).toEqual([{ name: 'ignore', group: 'g33', state: 'waiting' }]);
+});
+
+test('the log has no URL password, neither in the stack nor for a job that throws after its abort', async () => {
+  const world = new World();
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const raft = new RaftNode({ ip: 'a', clock: world.host(), logger });
+  void raft.start();
+  void raft.whileLeader((context) => untilAborted(context).then(poll));
+  await world.advance(3 * L);
+  void raft.stop();
+  await world.advance(L);
+  expect(logger.error.mock.calls).toMatchObject([
+    [{ stack: expect.stringContaining('https://***@api/?***') }, expect.stringContaining(REASON)],
+  ]);
+});

@@ -1,0 +1,55 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+import { RaftError, RaftNode } from 'raftbeat';
+import { publishDiagnostics } from 'raftbeat/diagnostics';
+import { RaftHost } from 'raftbeat/host';
+import { Replica } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
+import { expect, onTestFinished, test, vi } from 'vitest';
+
+const ignore = (): void => {};
+
+function captureStderr(): string[] {
+  const lines: string[] = [];
+  const spy = vi.spyOn(console, 'error').mockImplementation((line) => void lines.push(line));
+  onTestFinished(() => spy.mockRestore());
+  return lines;
+}
+
+test.each([
+  ['schedule "tenant-1" failed', 'schedule "tenant-2" failed', 2],
+  ['schedule "1" failed', 'schedule "2" failed', 2],
+  ['no database for tenant-1', 'no database for tenant-2', 2],
+  ['attempt 1 of 3 failed after 12ms', 'attempt 2 of 3 failed after 7ms', 1],
+  ['"a" lost 2027-01-10T03:00:00.000Z: "b"', '"a" lost 2027-01-11T04:00:00.000Z: "b"', 1],
+])('%s and %s have %i cause(s)', (first, second, count) => {
+  const lines = captureStderr();
+  const raft = new RaftNode({ ip: 'a' });
+  for (const message of [first, second]) raft.emit('error', new RaftError('JOB_FAILED', message));
+  expect(lines).toHaveLength(count);
+});
+
+test('the same job failure is printed once for each group', () => {
+  const lines = captureStderr();
+  const host = new RaftHost({ ip: 'a' });
+  for (const name of ['tenant-1', 'tenant-2', 'tenant-1'])
+    host.group(name).emit('error', new RaftError('JOB_FAILED', 'the job failed'));
+  expect(lines).toEqual([expect.stringContaining('"tenant-1"'), expect.stringContaining('"tenant-2"')]);
+});
+
+test.each([
+  ['node', () => new RaftNode({ ip: 'a' })],
+  ['replica', () => new Replica({ record: new MemoryRecord() })],
+])('with publishDiagnostics, a %s prints errors while they reach no subscriber or listener', (_, create) => {
+  const lines = captureStderr();
+  const raft = create() as RaftNode;
+  const emit = (message: string) => raft.emit('error', new RaftError('JOB_FAILED', message));
+  publishDiagnostics(raft);
+  emit('before');
+  subscribe('raftbeat:error', ignore);
+  emit('subscribed');
+  unsubscribe('raftbeat:error', ignore);
+  emit('after');
+  raft.on('error', ignore);
+  emit('handled');
+  expect(lines).toEqual([expect.stringContaining('before'), expect.stringContaining('after')]);
+});
