@@ -56,6 +56,8 @@ export class SimProcess {
     this.replica.on('warning', (warning) => this.warnings.push(warning));
     this.replica.on('makeLeader', ({ local, leader, term }) => {
       if (local.state === 'LEADER' && leader.ip === local.ip) this.#losses.set(term, 0);
+      // After a restart, a replica announces its unreleased lease again, as that of another replica.
+      else if (this.#losses.get(term) === 1) this.#losses.delete(term);
     });
     this.replica.on('leaderLost', ({ local, leader, term }) => {
       const count = this.#losses.get(term);

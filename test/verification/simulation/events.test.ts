@@ -10,13 +10,16 @@ test.each([
   ['diskStall', 'onSave', 'was replaced without'],
 ] as const)('after a %s, the simulator detects a missing leaderLost', async (kind, method, what) => {
   const schedule = [{ kind, at: 8_000, ms: 10_000, peer: 'leader', other: 0, choice: 0 }] as const;
-  const options = { seed: 1, peers: 3, registry: true, schedule };
+  const options = { seed: 1, peers: 5, registry: true, schedule };
   const report = await simulate(options);
   expect(report.violations, formatReport(report)).toEqual([]);
 
   vi.spyOn(LeaderView.prototype, method).mockImplementation(() => {});
-  const { violations } = await simulate(options);
-  expect(violations[0]).toMatchObject({ check: 'EVENTS', what: expect.stringContaining(what) });
+  const faulty = await simulate(options);
+  expect(faulty.violations[0], formatReport(faulty)).toMatchObject({
+    check: 'EVENTS',
+    what: expect.stringContaining(what),
+  });
 });
 
 test('the simulator detects a repeated leaderLost', async () => {
