@@ -35,6 +35,7 @@ export interface RaftWarning {
    *   `verify` hook selects, or a new schedule record may duplicate one in another schema.
    * - `RECORD_MISUSED`: a schedule's record has the name of the replica's lease, or its `swap()` returned an
    *   object instead of a boolean.
+   * - `RECORD_NOT_DURABLE`: the MySQL server of a `Replica` is configured so that a crash can undo writes.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
    * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record, or a scheduled run cannot
    *   renew its run lease (`runLeaseMs`). The message includes the database's error.
@@ -50,7 +51,8 @@ export interface RaftWarning {
    * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped
    *   leading permanently. Or this node is an observer of such a node, and its data is no longer updated.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
-   * - `START_DELAYED`: a pm2 worker is waiting for another process to release its store or port.
+   * - `START_DELAYED`: a pm2 worker or a development node is waiting for another process to release its store
+   *   or port.
    * - `STOP_DELAYED`: `stop()` is waiting for the transport's `stop()`, or for a scheduled run that has
    *   `runLeaseMs`. With a logger, the wait for a run is logged as information instead.
    * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
@@ -84,6 +86,7 @@ export interface RaftWarning {
     | 'RECONNECT_FAILED'
     | 'RECORD_MISPLACED'
     | 'RECORD_MISUSED'
+    | 'RECORD_NOT_DURABLE'
     | 'RECORD_ROLLED_BACK'
     | 'RECORD_UNAVAILABLE'
     | 'SCHEDULE_AMBIGUOUS'
