@@ -35,7 +35,7 @@ test('the metrics and labels in the manual match the exported metrics', async ()
 });
 
 function quoted(text: string): readonly string[] {
-  return [...text.matchAll(/`([^`]+)`/g)].map(([, word]) => word as string);
+  return [...text.matchAll(/`([^`\n]+)`/g)].map(([, word]) => word as string);
 }
 
 test('the `DEBUG` namespaces in the manual match the namespaces in the source code', () => {
