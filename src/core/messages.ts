@@ -170,7 +170,7 @@ export interface PeerReply extends PeerSnapshot, StoreIdentity {
    */
   readonly founder?: boolean;
   /**
-   * Whether the responder's registry has never held any data. Learners and build ae39967 omit this field.
+   * Whether the responder's registry has never held any data. Learners and early 0.3.0 omit this field.
    */
   readonly blank?: boolean;
   /** The role of the request's `sender` in the responder's member list. Version 0.2.0 omits it. */
