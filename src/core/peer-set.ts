@@ -52,6 +52,14 @@ export interface LeaderState extends FormerLeaders {
  *
  * Emits `RaftEvents`. A listener that throws only causes an `error` event. Listeners may call back into the
  * set: they see a consistent state, and any events they cause are emitted after those already queued.
+ *
+ * @example
+ * ```ts
+ * import { RaftPeerSet } from 'raftbeat';
+ *
+ * const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b', 'c'] });
+ * peers.on('makeLeader', ({ leader }) => console.log('leader:', leader.ip));
+ * ```
  */
 export class RaftPeerSet extends OutputBuffer {
   /** The local node, whether or not it is a member. */

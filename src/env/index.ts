@@ -35,9 +35,29 @@ const PM2_RELOAD_MS = 60_000;
  * @param options node options, which override the environment, and `http` for transport options. If you pass
  *   a `transport` instead, give it the secret yourself.
  * @throws RaftError `BAD_OPTION` naming the variable or option
+ *
+ * @example
+ * ```ts
+ * import { fromEnv } from 'raftbeat/env';
+ *
+ * const raft = fromEnv({ logger: console });
+ * await raft.start();
+ * await raft.whileLeader(() => console.log('this node is the leader'));
+ * ```
  */
 export function fromEnv(options: Omit<EnvOptions, 'logger'> & { readonly logger: Logger }): RaftNode;
-/** Creates a node from environment variables, with any kind of logger or none. */
+/**
+ * Creates a node from environment variables, with any kind of logger or none.
+ *
+ * @example
+ * ```ts
+ * import { fromEnv } from 'raftbeat/env';
+ *
+ * const raft = fromEnv(); // a single node, until you set RAFTBEAT_MEMBERS
+ * await raft.start();
+ * await raft.whileLeader(() => console.log('this node is the leader'));
+ * ```
+ */
 export function fromEnv(options?: EnvOptions): RaftNode;
 export function fromEnv(options: EnvOptions = {}): RaftNode {
   checkEnvOptions(options);

@@ -59,6 +59,16 @@ export interface Dashboard {
  *
  * @param raft a `RaftNode`, `Replica`, `RaftGroup` or `RaftHost`
  * @throws RaftError `BAD_OPTION` if an option is invalid, or if there is neither `token` nor `authorize`
+ *
+ * @example
+ * ```ts
+ * import express from 'express';
+ * import { dashboard } from 'raftbeat/dashboard';
+ *
+ * const app = express();
+ * const token = process.env.RAFTBEAT_UI_TOKEN;
+ * app.use('/jobs', dashboard(raft, { token, controls: true }));
+ * ```
  */
 export function dashboard<FrameworkRequest = IncomingMessage>(
   raft: Elector | RaftHost,

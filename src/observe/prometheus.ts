@@ -17,6 +17,15 @@ export type PrometheusRegistry = Pick<Registry, 'registerMetric' | 'removeSingle
  * @param watched every node and host to export; call this function once per registry
  * @returns a function that unregisters the metrics
  * @throws Error from prom-client if the metrics are already registered
+ *
+ * @example
+ * ```ts
+ * import { register } from 'prom-client';
+ * import { exportToPrometheus } from 'raftbeat/prometheus';
+ *
+ * exportToPrometheus(raft, register);
+ * console.log(await register.metrics());
+ * ```
  */
 export function exportToPrometheus(
   watched: Watched | readonly Watched[],

@@ -73,6 +73,18 @@ export interface Elector {
    * emitted as an event. If that error is an abort error, it is ignored.
    *
    * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector
+   *
+   * @example
+   * ```ts
+   * import { setTimeout as sleep } from 'node:timers/promises';
+   *
+   * await raft.whileLeader(async ({ signal, fencingToken }) => {
+   *   while (!signal.aborted) {
+   *     console.log('polling with token', fencingToken);
+   *     await sleep(1_000, undefined, { signal });
+   *   }
+   * });
+   * ```
    */
   whileLeader(job: (context: LeaderContext) => unknown, options?: JobOptions): Promise<void>;
 

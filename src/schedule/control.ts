@@ -56,6 +56,16 @@ export interface ScheduleControl {
  * controls keep working after the schedule is aborted.
  *
  * @throws RaftError `BAD_OPTION` if there is no such schedule
+ *
+ * @example
+ * ```ts
+ * import { controlSchedule } from 'raftbeat/schedule';
+ *
+ * const report = controlSchedule(raft, 'report'); // the name given to schedule()
+ * await report.pause();
+ * await report.resume();
+ * await report.runNow();
+ * ```
  */
 export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleControl {
   checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');

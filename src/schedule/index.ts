@@ -26,6 +26,18 @@ export type { ScheduleTarget } from './registration.js';
  * @throws RaftError `BAD_OPTION` immediately if an option is invalid, the name is already in use, or there is
  *   nowhere to keep the state. The code is `STORE_FAILED` or `INTERNAL` if the node stops because of a
  *   failure
+ *
+ * @example
+ * ```ts
+ * import { fromEnv } from 'raftbeat/env';
+ * import { schedule } from 'raftbeat/schedule';
+ *
+ * const raft = fromEnv({ registry: true }); // the registry records each run
+ * await raft.start();
+ * await schedule(raft, { name: 'report', cron: '0 3 * * *' }, ({ scheduledAt }) => {
+ *   console.log('sending the report for', scheduledAt);
+ * });
+ * ```
  */
 export async function schedule(
   raft: ScheduleTarget,

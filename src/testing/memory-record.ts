@@ -5,6 +5,16 @@ import { callerOf } from '../replicas/record-client.js';
 /**
  * An in-memory `SharedRecord` for tests. Pass the same instance to every replica or schedule that should
  * share it.
+ *
+ * @example
+ * ```ts
+ * import { Replica } from 'raftbeat/replicas';
+ * import { MemoryRecord } from 'raftbeat/testing';
+ *
+ * const record = new MemoryRecord();
+ * const replicas = ['a', 'b'].map((label) => new Replica({ record, label }));
+ * await Promise.all(replicas.map((replica) => replica.start()));
+ * ```
  */
 export class MemoryRecord implements SharedRecord {
   /** The stored value. Assign to it to simulate a deletion or a restore from backup. */

@@ -42,7 +42,21 @@ export interface TransportContractOptions {
  * Returns test cases for the behavior that a node needs from a transport. They assume a network that loses no
  * messages.
  *
- * @example for (const { name, run } of transportContract(harness)) test(name, run);
+ * @example
+ * ```ts
+ * import { test } from 'node:test';
+ * import { MemoryNetwork } from 'raftbeat';
+ * import { transportContract } from 'raftbeat/testing';
+ *
+ * const cases = transportContract({
+ *   async create(count) {
+ *     const network = new MemoryNetwork(); // replace this with your own transport
+ *     const ips = Array.from({ length: count }, (_, index) => `node-${index}`);
+ *     return { ips, transports: ips.map(() => network.transport()), async dispose() {} };
+ *   },
+ * });
+ * for (const { name, run } of cases) test(name, run);
+ * ```
  */
 export function transportContract(
   harness: TransportHarness,

@@ -4,7 +4,19 @@ import type { RaftRequest } from '../core/messages.js';
 import { nodeIdKey } from '../core/node-id.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../runtime/transport.js';
 
-/** An in-process network for tests. */
+/**
+ * An in-process network for tests.
+ *
+ * @example
+ * ```ts
+ * import { MemoryNetwork, RaftNode } from 'raftbeat';
+ *
+ * const network = new MemoryNetwork();
+ * const members = ['a', 'b', 'c'];
+ * for (const ip of members)
+ *   await new RaftNode({ ip, members, transport: network.transport() }).start();
+ * ```
+ */
 export class MemoryNetwork {
   readonly #receivers = new Map<string, Receive>();
   readonly #isolated = new Set<string>();

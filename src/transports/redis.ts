@@ -66,6 +66,16 @@ export interface RedisTransportSubscriber {
  *
  * Anyone who can publish to these channels can act as a cluster member, so restrict them with Redis
  * ACLs.
+ *
+ * @example
+ * ```ts
+ * import { Redis } from 'ioredis';
+ * import { RedisTransport } from 'raftbeat/redis';
+ *
+ * const client = new Redis('redis://localhost');
+ * const subscriber = client.duplicate();
+ * const transport = new RedisTransport({ client, subscriber, channel: 'billing' });
+ * ```
  */
 export class RedisTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */

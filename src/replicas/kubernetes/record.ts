@@ -25,6 +25,13 @@ const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
  *
  * @param name the Lease's name. Use a separate name for each election, and for each service's schedules
  * @throws RaftError `BAD_OPTION` for an invalid argument, or if the process is not running in a pod
+ *
+ * @example
+ * ```ts
+ * import { inKubernetes, Replica } from 'raftbeat/replicas';
+ *
+ * const raft = new Replica({ record: inKubernetes('billing'), stopOnSignals: true });
+ * ```
  */
 export function inKubernetes(name: string, options: KubernetesOptions = {}): SharedRecord {
   const isName =

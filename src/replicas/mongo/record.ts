@@ -26,6 +26,15 @@ const NOT_A_COLLECTION =
  *
  * @param name the document's `_id`. Use a separate name for each election, and for each service's schedules
  * @throws RaftError `BAD_OPTION`
+ *
+ * @example
+ * ```ts
+ * import { MongoClient } from 'mongodb';
+ * import { inMongo, Replica } from 'raftbeat/replicas';
+ *
+ * const db = new MongoClient('mongodb://localhost/app').db();
+ * const raft = new Replica({ record: inMongo(db.collection('raftbeat'), 'billing') });
+ * ```
  */
 export function inMongo(collection: MongoCollection, name: string): SharedRecord {
   // The `typeof` check rejects a Mongoose model, which has the same methods but is a function. The error

@@ -36,6 +36,16 @@ const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
  * @param name the row's key, 1 to 500 characters. Use a separate name for each election, and for each
  *   service's schedules
  * @throws RaftError `BAD_OPTION`
+ *
+ * @example
+ * ```ts
+ * import { Pool } from 'pg';
+ * import { inPostgres, Replica } from 'raftbeat/replicas';
+ *
+ * const pool = new Pool({ connectionString: process.env.DATABASE_URL });
+ * pool.on('error', (error) => console.error(error.message));
+ * const raft = new Replica({ record: inPostgres(pool, 'billing') });
+ * ```
  */
 export function inPostgres(pool: PostgresPool, name: string, options: PostgresOptions = {}): SharedRecord {
   // The error message omits the rejected argument, because a connection string or a client contains the

@@ -57,6 +57,14 @@ interface Opened {
  * Terminating a worker thread that has the store open can leave it locked until the process exits.
  *
  * The file system must support hard links.
+ *
+ * @example
+ * ```ts
+ * import { fromEnv } from 'raftbeat/env';
+ * import { FileStore } from 'raftbeat/file';
+ *
+ * const raft = fromEnv({ store: new FileStore('./data/raft') }); // one path per node
+ * ```
  */
 export class FileStore implements RaftStore {
   readonly durable = true;

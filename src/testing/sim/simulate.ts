@@ -59,6 +59,14 @@ const LOAD_LEAD_TIMEOUTS = 3;
  *
  * Run simulations sequentially. They share no state, but each simulation repeatedly waits for the process's
  * microtask queue to drain, so concurrent simulations would wait for each other.
+ *
+ * @example
+ * ```ts
+ * import { simulate } from 'raftbeat/testing';
+ *
+ * const { elections, violations } = await simulate({ seed: 7, peers: 3, hours: 0.01 });
+ * console.log(`${elections} elections, ${violations.length} violations`);
+ * ```
  */
 export async function simulate(options: SimOptions): Promise<SimReport> {
   const { seed, hours = 0.01, traces = false, clockError = CLOCK_DRIFT, nodes = RaftNode } = options;

@@ -19,6 +19,14 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
  *   needs no secret.
  * - `GET /ui`, the status page.
  * - `POST /resign`, `/members` and `/schedules`, the admin commands; see `remoteOrders`.
+ *
+ * @example
+ * ```ts
+ * import { HttpTransport } from 'raftbeat/http';
+ *
+ * // Pass this as a node's `transport`. Every node needs the same secret.
+ * const transport = new HttpTransport({ secret: process.env.RAFTBEAT_SECRET });
+ * ```
  */
 export class HttpTransport extends BaseHttpTransport {
   protected override assemble(local: string, receive: Receive, settings: HttpSettings): HttpParts {

@@ -42,6 +42,14 @@ export interface WebSocketTransportOptions extends HttpTransportOptions {
  *
  * With a `secret`, both ends authenticate and sign every message. Without a secret or mutual TLS,
  * anyone who can reach the port can act as a cluster member.
+ *
+ * @example
+ * ```ts
+ * import { WebSocketTransport } from 'raftbeat/websocket';
+ *
+ * // Pass this as a node's `transport`. Every node needs the same secret.
+ * const transport = new WebSocketTransport({ secret: process.env.RAFTBEAT_SECRET });
+ * ```
  */
 export class WebSocketTransport extends BaseHttpTransport {
   readonly #pingMs: number;
