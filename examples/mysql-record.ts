@@ -1,6 +1,6 @@
 /**
- * A `SharedRecord` for MySQL and MariaDB, and a model for writing your own. Create the table, and copy this
- * file into your project:
+ * A model for writing your own `SharedRecord`. For MySQL and MariaDB themselves, use `inMysql` from
+ * `raftbeat/mysql`, which stores the same rows. To try this class, create the table first:
  *
  *     const raft = new Replica({ record: new MysqlRecord(process.env.DATABASE_URL, 'billing') });
  *

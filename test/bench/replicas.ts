@@ -9,6 +9,7 @@ import { Replica } from 'raftbeat/replicas';
 import { connect } from '../integration/records/open.js';
 import { findKubernetes, Kubernetes } from '../support/servers/kubernetes.js';
 import { command, findMongo, ReplicaSet } from '../support/servers/mongo.js';
+import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
 import { startPostgres } from '../support/servers/postgres.js';
 import { Machine } from './report.js';
 
@@ -22,6 +23,7 @@ interface CountingServer {
 const { values } = parseArgs({
   options: {
     seconds: { type: 'string', default: '20' },
+    only: { type: 'string', default: '' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-replicas.json') },
   },
 });
@@ -35,7 +37,9 @@ for (const [name, start] of Object.entries({
   PostgreSQL: postgres,
   Kubernetes: kubernetes,
   MongoDB: mongo,
+  MySQL: mysql,
 })) {
+  if (!name.includes(values.only)) continue;
   const server = await start();
   try {
     for (const count of [10, 100]) rows.push({ name, ...(await measure(server, count)) });
@@ -90,6 +94,17 @@ async function kubernetes(): Promise<CountingServer> {
     return [...series].reduce((sum, [, count]) => sum + Number(count), 0);
   };
   return { url: (await cluster.account()).url, requests, end: () => cluster.end() };
+}
+
+async function mysql(): Promise<CountingServer> {
+  const { url, sql, end } = await startMysql((await findMysql()) as MysqlProduct);
+  const requests = async (): Promise<number> => {
+    const counters = await sql(
+      "SHOW GLOBAL STATUS WHERE Variable_name IN ('Com_select', 'Com_insert', 'Com_update', 'Com_set_option', 'Com_stmt_prepare')",
+    );
+    return counters.reduce((sum, { Value }) => sum + Number(Value), 0);
+  };
+  return { url, requests, end };
 }
 
 async function mongo(): Promise<CountingServer> {

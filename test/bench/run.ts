@@ -6,12 +6,13 @@ import { build } from 'esbuild';
 import { areInstalled } from '../support/debian.js';
 import { findKubernetes } from '../support/servers/kubernetes.js';
 import { findMongo } from '../support/servers/mongo.js';
+import { findMysql } from '../support/servers/mysql.js';
 
 interface Part {
   /** The programs to build: the benchmark, then its child processes. */
   readonly programs: readonly string[];
   readonly needs: readonly (readonly [program: string, packageName?: string])[];
-  /** Whether the benchmark also needs Kubernetes and MongoDB. */
+  /** Whether the benchmark also needs Kubernetes, MongoDB and MySQL. */
   readonly needsRecordServers?: true;
   /** Arguments for a quick smoke run. */
   readonly short: readonly string[];
@@ -101,7 +102,8 @@ async function runAll(): Promise<void> {
 /** Builds and runs a benchmark, and returns its exit code. */
 async function run({ programs, needs, needsRecordServers }: Part, args: readonly string[]): Promise<number> {
   if (!(await areInstalled(needs))) return 0;
-  if (needsRecordServers && !((await findKubernetes()) && (await findMongo()))) return 0;
+  if (needsRecordServers && !((await findKubernetes()) && (await findMongo()) && (await findMysql())))
+    return 0;
   await build({
     entryPoints: programs.map((program) => `${HERE}${program}.ts`),
     outdir: BUILT,

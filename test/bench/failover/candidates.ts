@@ -1,5 +1,6 @@
 import { findKubernetes, Kubernetes } from '../../support/servers/kubernetes.js';
 import { findMongo, ReplicaSet } from '../../support/servers/mongo.js';
+import { findMysql, type MysqlProduct, startMysql } from '../../support/servers/mysql.js';
 import { startPostgres } from '../../support/servers/postgres.js';
 import { REDIS, Server } from '../../support/servers/server.js';
 import type { Candidate } from './candidate.js';
@@ -50,7 +51,7 @@ export function candidateSets(directory: string): Readonly<Record<string, readon
       node('WebSocket, lan', { preset: 'lan', ...websocket }, 500),
       node('WebSocket, release', { ...release, ...websocket }),
     ],
-    replicas: [replica('Kubernetes', kubernetes), replica('MongoDB', mongo)],
+    replicas: [replica('Kubernetes', kubernetes), replica('MongoDB', mongo), replica('MySQL', mysql)],
     rivals: [
       new EtcdServers(`${directory}/servers`),
       create('etcd3 Election', 'etcd-election', {
@@ -77,6 +78,11 @@ async function kubernetes(): Promise<Service> {
 async function mongo(): Promise<Service> {
   const set = await ReplicaSet.start((await findMongo()) as string);
   return { options: { url: set.url }, end: () => set.end() };
+}
+
+async function mysql(): Promise<Service> {
+  const { url, end } = await startMysql((await findMysql()) as MysqlProduct);
+  return { options: { url }, end };
 }
 
 async function redis(): Promise<Service> {

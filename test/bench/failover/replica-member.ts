@@ -19,6 +19,10 @@ async function open(url: string): Promise<SharedRecord> {
     const { MongoClient } = await import('mongodb');
     return inMongo(new MongoClient(url).db().collection('raftbeat'), 'bench');
   }
+  if (url.startsWith('mysql:')) {
+    const { inMysql } = await import('raftbeat/mysql');
+    return inMysql(url, 'bench');
+  }
   const { hostname, port, pathname } = new URL(url);
   Object.assign(process.env, { KUBERNETES_SERVICE_HOST: hostname, KUBERNETES_SERVICE_PORT: port });
   return inKubernetes('bench', { directory: pathname });

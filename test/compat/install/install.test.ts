@@ -99,7 +99,12 @@ test.runIf(!IS_BRIEF && (await isInstalled('git')))(
 
 test('the package works with the lowest supported version of each optional peer dependency', async () => {
   // The `peerDependencies` ranges allow any version of these packages, so that no installation fails.
-  const unrestricted = { croner: '11.0.1', '@nestjs/common': '10.0.0', '@nestjs/core': '10.0.0' };
+  const unrestricted = {
+    croner: '11.0.1',
+    mysql2: '3.0.0',
+    '@nestjs/common': '10.0.0',
+    '@nestjs/core': '10.0.0',
+  };
   const lowest = Object.entries<string>({ ...peerDependencies, ...unrestricted }).map(
     ([name, range]) => `${name}@${/\d+\.\d+\.\d+/.exec(range)}`,
   );

@@ -1,5 +1,5 @@
 // Exercises each optional peer dependency: a cluster replicates a write over WebSocket into LMDB, runs a
-// schedule and exports metrics, and a NestJS application runs a job.
+// schedule and exports metrics, a MySQL record reports an outage, and a NestJS application runs a job.
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Module } from '@nestjs/common';
@@ -8,6 +8,7 @@ import { metrics } from '@opentelemetry/api';
 import { Registry } from 'prom-client';
 import { RaftNode } from 'raftbeat';
 import { LmdbStore } from 'raftbeat/lmdb';
+import { inMysql } from 'raftbeat/mysql';
 import { RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
 import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { exportToPrometheus } from 'raftbeat/prometheus';
@@ -63,6 +64,9 @@ const store = new LmdbStore(`./data/${members[1]}`);
 const { base, tail } = (await store.open(members[1])).data;
 assert.match(JSON.stringify([...base.datums.values(), ...tail]), /second/);
 await store.close();
+
+const record = inMysql({ socketPath: './no-server', database: 'billing' }, 'billing');
+await assert.rejects(record.read(new AbortController()), { syscall: 'connect' });
 
 const steps = [];
 class App {

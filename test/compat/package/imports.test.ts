@@ -11,6 +11,7 @@ const { exports, typesVersions, dependencies, peerDependencies, peerDependencies
 /** The optional packages that each subpath needs. */
 const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
   './lmdb': ['lmdb'],
+  './mysql': ['mysql2'],
   './nestjs': ['@nestjs/common', '@nestjs/core', 'croner'],
   './opentelemetry': ['@opentelemetry/api'],
   './prometheus': ['prom-client'],

@@ -1,126 +1,267 @@
-import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir, userInfo } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
-import { createConnection } from 'mysql2/promise';
+import { inspect } from 'node:util';
+import { type ConnectionOptions, createConnection } from 'mysql2/promise';
+import { inMysql } from 'raftbeat/mysql';
+import { schedule } from 'raftbeat/schedule';
+import { recordContract } from 'raftbeat/testing';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { CREATE_TABLE } from '../../../examples/mysql-record.js';
-import { condaPrograms } from '../../support/conda.js';
-import { areInstalled } from '../../support/debian.js';
-import { until } from '../../support/runs.js';
-import { Server } from '../../support/servers/server.js';
+import { CREATE_TABLE, MysqlRecord } from '../../../examples/mysql-record.js';
+import { ROOT, snippetsOfKind } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
+import { cleanups } from '../../support/cleanups.js';
+import { expectToPass } from '../../support/expect-to-pass.js';
+import { findMariadb, findMysql, type Mysql, startMysql } from '../../support/servers/mysql.js';
 import { FaultyProxy } from '../replicas/proxy.js';
-import { connected, newReplica, recordSuite } from './suite.js';
+import { newReplica, recordSuite } from './suite.js';
 
-const mysqlBin = await condaPrograms('mysql', 'mysql-server');
-const USER = `--user=${userInfo().username}`;
+const TLS = `${ROOT}test/support/fixtures/tls`;
+const ssl = { ca: readFileSync(`${TLS}/ca.crt`, 'utf8') };
+const PASSWORD = 'hunter2/@#%';
+const call = () => ({ signal: new AbortController().signal });
 
 describe.each([
-  {
-    name: 'MariaDB',
-    isThere: await areInstalled([
-      ['/usr/sbin/mariadbd', 'mariadb-server-core'],
-      ['my_print_defaults', 'mariadb-client-core'],
-    ]),
-    program: '/usr/sbin/mariadbd',
-    initialize: [
-      'mariadb-install-db',
-      '--no-defaults',
-      '--force',
-      '--auth-root-authentication-method=normal',
-    ],
-    options: [],
-  },
-  {
-    name: 'MySQL',
-    isThere: mysqlBin !== null,
-    program: `${mysqlBin}/mysqld`,
-    initialize: [`${mysqlBin}/mysqld`, '--no-defaults', '--initialize-insecure'],
-    options: ['--mysqlx=OFF'],
-  },
-])(
-  'when the example stores the lease in $name with autocommit off,',
-  ({ isThere, program, initialize, options }) => {
-    if (!isThere) return void test.skip('needs the server');
-    let directory: string;
-    let server: Server;
-    const url = (database = 'billing') => `mysql://root@${server.address}/${database}`;
+  { name: 'MariaDB', product: await findMariadb() },
+  { name: 'MySQL', product: await findMysql() },
+])('on $name with latin1, no autocommit and no strict mode,', ({ product }) => {
+  if (product === null) return void test.skip('needs the server');
+  let db: Mysql;
+  const remove = (name: string) => db.sql('DELETE FROM raftbeat_records WHERE name = ?', [name]);
+  const through = ({ port }: FaultyProxy) => ({ uri: db.url, port });
 
-    async function sql(text: string, values: string[] = [], database?: string): Promise<void> {
-      const connection = await createConnection(url(database));
-      await connection
-        .query(text, values)
-        .then(() => connection.commit())
-        .finally(() => connection.end());
-    }
-
-    beforeAll(async () => {
-      directory = mkdtempSync(join(tmpdir(), 'raftbeat-mysql-'));
-      const data = `--datadir=${directory}/data`;
-      execFileSync(initialize[0]!, [...initialize.slice(1), data, USER], { stdio: 'pipe' });
-      const fixed = ['--no-defaults', data, USER, `--socket=${directory}/socket`, '--bind-address=127.0.0.1'];
-      server = await Server.start({
-        name: program,
-        args: (port) => [...fixed, `--port=${port}`, '--autocommit=0', ...options],
-      });
-      await until(
-        () => sql('CREATE DATABASE billing', [], '').catch(() => null),
-        () => 'the server',
-      );
-      await sql(CREATE_TABLE);
-    });
-    afterAll(async () => {
-      await server.end();
-      rmSync(directory, { recursive: true, force: true });
-    });
-
-    recordSuite(
-      { url, remove: (name) => sql('DELETE FROM raftbeat_records WHERE name = ?', [name]) },
-      { onVirtualTime: false },
+  /** Creates an empty database and a user, both called `name`, and returns the options to connect with. */
+  async function account(name: string, privileges = 'CREATE, SELECT, INSERT, UPDATE') {
+    await db.sql(
+      `CREATE DATABASE ${name}; CREATE USER ${name} IDENTIFIED BY ? REQUIRE SSL; GRANT ${privileges} ON ${name}.* TO ${name}`,
+      [PASSWORD],
     );
+    return { uri: `mysql://${name}:${encodeURIComponent(PASSWORD)}@${db.server.address}/${name}`, ssl };
+  }
 
-    test('start() fails if the table does not exist', async () => {
-      await expect(newReplica(connected(url('mysql')).open('billing')).start()).rejects.toMatchObject({
-        code: 'STORE_FAILED',
-        message: expect.stringContaining("raftbeat_records' doesn't exist"),
-      });
-    });
+  async function setGlobal(name: string, value: number): Promise<void> {
+    await db.sql(`SET GLOBAL ${name} = ${value}`);
+    cleanups.push(() => db.sql(`SET GLOBAL ${name} = DEFAULT`));
+  }
 
-    test('the leader keeps leadership when its connection hangs', async () => {
-      using proxy = await FaultyProxy.start(server.port);
-      const leader = newReplica(
-        connected(`mysql://root@127.0.0.1:${proxy.port}/billing`).open('silent'),
-        5_000,
-      );
-      const { signal } = await leader.elect();
-      proxy.silence();
-      await delay(5_000);
-      expect([signal.aborted, leader.warnings.length]).toEqual([false, 1]);
-      await leader.stop();
-    });
+  async function startFailure(options: ConnectionOptions): Promise<string> {
+    const error = await newReplica(inMysql(options, 'billing'), 60_000)
+      .start()
+      .catch((thrown) => thrown);
+    expect(error).toMatchObject({ code: 'STORE_FAILED' });
+    expect(inspect(error, { depth: null })).not.toContain('hunter2');
+    return error.message;
+  }
 
-    test('blocked UPDATE statements do not pile up while another session locks the lease row', async () => {
-      const replica = newReplica(connected(url()).open('locked'), 1_000);
-      await replica.elect();
-      const locker = await createConnection(url());
-      await locker.query("SELECT * FROM raftbeat_records WHERE name = 'locked' FOR UPDATE");
-      await delay(6_000);
-      const [waiting] = await locker.query(
-        "SELECT id FROM information_schema.processlist WHERE info LIKE 'UPDATE%'",
-      );
-      await locker.end();
-      expect((waiting as unknown[]).length).toBeLessThanOrEqual(4);
-      await replica.elect();
-    });
+  beforeAll(async () => {
+    const lax = ['--autocommit=0', '--character-set-server=latin1', '--sql-mode=NO_BACKSLASH_ESCAPES'];
+    const tls = [`--ssl-cert=${TLS}/server.crt`, `--ssl-key=${TLS}/server.key`];
+    db = await startMysql(product, ...lax, ...tls, '--max-connections=500');
+  });
+  afterAll(() => db.end());
 
-    test('a leader is elected again after the database server crashes', async () => {
-      const replica = newReplica(connected(url()).open('crash'));
-      const { fencingToken } = await replica.elect();
-      await server.end();
-      await expect.poll(() => replica.isLeader()).toBe(false);
-      await server.restart();
-      expect((await replica.elect()).fencingToken).toBeGreaterThanOrEqual(fencingToken);
+  recordSuite({ url: () => db.url, remove }, { onVirtualTime: false });
+
+  test.each(snippetsOfKind('mysql'))("the manual's program $name runs its job", async (snippet) => {
+    await using workspace = await Workspace.create();
+    const run = workspace.run([workspace.add(snippet)], { DATABASE_URL: db.url });
+    await run.says(/job|report/);
+    expect(run.stderr).toBe('');
+  });
+
+  test.each<[string, () => ConnectionOptions]>([
+    ['TLS', () => ({ uri: db.url, ssl })],
+    ['a socket path', () => ({ socketPath: db.socketPath, user: 'root', database: 'billing' })],
+    [
+      'a stream function',
+      () => ({ stream: () => connect(db.socketPath), user: 'root', database: 'billing' }),
+    ],
+    [
+      'result options',
+      () => ({ uri: db.url, nestTables: true, typeCast: () => 'x', queryFormat: () => 'x' }),
+    ],
+    [
+      'result options in the URL',
+      () => ({ uri: `${db.url}?rowsAsArray=true&flags=-FOUND_ROWS&charset=gbk` }),
+    ],
+  ])('the contract holds with %s', async (title, options) => {
+    for (const { run } of recordContract({ open: (name) => inMysql(options(), name) })) await run();
+    const record = inMysql(options(), title);
+    expect([await record.swap(null, 'a', call()), await record.swap('a', 'a', call())]).toEqual([true, true]);
+  });
+
+  test('the example meets the contract, and hands over to and from inMysql', async () => {
+    await db.sql(CREATE_TABLE);
+    const open = (name: string) => {
+      const record = new MysqlRecord(db.url, name);
+      cleanups.push(() => record.close());
+      return record;
+    };
+    const openSeparately = (name: string) => inMysql(db.url, name);
+    for (const { run } of recordContract({ open, openSeparately, remove })) await expectToPass(run);
+    const [old, next] = [newReplica(open('账单')), newReplica(inMysql(db.url, '账单'))];
+    for (const [from, to] of [
+      [old, next],
+      [next, old],
+    ] as const) {
+      const { fencingToken } = await from.elect();
+      await to.start();
+      expect((await to.waitForLeader()).ip).toBe(from.label);
+      await from.stop();
+      expect((await to.elect()).fencingToken).toBeGreaterThan(fencingToken);
+    }
+  });
+
+  test('replicas that start together create the table, and recreate it after it is dropped', async () => {
+    const record = inMysql(await account('fresh'), 'billing');
+    await Promise.all([1, 2, 3, 4].map(() => newReplica(record, 60_000).start()));
+    expect(await record.read(call())).toContain('raftbeat-lease');
+    await db.sql('DROP TABLE fresh.raftbeat_records');
+    expect(await record.swap('a', 'b', call())).toBe(false);
+  });
+
+  test('start() fails for a wrong password or database', async () => {
+    const options = await account('typo');
+    expect(await startFailure({ ...options, password: 'hunter2' })).toMatch(/Check the user, the password/);
+    expect(await startFailure({ ...options, database: 'billing' })).toMatch(/has privileges/);
+    expect(await startFailure({ uri: db.url, database: 'missing' })).toMatch(/Unknown database 'missing'/);
+  });
+
+  test('start() fails without privileges, and names SQL that is enough', async () => {
+    const options = await account('reader', 'SELECT');
+    const [, advice = ''] = (await startFailure(options)).split('to run: ');
+    expect(advice).toContain(CREATE_TABLE);
+    await db.sql(`USE reader; ${advice.replace('<user>', 'reader')}`);
+    await newReplica(inMysql(options, 'billing')).elect();
+    await db.sql('REVOKE UPDATE ON reader.raftbeat_records FROM reader');
+    expect(await startFailure(options)).toMatch(/UPDATE command denied/);
+  });
+
+  test('an untrusted certificate is rejected with a warning', async () => {
+    const replica = newReplica(inMysql(`${db.url}?ssl=true`, 'untrusted'), 60_000);
+    await replica.start();
+    expect(replica.warnings).toEqual([expect.stringMatching(/^RECORD_UNAVAILABLE.*certificate/)]);
+  });
+
+  test('a column that is too small rejects a value instead of truncating it', async () => {
+    const record = inMysql(await account('small'), 'billing');
+    await db.sql(`USE small; ${CREATE_TABLE.replace('LONGBLOB', 'TINYBLOB')}`);
+    await expect(record.swap(null, 'x'.repeat(300), call())).rejects.toMatchObject({ code: 'TOO_LARGE' });
+  });
+
+  test('a read-only server is retried on new connections, and an unsafe flush setting warns once', async () => {
+    await setGlobal('innodb_flush_log_at_trx_commit', 2);
+    let connections = 0;
+    const stream = () => {
+      connections++;
+      return connect(db.server.port, '127.0.0.1');
+    };
+    const replica = newReplica(inMysql({ ...(await account('standby')), stream }, 'billing'));
+    await replica.elect();
+    await setGlobal('read_only', 1);
+    await expect.poll(() => !replica.isLeader() && connections > 3).toBe(true);
+    const late = newReplica(
+      inMysql({ uri: db.url, ssl, user: 'standby', password: PASSWORD, database: 'standby' }, 'billing'),
+      60_000,
+    );
+    await late.start();
+    await late.stop();
+    expect(late.warnings).toEqual([expect.stringMatching(/^RECORD_UNAVAILABLE.*read-only/)]);
+    await setGlobal('read_only', 0);
+    await replica.elect();
+    expect(replica.warnings.filter((text) => /^RECORD_NOT_DURABLE.* is 2,/.test(text))).toHaveLength(1);
+  });
+
+  test.each(['idle', 'blocked'])(
+    'a call succeeds after the server closed the connection of a process that was %s',
+    async (state) => {
+      await setGlobal('wait_timeout', 1);
+      const record = inMysql(db.url, state);
+      await record.swap(null, 'a', call());
+      if (state === 'idle') await delay(1_500);
+      else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
+      expect(await record.swap('a', 'b', call())).toBe(true);
+    },
+  );
+
+  test('a stored swap whose reply is lost rejects, instead of returning false', async () => {
+    using proxy = await FaultyProxy.start(db.server.port);
+    const record = inMysql(through(proxy), 'lost-reply');
+    await record.swap(null, 'a', call());
+    await record.swap('a', 'b', call());
+    proxy.nextUpdate = 'reset';
+    // The statement is already prepared, so only its value can show the proxy the word that it looks for.
+    await expect(record.swap('b', 'UPDATE', call())).rejects.toMatchObject({ fatal: true });
+    expect(await record.read(call())).toBe('UPDATE');
+  });
+
+  test.each([false, true])('a process finishes its calls and exits by itself (TLS: %s)', async (isTls) => {
+    await using workspace = await Workspace.create();
+    workspace.write(
+      'exits.cjs',
+      `const { inMysql } = require('raftbeat/mysql');
+      const { Replica } = require('raftbeat/replicas');
+      const options = ${JSON.stringify({ uri: db.url, ...(isTls && { ssl }) })};
+      const record = inMysql(options, 'state-' + process.pid);
+      const raft = new Replica({ record: inMysql(options, 'lease-' + process.pid) });
+      setTimeout(() => process.exit(3), 60_000).unref();
+      raft.start().then(async () => {
+        await raft.stop();
+        await record.swap(null, 'stored', new AbortController());
+        console.log(await record.read(new AbortController()));
+      });`,
+    );
+    const run = workspace.run(['--no-experimental-require-module', 'exits.cjs']);
+    expect([await run.ends(), run.stdout], run.output).toEqual([0, 'stored\n']);
+  });
+
+  test('names and errors keep their quotes and Chinese text', async () => {
+    const text = `O'Brien's "账单" \\ ? 🙂`;
+    const replica = newReplica(inMysql(db.url, text)).on('error', () => {});
+    const record = inMysql(db.url, `${text} `);
+    await replica.start();
+    void schedule(replica, { name: text, cron: '* * * * * *', record }, () => {
+      throw new Error(`失败: ${text}`);
     });
-  },
-);
+    const stored = async () =>
+      JSON.stringify(JSON.parse((await record.read(call())) ?? '{}').schedules?.[text]);
+    await expect.poll(stored).toContain(JSON.stringify(`失败: ${text}`).slice(1));
+  });
+
+  test('the leader keeps leadership when its connection hangs', async () => {
+    using proxy = await FaultyProxy.start(db.server.port);
+    const leader = newReplica(inMysql(through(proxy), 'silent'), 5_000);
+    const { signal } = await leader.elect();
+    proxy.silence();
+    await delay(5_000);
+    expect([signal.aborted, leader.warnings.length]).toEqual([false, 1]);
+    await leader.stop();
+  });
+
+  test('blocked UPDATE statements do not pile up while another session locks the lease row', async () => {
+    const replica = newReplica(inMysql(db.url, 'locked'), 1_000);
+    await replica.elect();
+    const locker = await createConnection(db.url);
+    await locker.query("SELECT * FROM raftbeat_records WHERE name = 'locked' FOR UPDATE");
+    await delay(6_000);
+    const waiting = await db.sql("SELECT id FROM information_schema.processlist WHERE info LIKE 'UPDATE%'");
+    await locker.end();
+    expect(waiting.length).toBeLessThanOrEqual(4);
+    await replica.elect();
+  });
+
+  test('a crash of the server loses no swap, does not fail start(), and ends with a leader', async () => {
+    const [replica, late] = [newReplica(inMysql(db.url, 'crash')), newReplica(inMysql(db.url, 'late'))];
+    const record = inMysql(db.url, 'crash-state');
+    const { fencingToken } = await replica.elect();
+    await record.swap(null, 'a', call());
+    await db.server.end();
+    await late.start();
+    expect(late.warnings[0]).toMatch(/^RECORD_UNAVAILABLE.*ECONNREFUSED/);
+    await expect.poll(() => replica.isLeader()).toBe(false);
+    await db.server.restart();
+    expect((await replica.elect()).fencingToken).toBeGreaterThanOrEqual(fencingToken);
+    await late.elect();
+    expect(await record.read(call())).toBe('a');
+  });
+});

@@ -1,8 +1,8 @@
 import { MongoClient } from 'mongodb';
 import pg from 'pg';
+import { inMysql } from 'raftbeat/mysql';
 import type { SharedRecord } from 'raftbeat/replicas';
 import * as current from 'raftbeat/replicas';
-import { MysqlRecord } from '../../../examples/mysql-record.js';
 
 /** A client of the database or Kubernetes API server that stores the replicas' lease. */
 export interface Records {
@@ -28,11 +28,9 @@ export function connect(url: string, { inKubernetes, inMongo, inPostgres } = cur
     return { open: (name) => inMongo(client.db().collection('raftbeat'), name), close: () => client.close() };
   }
   if (url.startsWith('mysql:')) {
-    const opened: MysqlRecord[] = [];
-    return {
-      open: (name) => opened[opened.push(new MysqlRecord(url, name)) - 1]!,
-      close: async () => opened.map((record) => record.close()),
-    };
+    // Equal options would give two clients the same record, and therefore one connection.
+    const options = { uri: url, connectAttributes: { client: crypto.randomUUID() } };
+    return { open: (name) => inMysql(options, name), close: async () => {} };
   }
   const pool = new pg.Pool({ connectionString: url, max: 1 });
   return { open: (name) => inPostgres(pool, name), close: () => pool.end() };

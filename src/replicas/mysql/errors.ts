@@ -1,0 +1,55 @@
+import { RaftError } from '../../core/errors.js';
+import { reasonOf } from '../../runtime/reason.js';
+import { CREATE_TABLE } from './sql.js';
+
+export const DUPLICATE_ENTRY = 1062;
+export const NO_SUCH_TABLE = 1146;
+
+/** The value exceeds `max_allowed_packet`, or its column. */
+const TOO_LARGE = [1153, 1406];
+/** MariaDB's notice of a killed connection, and MySQL's notice of an idle one. */
+const DISCONNECTED = [1927, 4031];
+
+/** The remedies for errors that retrying cannot fix, by the server's error number or the driver's code. */
+const REMEDIES: readonly (readonly [errors: readonly unknown[], remedy: string])[] = [
+  [[1045, 1130, 1698], 'Check the user, the password, and the hosts from which that user may connect'],
+  [[1820, 1862, 3118, 4151], 'Ask an administrator to unlock the account or renew its password'],
+  [[1044, 1046, 1049, 1102], 'Check that the database exists, and that the user has privileges in it'],
+  [
+    [1142, 1143],
+    `Ask an administrator to run: ${CREATE_TABLE}; GRANT SELECT, INSERT, UPDATE ON raftbeat_records TO <user>`,
+  ],
+  [[1054, 1364], `The table must be defined as: ${CREATE_TABLE}`],
+  [[3159, 'HANDSHAKE_NO_SSL_SUPPORT'], 'Make the ssl option match the server'],
+  [
+    [
+      1251,
+      'AUTH_SWITCH_PLUGIN_ERROR',
+      'MYSQL_CLEAR_PASSWORD_NOT_ENABLED',
+      'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED',
+    ],
+    'Pass the authentication options that mysql2 needs, as in inMysql({ uri, ssl }, name)',
+  ],
+];
+
+/**
+ * Returns a `RaftError`, which makes `start()` reject, if retrying cannot fix the driver's error. Otherwise
+ * returns the error itself, which counts as an outage.
+ */
+export function errorOf(cause: unknown): unknown {
+  const { errno, code } = Object(cause);
+  const problem = `MySQL rejected the call: ${reasonOf(cause)}`;
+  if (TOO_LARGE.includes(errno)) return new RaftError('TOO_LARGE', problem, { cause });
+  const [, remedy] = REMEDIES.find(([errors]) => errors.includes(errno) || errors.includes(code)) ?? [];
+  if (remedy === undefined) return cause;
+  return new RaftError('STORE_FAILED', `${problem.replace(/\.$/, '')}. ${remedy}`, { cause });
+}
+
+export function hasErrno(error: unknown, errno: number): boolean {
+  return Object(error).errno === errno;
+}
+
+export function isConnectionLost(error: unknown): boolean {
+  const { fatal, errno } = Object(error);
+  return fatal === true || DISCONNECTED.includes(errno);
+}

@@ -1,0 +1,64 @@
+/** @module raftbeat/mysql */
+import { isDeepStrictEqual } from 'node:util';
+import type { ConnectionOptions } from 'mysql2';
+import { RaftError } from '../../core/errors.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
+import type { SharedRecord } from '../record.js';
+import { type ConnectionCheck, Row } from './row.js';
+import { settingsOf } from './settings.js';
+import { MAX_NAME_BYTES, SELECT_FLUSH_SETTING, UPDATE_NOTHING } from './sql.js';
+
+const recordsByName = new Map<string, { settings: ConnectionOptions; record: SharedRecord }[]>();
+
+/**
+ * Returns a `SharedRecord` that stores its value in one row of the table `raftbeat_records` in MySQL or
+ * MariaDB. The table is created on first use. The record opens its own connections, which need no closing and
+ * keep the process alive only during a call. Equal arguments return the same record.
+ *
+ * @param urlOrOptions the primary server, as `mysql://user:password@host:3306/database` or as the connection
+ *   options of `mysql2`. Options that change queries or results are ignored
+ * @param name the row's key, 1 to 255 bytes. Use a separate name for each election, and for each service's
+ *   schedules
+ * @throws RaftError `BAD_OPTION`
+ */
+export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord {
+  const settings = settingsOf(urlOrOptions);
+  // The message omits the rejected name, which may be a misplaced argument with a password.
+  if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > MAX_NAME_BYTES)
+    throw new RaftError(
+      'BAD_OPTION',
+      `name must be a string of 1 to ${MAX_NAME_BYTES} bytes, as in inMysql(url, 'billing')`,
+    );
+  // Schedules that each call inMysql() must not each open a connection, and compete for the row.
+  const known = recordsByName.get(name) ?? [];
+  const same = known.find((each) => isDeepStrictEqual(each.settings, settings));
+  if (same !== undefined) return same.record;
+  const record = createRecord(settings, name);
+  recordsByName.set(name, [...known, { settings, record }]);
+  return record;
+}
+
+function createRecord(settings: ConnectionOptions, name: string): SharedRecord {
+  const row = new Row(settings, name);
+  return {
+    read: (options) => row.read(options),
+    swap: (expected, next, options) => row.swap(expected, next, options),
+    dedicated: (warn) => new Row(settings, name, leaseChecks(warn)),
+  };
+}
+
+/** Returns the checks for each new connection of one replica. */
+function leaseChecks(warn?: (warning: RaftWarning) => void): ConnectionCheck {
+  let hasWarned = false;
+  return async (connection) => {
+    // A follower only reads, and would notice a missing privilege or a read-only server only in a failover.
+    await connection.execute(UPDATE_NOTHING);
+    const [row] = await connection.execute<{ setting: unknown }[]>(SELECT_FLUSH_SETTING);
+    if (hasWarned || Number(row?.setting) === 1) return;
+    hasWarned = true;
+    warn?.({
+      code: 'RECORD_NOT_DURABLE',
+      message: `innodb_flush_log_at_trx_commit is ${row?.setting}, so a crash of the database server can undo writes, which can cause split brain and repeat scheduled runs; set it to 1`,
+    });
+  };
+}

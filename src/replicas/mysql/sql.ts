@@ -1,0 +1,24 @@
+export const MAX_NAME_BYTES = 255;
+
+/** The columns are binary, because even the collation `utf8mb4_bin` ignores trailing spaces. */
+export const CREATE_TABLE: string = `CREATE TABLE IF NOT EXISTS raftbeat_records (name VARBINARY(${MAX_NAME_BYTES}) PRIMARY KEY, value LONGBLOB NOT NULL) ENGINE=InnoDB`;
+
+export const SET_UP_SESSION: string = [
+  // Without autocommit, a write would be rolled back when the connection closes.
+  'SET autocommit = 1',
+  // Without strict mode, a column that an administrator made too small would truncate the value.
+  "sql_mode = 'STRICT_ALL_TABLES,NO_ENGINE_SUBSTITUTION'",
+  // The server keeps waiting for a lock after the client has left, so aborted calls could use up its connections.
+  'innodb_lock_wait_timeout = 1',
+  'lock_wait_timeout = 1',
+].join(', ');
+
+export const SELECT = 'SELECT value FROM raftbeat_records WHERE name = ?';
+/** With ON DUPLICATE KEY, two concurrent calls could both succeed. INSERT IGNORE would truncate values. */
+export const INSERT = 'INSERT INTO raftbeat_records (name, value) VALUES (?, ?)';
+/** The compare-and-swap is a single statement, so a process that pauses holds no lock. */
+export const UPDATE = 'UPDATE raftbeat_records SET value = ? WHERE name = ? AND value = ?';
+
+/** No row has an empty name. */
+export const UPDATE_NOTHING = "UPDATE raftbeat_records SET value = value WHERE name = ''";
+export const SELECT_FLUSH_SETTING = 'SELECT @@innodb_flush_log_at_trx_commit AS setting';

@@ -1,0 +1,67 @@
+import { inspect } from 'node:util';
+import { inMysql } from 'raftbeat/mysql';
+import { expect, test } from 'vitest';
+import { settingsOf } from '../../../src/replicas/mysql/settings.js';
+
+const uri = 'mysql://app:hunter2@db/billing';
+const options = { user: 'app', password: 'hunter2', host: 'db', database: 'billing' };
+
+async function expectRejected(use: () => unknown, message: RegExp): Promise<void> {
+  const error = await Promise.resolve()
+    .then(use)
+    .catch((thrown) => thrown);
+  expect(error).toMatchObject({ code: 'BAD_OPTION', message: expect.stringMatching(message) });
+  expect(inspect(error, { depth: null })).not.toContain('hunter2');
+}
+
+test.each<[string, unknown, object]>([
+  ['a URL with surrounding space', ` ${uri}\n`, {}],
+  ['a URL object', new URL(uri), {}],
+  [
+    'IPv6 and an encoded password',
+    'mariadb://app:a%2Fb@c@[::1]:3307/billing',
+    { password: 'a/b@c', host: '::1', port: '3307' },
+  ],
+  ['options beside a URL', { uri, host: undefined, password: 'token' }, { password: 'token' }],
+  ["Prisma's parameters", `${uri}?connection_limit=5&connectTimeout=9`, { connectTimeout: 9 }],
+  ['a URL that turns TLS off', `${uri}?ssl-mode=DISABLED`, {}],
+  ['ssl=true', `${uri}?ssl=true`, { ssl: { rejectUnauthorized: true } }],
+  ['a TLS profile', { uri: `${uri}?ssl-mode=REQUIRED`, ssl: 'Amazon RDS' }, { ssl: 'Amazon RDS' }],
+  ['a password that Knex hid', Object.defineProperty({ ...options }, 'password', { enumerable: false }), {}],
+])('inMysql reads %s', (_, argument, differences) => {
+  expect(settingsOf(argument)).toEqual({ ...options, ...differences });
+});
+
+test.each<[string, unknown, RegExp]>([
+  ['an unset variable', undefined, /environment variable/],
+  ['a pool', { query() {}, config: options }, /takes no pool/],
+  ['a function', () => options, /takes no pool/],
+  ['another scheme', uri.replace('mysql', 'postgres'), /write it as mysql:/],
+  ['a URL in quotes', `"${uri}"`, /write it as mysql:/],
+  ['a slash in the password', 'mysql://app:12/hunter2@db/billing', /encodeURIComponent/],
+  ['a hash in the password', 'mysql://app:a@hunter2#b@db/billing', /encodeURIComponent/],
+  ['a percent sign in the password', 'mysql://app:hunter2%@db/billing', /encodeURIComponent/],
+  ['a URL without a database', 'mysql://app:hunter2@db', /needs a database/],
+  ["TypeORM's options", { username: 'app', password: 'hunter2' }, /pass username as user/],
+  ['a password function', { uri, password: () => 'hunter2' }, /password to be a string, got function/],
+  ['a single stream', { uri, stream: {} }, /stream to be a function/],
+  ["another client's TLS parameter", `${uri}?sslaccept=strict`, /without TLS.*sslaccept/],
+])('inMysql rejects %s without showing the password', (_, argument, message) =>
+  expectRejected(() => inMysql(argument as string, 'billing'), message),
+);
+
+test.each([undefined, '', '名'.repeat(86), options])('inMysql rejects a bad name (%#)', (name) =>
+  expectRejected(() => inMysql(uri, name as string), /1 to 255 bytes/),
+);
+
+test('an option that the driver rejects fails the first call', () => {
+  const record = inMysql({ uri, socketPath: './no-server', ssl: 'required' }, 'billing');
+  return expectRejected(() => record.read(new AbortController()), /Unknown SSL profile/);
+});
+
+test('only equal arguments return the same record', () => {
+  const record = inMysql(uri, 'billing');
+  expect(inMysql({ ...options }, 'billing')).toBe(record);
+  expect(inMysql(uri, 'Billing')).not.toBe(record);
+  expect(inMysql({ uri, database: 'other' }, 'billing')).not.toBe(record);
+});
