@@ -10,6 +10,8 @@ import { type LeaseOptions, RecordLease } from './record-lease.js';
 export const ARBITER_ID = 'record';
 
 export interface ArbiterOptions extends LeaseOptions {
+  /** If false, the arbiter never starts an election, so its node stays a follower. */
+  readonly mayLead: boolean;
   readonly node: () => Pick<PeerSnapshot, 'state' | 'term'>;
   /** Called when `lease.otherHolder` may have changed. */
   readonly onChange: () => void;
@@ -171,7 +173,8 @@ export class Arbiter {
     // write failure is cleared only if the read returns a newly written lease that is not marked `candidate`.
     if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
       this.#failure = null;
-    if (this.#isStopped) return;
+    // A replica that may not lead must not request a turn either, which would depose the leader for nothing.
+    if (this.#isStopped || !this.#options.mayLead) return;
     // `requestTurn` asks to take over if the lease holder's job keeps failing. If the call fails, the next
     // poll repeats it.
     if (!this.lease.isFree) return this.lease.requestTurn().catch(() => {});

@@ -8,10 +8,14 @@ import type { Health, RaftMetrics } from '../wire/metrics-reply.js';
 export function replicaHealth(
   { ip, isRunning, leader, health }: RaftMetrics,
   problem: string | null,
+  mayLead: boolean,
 ): Health {
   if (!isRunning) return stoppedHealth(ip);
   const status = leader === null ? 'There is no leader' : `${leader} is the leader`;
-  const detail = problem ?? (leader === null ? 'waiting for a replica to acquire the lease' : null);
+  const waiting = mayLead
+    ? 'waiting for a replica to acquire the lease'
+    : 'this replica has priority 0 and may not lead, so check that a replica with priority 1 is running';
+  const detail = problem ?? (leader === null ? waiting : null);
   const text = [
     detail === null ? status : `${status}; ${detail}`,
     ...describeDelay([{ ip, ...health }]),

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { RaftError, shortText } from '../core/errors.js';
+import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { hasMethods, type RuntimeOptions } from '../runtime/options/options.js';
 import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import type { SharedRecord } from './record.js';
@@ -22,6 +22,12 @@ export interface ReplicaOptions<LoggerKind extends 'fields' = 'fields'>
    */
   readonly label?: string | undefined;
   /**
+   * With 0, this replica follows the leader and can control schedules, but never leads. Use it for processes
+   * that must not run jobs. The only other value is 1, because replicas have no ranking.
+   * @default 1
+   */
+  readonly priority?: number | undefined;
+  /**
    * The election timeout, in ms; at least 10. Other replicas wait this long after this replica's last renewal
    * before they take over.
    * @default 5000
@@ -32,6 +38,7 @@ export interface ReplicaOptions<LoggerKind extends 'fields' = 'fields'>
 const KEYS: readonly string[] = [
   'record',
   'label',
+  'priority',
   'leaderTimeoutMs',
   'heartbeatMs',
   'clockDrift',
@@ -62,7 +69,13 @@ export function resolveReplicaOptions(
       'BAD_OPTION',
       `${unknown} is not a Replica option; valid options are ${KEYS.join(', ')}`,
     );
-  const { label = `${hostname()}/${process.pid}` } = options;
+  const { label = `${hostname()}/${process.pid}`, priority = 1 } = options;
+  checkOption(
+    'priority',
+    priority === 0 || priority === 1,
+    'the number 0 (never leads) or 1 (may lead)',
+    priority,
+  );
   if (typeof label !== 'string' || label === '' || label.length > MAX_LABEL_LENGTH)
     throw new RaftError(
       'BAD_OPTION',

@@ -35,6 +35,7 @@ import { Waiters } from '../runtime/waiters.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';
 import { ARBITER_ID, Arbiter, type ArbiterOptions, snapshotOf } from './arbiter.js';
 import { replicaHealth } from './health.js';
+import { MAY_LEAD } from './may-lead.js';
 import { type ReplicaOptions, resolveReplicaOptions } from './options.js';
 
 /** The events of a {@link Replica}. In each of them, `ip` is a replica's label. */
@@ -65,6 +66,7 @@ const NO_STORE: RaftStore = {
 export class Replica extends Emitter<ReplicaEvents> implements Elector {
   /** The name of this process in logs, in metrics and on other replicas. */
   readonly label: string;
+  readonly #mayLead: boolean;
   readonly #node: RaftNode;
   readonly #counters: Counters;
   readonly #reporter: Reporter;
@@ -80,11 +82,12 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   /** @throws RaftError `BAD_OPTION` naming the option */
   constructor(options: ReplicaOptions<AnyKind>) {
     super();
-    const { record, label, logger: givenLogger, ...shared } = resolveReplicaOptions(options);
+    const { record, label, priority, logger: givenLogger, ...shared } = resolveReplicaOptions(options);
     const nodeOptions = { ...shared, ip: NODE_ID, preset: 'service' } as const;
     const { clock, timing, logger } = resolveRuntimeOptions({ ...nodeOptions, logger: givenLogger });
     const warn = (warning: RaftWarning): void => void this.emit('warning', warning);
     this.label = label;
+    this.#mayLead = priority !== 0;
     this.#counters = new Counters(label, clock);
     this.#reporter = new Reporter({ ip: label, clock, logger });
     this.#noLeader = new NoLeaderWatch(clock, timing.leaderTimeoutMs, {
@@ -96,6 +99,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
       clock,
       timing,
       warn,
+      mayLead: this.#mayLead,
       node: () => this.#node,
       hasFailedJob: () => HAS_FAILED_JOB.of(this.#node),
       onChange: () => this.#announceOtherHolder(),
@@ -111,6 +115,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
       instance: label,
       leaseRecord: record,
     };
+    MAY_LEAD.define(this, () => this.#mayLead);
     SCHEDULING.define(this, () => scheduling);
     OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('replica', this.metrics())));
     this.#forwardEvents();
@@ -224,7 +229,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     const leaderSinceMs = leader === null ? null : (changes.at(-1)?.atMs ?? null);
     const view = { ip: this.label, term: this.term, leader, leaderSinceMs, leaderChanges, changes, errors };
     const metrics = { ...this.#node.metrics(), ...view };
-    return { ...metrics, health: replicaHealth(metrics, this.#arbiter?.problem ?? null) };
+    return { ...metrics, health: replicaHealth(metrics, this.#arbiter?.problem ?? null, this.#mayLead) };
   }
 
   /** Counts and logs each event before its listeners run. */
@@ -243,7 +248,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
         this.#arbiter = new Arbiter(options, receive);
         await this.#arbiter.start();
         const { entry } = this.#arbiter.lease;
-        if (entry?.state === 'vacant') this.#reporter.logFirstWait(entry.timeoutMs);
+        if (entry?.state === 'vacant' && this.#mayLead) this.#reporter.logFirstWait(entry.timeoutMs);
         this.#noLeader.add();
       },
       request: async (to, request, { signal }) => {

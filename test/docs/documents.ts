@@ -9,7 +9,7 @@ export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
  *
  * - `script` (the default) and `commonjs`: it prints something and exits.
  * - `service`: it runs until SIGTERM, and prints "job" or "report" once its job runs.
- * - `postgres` and `mongodb`: a service that needs `DATABASE_URL`.
+ * - `postgres`, `mysql` and `mongodb`: a service that needs `DATABASE_URL`.
  * - `pod`: a service that needs a Kubernetes service account.
  * - `cluster`: a service that is started three times, with the variables that its page gives.
  * - `express`: a node with its own transport, which `express-transport.test.ts` runs under faults.
@@ -20,6 +20,7 @@ const KINDS = [
   'commonjs',
   'service',
   'postgres',
+  'mysql',
   'mongodb',
   'pod',
   'cluster',

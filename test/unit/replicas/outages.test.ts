@@ -174,7 +174,7 @@ describe("a replica's metrics", () => {
   test('can include an event loop delay, which the health text then reports', async () => {
     const metrics = (await follow()).replica.metrics();
     const health = { ...metrics.health, eventLoopDelay: { delayMs: 900, suggestedTimeoutMs: 3_000 } };
-    expect(replicaHealth({ ...metrics, health }, null).text).toMatch(
+    expect(replicaHealth({ ...metrics, health }, null, true).text).toMatch(
       /^other is the leader\. An event loop delay of 900 ms on replica-0 /,
     );
   });
