@@ -39,30 +39,21 @@ try {
   const catchingUp: Result[] = [];
   for (let round = 0; round < rounds; round++)
     catchingUp.push(await run(Date.parse(values['catch-up-at']) + round * 3 * DAY_MS, false));
-  if (!isDistinct) print('firing', firing, 5);
-  print('catching up', catchingUp, 10);
+  if (!isDistinct) print('firing', firing);
+  print('catching up', catchingUp);
   machine.report(values.json, { firing, catchingUp });
 } finally {
   for (const child of children) child.kill('SIGKILL');
 }
 
-function print(title: string, results: readonly Result[], lastStartSeconds: number): void {
+function print(title: string, results: readonly Result[]): void {
   const range = (pick: (result: Result) => number) => rangeOf(results.map(pick));
   console.log(`${title}: median (range) of ${results.length}`);
   console.table({
     'CPU per run on all nodes, ms': describe(range(({ cpuMs, runs }) => cpuMs / runs)),
-    'longest turn, ms': describe(
-      range(({ longestTurnMs }) => longestTurnMs),
-      { max: 100 },
-    ),
-    'last start, s late': describe(
-      range(({ lastStartMs }) => lastStartMs / 1_000),
-      { max: lastStartSeconds },
-    ),
-    'schedule(), ms': describe(
-      range(({ registrationMs }) => registrationMs),
-      { max: 0.5 },
-    ),
+    'longest turn, ms': describe(range(({ longestTurnMs }) => longestTurnMs)),
+    'last start, s late': describe(range(({ lastStartMs }) => lastStartMs / 1_000)),
+    'schedule(), ms': describe(range(({ registrationMs }) => registrationMs)),
   });
 }
 

@@ -64,8 +64,8 @@ async function measure(candidates: readonly Candidate[]): Promise<readonly Trial
   return results;
 }
 
-function noTrials({ name, timeoutMs, crashTarget }: Candidate): Trials {
-  return { name, timeoutMs, crashTarget, kills: [], crashes: [], handovers: [], pauses: [] };
+function noTrials({ name, timeoutMs }: Candidate): Trials {
+  return { name, timeoutMs, kills: [], crashes: [], handovers: [], pauses: [] };
 }
 
 /** @throws Error if a trial times out */
@@ -97,15 +97,13 @@ function asTableRow({ name, timeoutMs, kills, handovers, pauses }: Trials): obje
   };
 }
 
-function asCrashRow({ name, timeoutMs, crashTarget, crashes }: Trials): object {
+function asCrashRow({ name, timeoutMs, crashes }: Trials): object {
   const timeouts = crashes.map((ms) => ms / timeoutMs);
-  const target = crashTarget === undefined ? undefined : { max: crashTarget };
   return {
     name,
     crashes: crashes.length,
     overlaps: crashes.filter((ms) => ms < 0).length,
-    timeouts: describe(rangeOf(timeouts), target),
-    'over the target': target === undefined ? '' : timeouts.filter((each) => each > target.max).length,
+    timeouts: describe(rangeOf(timeouts)),
   };
 }
 

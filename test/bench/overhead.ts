@@ -1,137 +1,119 @@
 // Measures how much raftbeat slows down a service that embeds it, by comparing the CPU time per request of a fast
 // HTTP handler with and without raftbeat. Identical processes differ in speed for as long as they live, so each
 // sample comes from a new process. More rounds in the same process would narrow the interval around a wrong value.
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { freeAddresses } from '../support/ports.js';
-import { Worker } from '../support/worker.js';
-import { alternate } from './alternate.js';
+import { condaPrograms } from '../support/conda.js';
+import { hasPostgres, startPostgres } from '../support/servers/postgres.js';
 import { limitRun } from './bounds.js';
-import { Client } from './overhead/client.js';
-import { createNode } from './overhead/node.js';
-import type { ServiceCalls, Setup } from './overhead/service.js';
+import { measureTogether, type Variant } from './overhead/measure.js';
 import { Machine } from './report.js';
-import { describe, ratioOf, sum, type Target } from './statistics.js';
+import { describe, median, ratioOf } from './statistics.js';
 
-interface Variant {
-  readonly about: string;
-  /** What the leader does. If omitted, the process does not use raftbeat. */
-  readonly work?: Setup['work'];
-  readonly isReplica?: true;
-  readonly polls?: true;
-  readonly flags?: readonly string[];
-  readonly target?: Target | undefined;
-}
-
-interface Service {
-  readonly worker: Worker<ServiceCalls>;
-  readonly client: Client;
-  end(): Promise<void>;
-}
-
-const NODE = Number.parseInt(process.versions.node, 10);
 const FRAME_FLAG = '--experimental-async-context-frame';
-const target: Target = { min: 0.97 };
-const PLAIN: Variant = { about: 'no raftbeat' };
+const BASELINE: Variant = { about: 'no raftbeat' };
 const VARIANTS: Readonly<Record<string, Variant>> = {
-  control: { about: 'no raftbeat, as a control', target: { min: 0.97, max: 1.03 } },
-  client: { about: 'no raftbeat, but two outgoing requests per second', polls: true },
-  leader: { about: 'a node without a job', work: 'none' },
-  schedules: { about: 'a node with 100 idle schedules', work: 'schedules', target },
-  afterRun: { about: 'a node with 100 idle schedules, after one run', work: 'afterRun', target },
-  replica: { about: 'a replica with 100 idle schedules', work: 'schedules', isReplica: true, target },
-  job: { about: 'a node with a running job', work: 'job', target: NODE >= 24 ? target : undefined },
-  ...(NODE === 22 && {
-    frame: { about: `a running job with ${FRAME_FLAG}`, work: 'job', flags: [FRAME_FLAG] },
-  }),
+  control: { about: 'no raftbeat, as a control' },
+  leader: { about: 'a leader without a job', work: 'none' },
+  job: { about: 'a leader with a running job', work: 'job' },
+  frame: { about: `a running job with ${FRAME_FLAG}`, work: 'job', flags: [FRAME_FLAG] },
+  replica: { about: 'a leading replica on PostgreSQL', work: 'none', isReplica: true },
+  schedules: { about: 'a leader with 100 idle schedules', work: 'schedules' },
+  afterRun: { about: 'a leader with 100 idle schedules, after one run', work: 'afterRun' },
 };
-const PROGRAM = fileURLToPath(new URL('overhead/service.mjs', import.meta.url));
-const WARM_UP_REQUESTS = 15_000;
-/** Several sets of processes start together, because the first election takes seconds. */
-const SETS_AT_ONCE = 4;
-const ROUND_REQUESTS = 300;
+const PROCESSES_AT_ONCE = 12;
+const OWN_NODE = String(Number.parseInt(process.versions.node, 10));
 
 const { values } = parseArgs({
   options: {
-    processes: { type: 'string', default: '8' },
+    node: { type: 'string', default: OWN_NODE },
+    bare: { type: 'boolean', default: false },
+    processes: { type: 'string', default: '6' },
+    'warm-up': { type: 'string', default: '50' },
     rounds: { type: 'string', default: '30' },
-    only: { type: 'string', default: Object.keys(VARIANTS).join() },
+    only: { type: 'string' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-overhead.json') },
   },
 });
-const [processes, rounds] = [Number(values.processes), Number(values.rounds)];
-const variants = [PLAIN, ...values.only.split(',').map(variantNamed)];
-limitRun(processes * (120_000 + rounds * 1_000));
+const [processes, warmUpRounds, rounds] = [count('processes'), count('warm-up'), count('rounds')];
+const names = values.only ?? `control,leader,job,replica${values.node === '22' ? ',frame' : ''}`;
+const variants = [BASELINE, ...names.split(',').map(variantNamed)];
+const execPath = await findNode();
+const needsPostgres = variants.some(({ isReplica }) => isReplica);
+if (execPath === null || (needsPostgres && !(await hasPostgres()))) process.exit();
+const postgres = needsPostgres ? await startPostgres() : undefined;
+limitRun(processes * (120_000 + variants.length * (warmUpRounds + rounds) * 1_000));
 
-const upstream = createServer((_request, response) => response.end('{}')).unref();
-await once(upstream.listen(0, '127.0.0.1'), 'listening');
+// Child processes inherit the core, so whatever slows it down affects them all.
+if (spawnSync('taskset', ['--all-tasks', '--cpu-list', '--pid', '0', String(process.pid)]).status !== 0)
+  console.error('taskset could not pin the processes to one core, so expect wider intervals');
 
+const plan = {
+  execPath,
+  warmUpRounds,
+  rounds,
+  databaseUrl: postgres?.url,
+  upstreamPort: values.bare ? undefined : await startUpstream(),
+};
 const machine = new Machine();
-/** The µs per request, by set of processes, variant and round. */
+/** The µs per request, by set, variant and round. A set has one process of each variant. */
 const samples: number[][][] = [];
-while (samples.length < processes) {
-  const length = Math.min(SETS_AT_ONCE, processes - samples.length);
-  const sets = await Promise.all(Array.from({ length }, () => Promise.all(variants.map(start))));
-  for (const services of sets) samples.push(await measure(services));
+try {
+  while (samples.length < processes) {
+    const length = Math.min(Math.round(PROCESSES_AT_ONCE / variants.length), processes - samples.length);
+    const costs = await measureTogether(Array.from({ length }, () => variants).flat(), plan);
+    while (costs.length > 0) samples.push(costs.splice(0, variants.length));
+  }
+} finally {
+  await postgres?.end();
 }
-const costsOf = (at: number): number[] => samples.map((set) => sum(set[at] ?? []) / rounds);
-const rows = variants.map((variant, at) => ({
-  'the process has': variant.about,
-  'µs per request': Number((sum(costsOf(at)) / processes).toFixed(1)),
-  'requests per CPU second, relative':
-    at === 0 ? '' : describe(ratioOf(costsOf(0), costsOf(at)), variant.target),
+const rows = variants.map(({ about }, at) => ({
+  'the process has': about,
+  'µs per request': Number(median(samples.flatMap((set) => set[at] ?? [])).toFixed(1)),
+  'requests per CPU second, relative': at === 0 ? '' : relativeThroughput(at),
 }));
+console.log(`Node ${values.node}, in a service ${values.bare ? 'without' : 'with'} outgoing calls`);
 console.table(rows);
-machine.report(values.json, { rows, samples });
+machine.report(values.json, { options: values, rows, samples });
+
+/** Each process contributes one sample: its median ratio to its set's baseline in the same round. */
+function relativeThroughput(variant: number): string {
+  const ratios = samples.map(({ 0: baseline = [], [variant]: costs = [] }) =>
+    median(costs.map((cost, round) => (baseline[round] as number) / cost)),
+  );
+  const ones = ratios.map(() => 1);
+  return describe(ratioOf(ratios, ones));
+}
+
+function count(option: 'node' | 'processes' | 'warm-up' | 'rounds'): number {
+  const text = values[option];
+  if (!/^[1-9]\d*$/.test(text)) throw new Error(`--${option} must be a positive integer, got '${text}'`);
+  return Number(text);
+}
 
 function variantNamed(name: string): Variant {
   const variant = VARIANTS[name];
   if (variant === undefined)
     throw new Error(`unknown variant '${name}'; choose from ${Object.keys(VARIANTS)}`);
+  if (name === 'frame' && values.node !== '22') throw new Error("the variant 'frame' needs --node 22");
   return variant;
 }
 
-async function measure(services: readonly Service[]): Promise<number[][]> {
-  await Promise.all(services.map(warmUp));
-  const costs = await alternate(services, rounds, cpuPerRequest);
-  await Promise.all(services.map((service) => service.end()));
-  return costs;
+async function findNode(): Promise<string | null> {
+  if (values.node === OWN_NODE) return process.execPath;
+  const major = count('node');
+  const programs = await condaPrograms(`node-${major}`, `nodejs=${major}`);
+  return programs === null ? null : join(programs, 'node');
 }
 
-/** Starts the process to measure. Its two followers run in this process. */
-async function start({ work, isReplica, polls, flags = [] }: Variant): Promise<Service> {
-  // V8 would otherwise shrink the heap at a moment that depends on how long the process has waited.
-  const worker = new Worker<ServiceCalls>(PROGRAM, [], ['--no-memory-reducer', ...flags]);
-  const members = work === undefined || isReplica ? [] : await freeAddresses(3);
-  const followers = members.slice(1).map((ip) => createNode(ip, members));
-  await Promise.all(followers.map((follower) => follower.start()));
-  if (work !== undefined) await worker.ask('join', { work, members });
-  if (polls) await worker.ask('poll', `http://127.0.0.1:${(upstream.address() as AddressInfo).port}`);
-  const client = new Client(await worker.ask('listen'));
-  // The server would close connections that stay unused.
-  await client.send(ROUND_REQUESTS);
-  const end = async (): Promise<void> => {
-    client.close();
-    await worker.killed();
-    await Promise.all(followers.map((follower) => follower.stop()));
-  };
-  return { worker, client, end };
-}
-
-async function warmUp({ worker, client }: Service): Promise<void> {
-  // Force a full garbage collection, which every long-lived service has been through. Otherwise, some of
-  // these short-lived processes would have had one by chance and others would not.
-  await worker.ask('collect');
-  await client.send(WARM_UP_REQUESTS);
-}
-
-async function cpuPerRequest({ worker, client }: Service): Promise<number> {
-  const before = await worker.ask('cpuMicroseconds');
-  await client.send(ROUND_REQUESTS);
-  return ((await worker.ask('cpuMicroseconds')) - before) / ROUND_REQUESTS;
+/** Starts the server that the services call, and returns its port. */
+async function startUpstream(): Promise<number> {
+  const server = createServer({ keepAliveTimeout: 3_600_000 }, (_request, response) => response.end('{}'));
+  await once(server.unref().listen(0, '127.0.0.1'), 'listening');
+  return (server.address() as AddressInfo).port;
 }

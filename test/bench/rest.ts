@@ -1,4 +1,4 @@
-// Compares the idle cost of raftbeat, liferaft and etcd, each with a 100 ms heartbeat.
+// Compares the idle cost of raftbeat, liferaft and etcd, each with a 100 ms heartbeat, and of the `service` preset.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';

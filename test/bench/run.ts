@@ -65,7 +65,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   overhead: {
     programs: ['overhead', 'overhead/service'],
     needs: [],
-    short: ['--processes', '1', '--rounds', '10'],
+    short: ['--processes', '1', '--warm-up', '5', '--rounds', '5'],
   },
   replicas: {
     programs: ['replicas'],

@@ -67,7 +67,7 @@ async function compare(small: readonly ChildProcess[], large: readonly ChildProc
     idle: {
       'CPU ms, 1 schedule': Math.round(sum(one)),
       'CPU ms, 1,000 schedules': Math.round(sum(thousand)),
-      ratio: describe(ratioOf(thousand, one), { max: 1.2 }),
+      ratio: describe(ratioOf(thousand, one)),
     },
     lateness: Object.fromEntries(lateness),
   };

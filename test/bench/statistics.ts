@@ -5,12 +5,6 @@ export interface Estimate {
   readonly high: number;
 }
 
-/** The acceptable values. Both limits are inclusive. */
-export interface Target {
-  readonly min?: number;
-  readonly max?: number;
-}
-
 /** Fewer samples say too little about their own spread, so their interval is unbounded. */
 const MIN_SAMPLES = 5;
 
@@ -51,29 +45,12 @@ export function ratioOf(numerators: readonly number[], denominators: readonly nu
   return { value, low: value - margin, high: value + margin };
 }
 
-/** A target is met or missed only if the whole interval agrees. */
-export function verdict(
-  { low, high }: Estimate,
-  { min = -Infinity, max = Infinity }: Target,
-): 'met' | 'missed' | 'undecided' {
-  if (low >= min && high <= max) return 'met';
-  return high < min || low > max ? 'missed' : 'undecided';
-}
-
-/** Formats an estimate, with its verdict if it has a target. */
-export function describe(estimate: Estimate, target?: Target): string {
+/** Formats an estimate and its interval. */
+export function describe(estimate: Estimate): string {
   const [value, low, high] = [estimate.value, estimate.low, estimate.high].map((each) =>
     each.toFixed(estimate.value < 10 ? 3 : 1),
   );
-  const text = `${value} (${Number.isFinite(estimate.low) ? `${low} to ${high}` : 'too few samples'})`;
-  return target === undefined
-    ? text
-    : `${text}; target ${describeTarget(target)}: ${verdict(estimate, target)}`;
-}
-
-function describeTarget({ min, max }: Target): string {
-  if (min === undefined) return `at most ${max}`;
-  return max === undefined ? `at least ${min}` : `${min} to ${max}`;
+  return `${value} (${Number.isFinite(estimate.low) ? `${low} to ${high}` : 'too few samples'})`;
 }
 
 function unbounded(value: number): Estimate {

@@ -17,7 +17,7 @@ export interface Pause {
 }
 
 /** The completed trials of one candidate. */
-export interface Trials extends Pick<Candidate, 'name' | 'timeoutMs' | 'crashTarget'> {
+export interface Trials extends Pick<Candidate, 'name' | 'timeoutMs'> {
   readonly kills: Failover[];
   readonly crashes: number[];
   readonly handovers: Failover[];
@@ -29,8 +29,6 @@ export interface Candidate {
   readonly name: string;
   /** The failure detection timeout, used to normalize the results. */
   readonly timeoutMs: number;
-  /** The longest acceptable result of `crash`, in timeouts. */
-  readonly crashTarget?: number | undefined;
   /** Starts the processes and waits for a leader. */
   start(): Promise<void>;
   /** Kills the leader at a random moment, waits for the failover, and restarts the killed process. */

@@ -22,14 +22,12 @@ export function candidateSets(directory: string): Readonly<Record<string, readon
   const node = (name: string, options: object, timeoutMs: number = LEASE_MS): Candidate =>
     create(`raftbeat, ${name}`, 'raftbeat', {
       ...handsOver,
-      crashTarget: 0.05,
       timeoutMs,
       options: { ...options, hasJob: true },
     });
   const replica = (name: string, service: () => Promise<Service>): Candidate =>
     create(`raftbeat, replica on ${name}`, 'replica', {
       ...handsOver,
-      crashTarget: 0.25,
       service,
       options: { leaderTimeoutMs: LEASE_MS },
     });

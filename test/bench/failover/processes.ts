@@ -42,7 +42,6 @@ export interface ProcessesOptions {
   readonly resigns?: boolean;
   /** Whether the program has a `Job`, for trials with an uncaught error. */
   readonly crashes?: boolean;
-  readonly crashTarget?: number;
   /** Command-line options for `node`. */
   readonly execArgv?: readonly string[];
 }
@@ -58,7 +57,6 @@ export class Processes implements Candidate {
   readonly timeoutMs: number;
   readonly resign?: () => Promise<Failover>;
   readonly crash?: () => Promise<number>;
-  readonly crashTarget: number | undefined;
   readonly #options: ProcessesOptions;
   #members: Member[] = [];
   #service: Service | null = null;
@@ -67,7 +65,6 @@ export class Processes implements Candidate {
     this.name = options.name;
     this.timeoutMs = options.timeoutMs;
     this.#options = options;
-    this.crashTarget = options.crashTarget;
     if (options.crashes === true) this.crash = () => this.#crash();
     if (options.resigns === true) this.resign = () => this.#resign();
   }

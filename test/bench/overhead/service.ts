@@ -2,20 +2,21 @@
 import { executionAsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, connect } from 'node:net';
+import type { Elector } from 'raftbeat';
 import { serve } from '../../support/worker.js';
+import { REQUEST } from './client.js';
+import { FreezableClock } from './clock.js';
+import { type Cluster, startNode, startReplica } from './electors.js';
 
-export interface Setup {
-  readonly work: 'none' | 'job' | 'schedules' | 'afterRun';
-  /** The cluster, whose first member is this process. A replica has no members. */
-  readonly members: readonly string[];
-}
+export type Work = 'none' | 'job' | 'schedules' | 'afterRun';
 
 // A process can become slower for good after a full garbage collection that finds no `process.nextTick` entry.
 // Whether that happens is a matter of chance, so every process keeps one entry alive.
 process.nextTick(() => Object.assign(globalThis, { keptTick: executionAsyncResource() }));
 
-let isLeader = (): boolean => true;
+const clock = new FreezableClock();
+let raft: Elector | undefined;
 
 const server = createServer(async (_request, response) => {
   for (let step = 0; step < 20; step++) await step;
@@ -23,12 +24,18 @@ const server = createServer(async (_request, response) => {
 });
 
 const calls = {
-  join,
-  /** Sends as many requests as a leader's heartbeats, without raftbeat. */
-  poll: async (url: string): Promise<void> => {
-    const post = () => request(url, { method: 'POST' }, (response) => response.resume()).end('{}');
-    setInterval(post, 500);
+  callOut,
+  startWork,
+  lead: async (cluster: Cluster): Promise<void> => {
+    raft = await startNode(0, cluster, clock);
   },
+  leadAsReplica: async (url: string): Promise<void> => {
+    raft = await startReplica(url, clock);
+  },
+  follow: async (cluster: Cluster): Promise<void> => {
+    await Promise.all([1, 2].map((at) => startNode(at, cluster, clock)));
+  },
+  freeze: async (): Promise<void> => clock.freeze(),
   listen: async (): Promise<number> => {
     await once(server.listen(0, '127.0.0.1'), 'listening');
     server.keepAliveTimeout = 600_000;
@@ -38,7 +45,7 @@ const calls = {
     for (let round = 0; round < 3; round++) globalThis.gc?.();
   },
   cpuMicroseconds: async (): Promise<number> => {
-    if (!isLeader()) throw new Error('the measured process lost leadership');
+    if (clock.isFrozen && raft?.isLeader() === false) throw new Error('the measured process lost leadership');
     const { user, system } = process.cpuUsage();
     return user + system;
   },
@@ -46,21 +53,30 @@ const calls = {
 export type ServiceCalls = typeof calls;
 serve(calls);
 
-async function join({ work, members }: Setup): Promise<void> {
-  const { createNode } = await import('./node.js');
-  const { controlSchedule, schedule } = await import('raftbeat/schedule');
-  const { Replica } = await import('raftbeat/replicas');
-  const { MemoryRecord } = await import('raftbeat/testing');
-  const [ip] = members;
-  const record = ip === undefined ? new MemoryRecord() : undefined;
-  const raft = ip === undefined ? new Replica({ record: new MemoryRecord() }) : createNode(ip, members);
-  await raft.start();
+/**
+ * Uses `fetch`, the `node:http` client, and a plain socket like a database driver's. Node's stream code gets
+ * slower once it has seen several kinds of socket, and most services pay that cost without raftbeat.
+ */
+async function callOut(port: number): Promise<void> {
+  const url = `http://127.0.0.1:${port}`;
+  const discard = (): void => {};
+  const socket = connect({ host: '127.0.0.1', port }).on('data', discard);
+  setInterval(() => {
+    if (clock.isFrozen) return;
+    socket.write(REQUEST);
+    request(url, { method: 'POST' }, (response) => response.on('data', discard)).end('{}');
+    void fetch(url).then((response) => response.json());
+  }, 500);
+}
+
+async function startWork(work: Work): Promise<void> {
+  if (raft === undefined) throw new Error('the process has no elector');
   await raft.waitForLeader();
-  isLeader = () => raft.isLeader();
   if (work === 'job') void raft.whileLeader(({ signal }) => once(signal, 'abort'));
   if (work === 'none' || work === 'job') return;
+  const { controlSchedule, schedule } = await import('raftbeat/schedule');
   const distantMonth = ((new Date().getUTCMonth() + 6) % 12) + 1;
   for (let at = 0; at < 100; at++)
-    void schedule(raft, { name: `idle ${at}`, cron: `${at % 60} 3 1 ${distantMonth} *`, record }, () => {});
+    void schedule(raft, { name: `idle ${at}`, cron: `${at % 60} 3 1 ${distantMonth} *` }, () => {});
   if (work === 'afterRun') await controlSchedule(raft, 'idle 0').runNow();
 }

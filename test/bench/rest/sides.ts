@@ -31,6 +31,12 @@ export function sides(directory: string, count: number): readonly Side[] {
   const bare = { ...common, program: program('bare') };
   return [
     new Processes({ ...raftbeat, name: 'raftbeat', options: RAFTBEAT }),
+    new Processes({
+      ...raftbeat,
+      name: 'raftbeat, service preset',
+      timeoutMs: 5_000,
+      options: { preset: 'service' },
+    }),
     new Processes({ ...raftbeat, name: 'raftbeat, registry', options: { ...RAFTBEAT, registry: true } }),
     new Processes({
       ...raftbeat,

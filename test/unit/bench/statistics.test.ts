@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { alternate } from '../../bench/alternate.js';
-import { describe, median, rangeOf, ratioOf, verdict } from '../../bench/statistics.js';
+import { describe, median, rangeOf, ratioOf } from '../../bench/statistics.js';
 
 test('the median of an even number of samples lies between the middle two', () => {
   expect([[10, 2, 9], [10, 2, 9, 1], []].map(median)).toEqual([9, 5.5, Number.NaN]);
@@ -37,28 +37,14 @@ test('a ratio rejects unpaired samples', () => {
   expect(() => ratioOf([1, 2], [1])).toThrow('paired');
 });
 
-test.each([
-  [0.97, 1.03, 'met'],
-  [0.96, 1.01, 'undecided'],
-  [0.99, 1.04, 'undecided'],
-  [0.9, 1.1, 'undecided'],
-  [0.9, 0.96, 'missed'],
-  [1.04, 1.1, 'missed'],
-  [Number.NaN, Number.NaN, 'undecided'],
-])('with an interval of %f to %f, a target of 0.97 to 1.03 is %s', (low, high, expected) => {
-  expect(verdict({ value: (low + high) / 2, low, high }, { min: 0.97, max: 1.03 })).toBe(expected);
-});
-
-test('four samples decide nothing, even if they agree', () => {
+test('four samples give no interval, even if they agree', () => {
   const ones = [1, 1, 1, 1];
   for (const estimate of [rangeOf(ones), ratioOf(ones, ones)])
-    expect(describe(estimate, { max: 2 })).toBe('1.000 (too few samples); target at most 2: undecided');
+    expect(describe(estimate)).toBe('1.000 (too few samples)');
 });
 
-test('a result is printed with its interval and verdict', () => {
-  expect(describe({ value: 0.99, low: 0.98, high: 1 }, { min: 0.97 })).toBe(
-    '0.990 (0.980 to 1.000); target at least 0.97: met',
-  );
+test('a result is printed with its interval', () => {
+  expect(describe({ value: 0.99, low: 0.98, high: 1 })).toBe('0.990 (0.980 to 1.000)');
 });
 
 test('alternating measures each variant once per round, and keeps its samples together', async () => {
