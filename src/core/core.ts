@@ -61,6 +61,16 @@ import { applyMembers, votes } from './voting-rights.js';
  * harmless.
  *
  * Node ids are accepted in any spelling and normalized here, before they reach the role modules.
+ *
+ * @example
+ * ```ts
+ * import { RaftCore, RaftPeerSet } from 'raftbeat';
+ *
+ * const peers = new RaftPeerSet({ local: 'a', members: ['a', 'b', 'c'] });
+ * const core = new RaftCore({ peers, random: Math.random });
+ * core.tick(performance.now());
+ * console.log(core.takeOutputs()); // any state to persist and messages to send
+ * ```
  */
 export class RaftCore {
   readonly peers: RaftPeerSet;

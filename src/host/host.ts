@@ -74,6 +74,23 @@ export interface GroupOptions {
  * Runs many independent elections in one process, such as one group per shard, tenant or job. The groups
  * share a transport, a timer and a store. Heartbeats between two hosts are coalesced into one message, so
  * idle groups use almost no CPU.
+ *
+ * @example
+ * ```ts
+ * import { FileGroupStore } from 'raftbeat/file';
+ * import { RaftHost } from 'raftbeat/host';
+ * import { HttpTransport } from 'raftbeat/http';
+ *
+ * const host = new RaftHost({
+ *   ip: 'app-1:7001',
+ *   members: ['app-1:7001', 'app-2:7001', 'app-3:7001'],
+ *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET }),
+ *   store: new FileGroupStore('./data/groups'),
+ *   preset: 'service',
+ * });
+ * await host.start();
+ * await host.group('eu').whileLeader(() => console.log('this host leads eu'));
+ * ```
  */
 export class RaftHost extends Emitter<RaftHostEvents> {
   readonly #options: ResolvedHostOptions;

@@ -68,6 +68,24 @@ export interface RaftNodeEvents extends RaftEvents {
  *
  * `isLeader()` is never true on two nodes at once, provided that every clock runs within `clockDrift` of real
  * time (see "Lease" in protocol.md).
+ *
+ * @example
+ * ```ts
+ * import { RaftNode } from 'raftbeat';
+ * import { FileStore } from 'raftbeat/file';
+ * import { HttpTransport } from 'raftbeat/http';
+ *
+ * const raft = new RaftNode({
+ *   ip: 'app-1:7001',
+ *   members: ['app-1:7001', 'app-2:7001', 'app-3:7001'],
+ *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET }),
+ *   store: new FileStore('./data/raft'),
+ *   preset: 'service',
+ *   stopOnSignals: true,
+ * });
+ * await raft.start();
+ * await raft.whileLeader(() => console.log('this node is the leader'));
+ * ```
  */
 export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   /** The data shared with Nacos servers. Requires `rules: 'nacos'`. */

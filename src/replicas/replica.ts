@@ -62,6 +62,18 @@ const NO_STORE: RaftStore = {
  *
  * At most one replica is the leader at any time, provided that the database never loses an acknowledged write
  * and clocks run within `clockDrift` of real time. There is no leader while the database is down.
+ *
+ * @example
+ * ```ts
+ * import { Pool } from 'pg';
+ * import { inPostgres, Replica } from 'raftbeat/replicas';
+ *
+ * const pool = new Pool({ connectionString: process.env.DATABASE_URL });
+ * pool.on('error', (error) => console.error(error.message));
+ * const raft = new Replica({ record: inPostgres(pool, 'billing'), stopOnSignals: true });
+ * await raft.start();
+ * await raft.whileLeader(() => console.log('this replica is the leader'));
+ * ```
  */
 export class Replica extends Emitter<ReplicaEvents> implements Elector {
   /** The name of this process in logs, in metrics and on other replicas. */

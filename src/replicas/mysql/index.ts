@@ -20,6 +20,14 @@ const recordsByName = new Map<string, { settings: ConnectionOptions; record: Sha
  * @param name the row's key, 1 to 255 bytes. Use a separate name for each election, and for each service's
  *   schedules
  * @throws RaftError `BAD_OPTION`
+ *
+ * @example
+ * ```ts
+ * import { inMysql } from 'raftbeat/mysql';
+ * import { Replica } from 'raftbeat/replicas';
+ *
+ * const raft = new Replica({ record: inMysql('mysql://app@localhost/app', 'billing') });
+ * ```
  */
 export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord {
   const settings = settingsOf(urlOrOptions);
