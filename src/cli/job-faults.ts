@@ -28,10 +28,11 @@ export function describeTroubledJobs(jobs: readonly TroubledJob[]): readonly str
   return [...jobs.slice(0, MAX_LINES).map(describe), ...more, advice];
 }
 
-function describe({ state, schedule, group, reportedBy }: TroubledJob): string {
+function describe({ state, schedule, job, group, reportedBy }: TroubledJob): string {
   const instances = reportedBy.join(', ');
   if (schedule !== undefined)
     return `Schedule ${JSON.stringify(schedule)} is in trouble (${state}), according to ${instances}`;
   const inGroup = group === undefined ? '' : ` in group ${JSON.stringify(group)}`;
-  return `A whileLeader job${inGroup} is in trouble (${state}) on ${instances}`;
+  const subject = job === undefined ? 'A whileLeader job' : `Job ${JSON.stringify(job)}`;
+  return `${subject}${inGroup} is in trouble (${state}) on ${instances}`;
 }

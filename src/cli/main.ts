@@ -2,6 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { textOf } from '../core/errors.js';
 import { errorField } from '../runtime/errors.js';
+import { redactUrl } from './address.js';
 import { type Command, isUsageError, sanitize, usageError } from './command.js';
 import { demo } from './demo.js';
 import { members } from './members.js';
@@ -35,7 +36,7 @@ async function main([name = '', ...args]: readonly string[]): Promise<number> {
   if (name === '--version') return print(`${version()}\n`);
   const command = Object.hasOwn(COMMANDS, name) ? COMMANDS[name] : undefined;
   if (command === undefined)
-    throw usageError(name === '' ? 'expected a command' : `unknown command '${name}'`);
+    throw usageError(name === '' ? 'expected a command' : `unknown command '${redactUrl(name)}'`);
   const { usage, summary, details } = command;
   if (args.some(isHelp)) return print(`raftbeat ${usage}\n\n${summary}\n\n${details}\n`);
   return command.run(args);

@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import type { ScheduleAction, SchedulesRequest } from '../wire/schedules.js';
 import { parseTime } from '../wire/time.js';
+import { rejectCredentials } from './address.js';
 import { type Command, usageError } from './command.js';
 import {
   CLIENT_FLAGS,
@@ -12,6 +13,7 @@ import {
 } from './options.js';
 import { askDashboard, checkToken } from './schedules/dashboard-client.js';
 import { describeAction, describeList, describeSchedule, jsonOf } from './schedules/format.js';
+import { readHeaders } from './schedules/headers.js';
 import { askNode } from './schedules/node-client.js';
 import { readActionReply, readReport } from './schedules/replies.js';
 
@@ -21,6 +23,7 @@ const OPTIONS = {
   'run-again': { type: 'string', multiple: true },
   pause: { type: 'boolean' },
   resume: { type: 'boolean' },
+  header: { type: 'string', multiple: true },
   'token-file': { type: 'string' },
   'secret-file': { type: 'string' },
 } as const;
@@ -34,7 +37,7 @@ export const schedules: Command = {
   usage: 'schedules URL [NAME]',
   summary: "Lists schedules, shows a schedule's recent attempts and errors, or runs, pauses or resumes it.",
   details: `With the cluster's secret, URL is the address of any node or host, as for \`raftbeat state\`.
-With a token, URL is that of a dashboard, such as https://example.com/jobs. Actions then require \`controls: true\`.
+With a token or --header, URL is that of a dashboard, such as https://example.com/jobs. Actions then require \`controls: true\`.
 
   --run-now         request an extra run of NAME
   --run-again TIME  request the run of NAME that was due at TIME, such as 2027-01-10T03:00:00Z; the time zone is required
@@ -42,6 +45,8 @@ With a token, URL is that of a dashboard, such as https://example.com/jobs. Acti
   --pause           stop new runs of NAME
   --resume          end the pause of NAME
   --token-file FILE a file with the dashboard's token (default: the environment variable RAFTBEAT_UI_TOKEN)
+  --header HEADER   send "Name: value" to the dashboard, for Basic or cookie authentication; can be repeated
+                    @FILE reads one header from each line, which keeps a password out of the process list.
 ${SECRET_FILE_HELP}
 ${CLIENT_HELP}
 
@@ -53,7 +58,7 @@ Exit codes: 0: the schedules were listed, or the action was stored; 1: the comma
     const request = readRequest(values, name);
     if (url === undefined || more !== undefined)
       throw usageError(
-        'schedules: expected a URL and at most one name; quote a name or time that contains spaces',
+        'schedules: expected a URL and at most one name; quote a name, time or header that contains spaces',
       );
     const reply = await ask(url, request, values);
     if (request.action !== undefined) {
@@ -89,13 +94,20 @@ function ask(url: string, request: SchedulesRequest, flags: Flags): Promise<unkn
   const { 'token-file': tokenFile, 'secret-file': secretFile } = flags;
   if (tokenFile !== undefined && secretFile !== undefined)
     throw usageError('schedules: give either --token-file or --secret-file');
+  const headers = readHeaders(flags.header ?? []);
+  const hasAuthorization = 'authorization' in headers;
+  if (flags.header !== undefined && secretFile !== undefined)
+    throw usageError('schedules: --header is for a dashboard, so it cannot be combined with --secret-file');
+  if (hasAuthorization && tokenFile !== undefined)
+    throw usageError('schedules: give either --token-file or an Authorization header');
   const options = { ...readClientOptions(flags), bodyLimitBytes: REPLY_LIMIT_BYTES };
-  const token = secretFile === undefined ? readToken(tokenFile) : undefined;
-  const secret = token === undefined ? readSecret(secretFile) : undefined;
+  const token = secretFile === undefined && !hasAuthorization ? readToken(tokenFile) : undefined;
+  const secret = token === undefined && flags.header === undefined ? readSecret(secretFile) : undefined;
+  rejectCredentials(url);
   // A URL that was copied from the browser may have a query or a fragment.
   const bare = url.trim().replace(/[?#].*/s, '');
   return secret === undefined
-    ? askDashboard(bare, options, token, request)
+    ? askDashboard(bare, { ...options, headers }, token, request)
     : askNode(bare, { ...options, secret }, request);
 }
 

@@ -5,7 +5,7 @@ import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
 import { compareRevisions, NO_REVISION } from '../core/revision.js';
 import { parseEndpoint } from '../transports/http/wire.js';
 import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../wire/voting-status.js';
-import { type Address, readAddress } from './address.js';
+import { type Address, readAddress, rejectCredentials } from './address.js';
 import { fetchState, readView, type View } from './client.js';
 import { type Command, sanitize, usageError } from './command.js';
 import { describeExcused, type ExcusedGroup } from './excused-groups.js';
@@ -35,6 +35,7 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
   run: async (args) => {
     const { values, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
     const clientOptions = readClientOptions(values);
+    for (const text of positionals) rejectCredentials(text);
     const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? text).map(readAddress);
     if (addresses.length === 0) throw usageError('state: expected the URL of a member');
     if (values.voters && values.local) throw usageError('state: --voters and --local cannot be combined');

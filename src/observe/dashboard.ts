@@ -11,7 +11,13 @@ import { type PageRequest, pageRequestOf, queryOf, respond } from './dashboard/r
 import type { PageResponse } from './dashboard/responses.js';
 import { isSendableToken, MIN_TOKEN_LENGTH } from './dashboard/token.js';
 
-export type { ActionReply, JobsReport, ScheduleAction, ScheduleReport } from '../wire/schedules.js';
+export type {
+  ActionReply,
+  JobsReport,
+  ScheduleAction,
+  ScheduleReport,
+  UnreadableState,
+} from '../wire/schedules.js';
 
 const AUTHORIZE_TIMEOUT_MS = 10_000;
 

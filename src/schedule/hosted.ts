@@ -1,9 +1,10 @@
 // A schedule as the dashboard and the admin command see it.
-import type { HostedSchedule } from '../runtime/jobs/schedule-host.js';
+import type { HostedSchedule, RerunOptions } from '../runtime/jobs/schedule-host.js';
 import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../wire/metrics-reply.js';
-import type { RunNowOptions, ScheduleControl } from './control.js';
+import type { UnreadableState } from '../wire/schedules.js';
+import type { ScheduleControl } from './control.js';
 import type { Registration } from './registration.js';
-import { statusOf } from './reporting/status.js';
+import { statusOf, unreadableOf } from './reporting/status.js';
 import { runAgain } from './run-again.js';
 import { attemptsOf } from './state/recent.js';
 
@@ -32,13 +33,17 @@ export class Hosted implements HostedSchedule {
     return attemptsOf(this.#schedule.seen.state, this.#schedule.leaderTerm());
   }
 
+  unreadable(): UnreadableState | null {
+    return unreadableOf(this.#schedule);
+  }
+
   get control(): HostedSchedule['control'] {
     return { ...this.#control(), runNow: (options) => this.#runNow(options) };
   }
 
-  async #runNow({ scheduledAt }: RunNowOptions = {}): Promise<Date> {
+  async #runNow({ scheduledAt, ifIncomplete = false }: RerunOptions = {}): Promise<Date> {
     if (scheduledAt === undefined) return this.#control().runNow();
-    await runAgain(this.#schedule, scheduledAt.getTime());
+    await runAgain(this.#schedule, scheduledAt.getTime(), ifIncomplete);
     return scheduledAt;
   }
 }

@@ -1,20 +1,45 @@
 // "Run again" on the dashboard and the command line. Unlike `runNow()`, which requests an extra run, it never
 // adds to a run that the leader is going to complete anyway.
 import { RaftError } from '../core/errors.js';
+import { progressOf } from '../wire/attempts.js';
 import { Calendar } from './calendar/calendar.js';
 import { update, withRequest } from './control.js';
 import type { Registration } from './registration.js';
 import { iso } from './reporting/reports.js';
-import { recentOf } from './state/recent.js';
+import { attemptsOf, recentOf } from './state/recent.js';
 import { decodeState, isUnfinished, type Run, resumeAfter, type State } from './state/state.js';
+
+const REFUSALS = {
+  running: 'is in progress; wait for its result',
+  complete: 'has completed in the meantime, so it was not repeated',
+  unlisted:
+    'is no longer listed as lost, and may have completed; to repeat it anyway, use `raftbeat schedules` with --run-again',
+} as const;
 
 /**
  * Has the run that was due at `ms` executed once more.
- * @throws RaftError `BUSY` if that run is in progress or has yet to start; `BAD_REQUEST` for a mistyped time
+ * @param ifIncomplete whether to refuse a run that has completed since the operator saw it
+ * @throws RaftError `BUSY` if that run is in progress, has yet to start, or is refused for `ifIncomplete`;
+ *   `BAD_REQUEST` for a mistyped time
  */
-export async function runAgain(schedule: Registration, ms: number): Promise<void> {
-  checkTimeZone(schedule, ms);
-  await update(schedule, (value) => withRerun(schedule, decodeState(value), ms));
+export async function runAgain(schedule: Registration, ms: number, ifIncomplete: boolean): Promise<void> {
+  if (!ifIncomplete) checkTimeZone(schedule, ms);
+  await update(schedule, (value) => {
+    const state = decodeState(value);
+    if (ifIncomplete) checkIncomplete(schedule, state, ms);
+    return withRerun(schedule, state, ms);
+  });
+}
+
+/** Requires evidence that the run is incomplete, because the history may be off or may have dropped a success. */
+function checkIncomplete({ leaderTerm }: Registration, state: State, ms: number): void {
+  // This instance may not have heard of the leader that wrote the state.
+  const term = Math.max(leaderTerm() ?? 0, state.run?.term ?? 0);
+  const progress = progressOf(
+    { attempts: attemptsOf(state, term), lastRun: state.run, lostRuns: state.loss },
+    ms,
+  );
+  if (progress !== 'incomplete') throw new RaftError('BUSY', `the run for ${iso(ms)} ${REFUSALS[progress]}`);
 }
 
 function withRerun(schedule: Registration, state: State, ms: number): State {

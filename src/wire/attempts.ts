@@ -5,13 +5,18 @@ import type { ScheduleReport } from './schedules.js';
 export type Outcome = Pick<ScheduleRunStatus | ScheduleAttempt, 'result'> &
   Pick<ScheduleAttempt, 'wasAborted' | 'isSuperseded'>;
 
+/** What a report or a stored state says about a schedule's runs. */
+interface Runs extends Pick<ScheduleReport, 'attempts' | 'lastRun'> {
+  readonly lostRuns?: ScheduleReport['lostRuns'] | undefined;
+}
+
 /** Whether the attempt has ended, and may have left work undone. */
 export function isIncomplete({ result, wasAborted }: Outcome): boolean {
   return wasAborted === true || !['succeeded', 'running', 'pending'].includes(result);
 }
 
 /** Returns the attempt that `lastRun` describes, unless the history lacks it. */
-export function lastAttemptOf({ attempts, lastRun }: ScheduleReport): ScheduleAttempt | undefined {
+export function lastAttemptOf({ attempts, lastRun }: Runs): ScheduleAttempt | undefined {
   return attempts.findLast(({ startedAtMs }) => startedAtMs === lastRun?.startedAtMs);
 }
 
@@ -22,4 +27,47 @@ export function elapsedMsOf(
 ): number | null {
   const endMs = result === 'running' ? nowMs : finishedAtMs;
   return endMs === null ? null : Math.max(0, endMs - startedAtMs);
+}
+
+/** Returns the attempt in progress. It can differ from `lastRun`, after a former leader's late success. */
+export function runningAttemptOf({ attempts }: Runs): ScheduleAttempt | undefined {
+  return attempts.findLast(({ result }) => result === 'running');
+}
+
+/** Returns the outcome that decides the run for `atMs`, unless no attempt of that run is stored. */
+export function outcomeOfRun(runs: Runs, atMs: number): Outcome | undefined {
+  const running = runningAttemptOf(runs);
+  if (running?.scheduledAtMs === atMs) return running;
+  const { attempts, lastRun } = runs;
+  if (lastRun?.scheduledAtMs !== atMs)
+    return attempts.findLast(({ scheduledAtMs }) => scheduledAtMs === atMs);
+  // An older release may have stored the result without updating the history.
+  const last = lastAttemptOf(runs);
+  return last?.result === lastRun.result ? last : lastRun;
+}
+
+/** Tells how far the run for `atMs` has got. It is `unlisted` if nothing is stored about it. */
+export function progressOf(runs: Runs, atMs: number): 'running' | 'complete' | 'incomplete' | 'unlisted' {
+  const { lostRuns } = runs;
+  const outcome = outcomeOfRun(runs, atMs);
+  if (outcome === undefined)
+    return lostRuns !== undefined && lostRuns.firstMs <= atMs && atMs <= lostRuns.lastMs
+      ? 'incomplete'
+      : 'unlisted';
+  if (outcome.result === 'running' || outcome.result === 'pending') return 'running';
+  return isIncomplete(outcome) && !outcome.isSuperseded ? 'incomplete' : 'complete';
+}
+
+/** Whether to offer the run for `atMs` again. */
+export function canRunAgain(schedule: ScheduleReport, atMs: number): boolean {
+  const { unreadable, requestedRunAtMs } = schedule;
+  return unreadable === undefined && requestedRunAtMs !== atMs && progressOf(schedule, atMs) === 'incomplete';
+}
+
+/** Returns the known times of the runs that put the schedule in trouble, newest first. */
+export function troubledRunsOf(runs: Runs): readonly number[] {
+  const { lastRun, lostRuns } = runs;
+  const times = lostRuns === undefined ? [] : [lostRuns.firstMs, lostRuns.lastMs];
+  if (lastRun && progressOf(runs, lastRun.scheduledAtMs) === 'incomplete') times.push(lastRun.scheduledAtMs);
+  return [...new Set(times)].sort((a, b) => b - a);
 }

@@ -1,12 +1,22 @@
 // The request with which an operator inspects and controls schedules, and its replies.
 import { type ErrorReply, RaftError, shortText } from '../core/errors.js';
 import { Fields } from './fields.js';
-import type { HostMetrics, JobFault, RaftMetrics, ScheduleAttempt, ScheduleStatus } from './metrics-reply.js';
+import type {
+  HostMetrics,
+  JobFault,
+  JobStatus,
+  RaftMetrics,
+  ScheduleAttempt,
+  ScheduleStatus,
+} from './metrics-reply.js';
 
 const ACTIONS: readonly ScheduleAction[] = ['runNow', 'pause', 'resume'];
 
 /** This is enough for `group/name`. */
 const MAX_NAME_LENGTH = 2_000;
+
+/** How many `whileLeader` jobs an instance lists. */
+export const MAX_LISTED_JOBS = 100;
 
 export type ScheduleAction = 'runNow' | 'pause' | 'resume';
 
@@ -18,12 +28,24 @@ export interface SchedulesRequest {
   readonly action?: ScheduleAction | undefined;
   /** The `scheduledAt` for `runNow`. */
   readonly scheduledAtMs?: number | undefined;
+  /** Refuses to repeat the run for `scheduledAtMs`, unless the stored state still shows it as incomplete. */
+  readonly ifIncomplete?: boolean | undefined;
+}
+
+/** Says that an instance cannot read a schedule's state. */
+export interface UnreadableState {
+  /** Whether the report shows an earlier state. If false, its runs, attempts and pause mean nothing. */
+  readonly wasRead: boolean;
+  /** Absent if the client may not see the texts of errors. */
+  readonly reason?: string;
 }
 
 export interface ScheduleReport extends ScheduleStatus {
   readonly fault: JobFault | null;
   /** The recent attempts, oldest first. */
   readonly attempts: readonly ScheduleAttempt[];
+  /** Set while the instance cannot read the schedule's state. */
+  readonly unreadable?: UnreadableState;
 }
 
 /** The jobs and schedules of an elector or a host, as one instance sees them. */
@@ -40,6 +62,8 @@ export interface JobsReport {
   readonly errors: boolean;
   /** The problems of this instance's `whileLeader` jobs. */
   readonly jobFaults: readonly JobFault[];
+  /** This instance's first 100 `whileLeader` jobs. Absent if it has none. */
+  readonly jobs?: readonly JobStatus[];
   readonly schedules: readonly ScheduleReport[];
   /** The metrics without `schedules`. A group has none. */
   readonly metrics?: RaftMetrics | HostMetrics;
@@ -65,7 +89,10 @@ export function decodeSchedulesRequest(raw: unknown): SchedulesRequest {
     throw new RaftError('BAD_REQUEST', `the action ${action} requires the name of a schedule`);
   if (scheduledAtMs !== undefined && action !== 'runNow')
     throw new RaftError('BAD_REQUEST', 'scheduledAt applies only to the action runNow');
-  return { type: 'schedules', schedule, action, scheduledAtMs };
+  const ifIncomplete = fields.has('ifIncomplete') ? fields.boolean('ifIncomplete') : undefined;
+  if (ifIncomplete && scheduledAtMs === undefined)
+    throw new RaftError('BAD_REQUEST', 'ifIncomplete requires scheduledAt');
+  return { type: 'schedules', schedule, action, scheduledAtMs, ifIncomplete };
 }
 
 /** @throws RaftError `BAD_REQUEST` */

@@ -44,6 +44,7 @@ export interface VotingStatus {
 export interface ReportedFault {
   readonly state: string;
   readonly schedule?: string;
+  readonly job?: string;
   readonly group?: string;
 }
 
@@ -81,6 +82,7 @@ function readFaults(health: Fields): readonly ReportedFault[] {
   return health.list('jobFaults', Number.MAX_SAFE_INTEGER, (fault) => ({
     state: fault.text('state', MAX_TEXT),
     ...(fault.has('schedule') && { schedule: fault.text('schedule', MAX_TEXT) }),
+    ...(fault.has('job') && { job: fault.text('job', MAX_TEXT) }),
     ...(fault.has('group') && { group: fault.text('group', MAX_TEXT) }),
   }));
 }

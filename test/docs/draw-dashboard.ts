@@ -42,6 +42,7 @@ async function leaderAfterFailedNight(): Promise<Replica> {
       await work(2_000 + ((minute * 370) % 4_000));
       if (minute === 10 && attempt === 1) throw new Error('read ECONNRESET');
     });
+    void raft.whileLeader(({ signal }) => once(signal, 'abort'), { name: 'pollOrders' });
     add({ name: 'backup', cron: '30 3 * * *', timeZone: 'Europe/Berlin' }, () => work(4 * MINUTE));
   }
   await world.advance(54 * MINUTE);
@@ -54,7 +55,7 @@ await once(server, 'listening');
 const width = 1_000;
 const page = await openPage(`http://127.0.0.1:${(server.address() as AddressInfo).port}`, {
   width,
-  height: 800,
+  height: 900,
 });
 await page.locator('.trouble').waitFor();
 const { y, height } = (await page.locator('#scheduling').boundingBox())!;

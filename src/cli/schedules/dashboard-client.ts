@@ -1,14 +1,18 @@
 // Talks to a `dashboard()` handler, or to the status page of a node.
 import { checkOption, RaftError } from '../../core/errors.js';
+import { asksForToken } from '../../observe/dashboard/challenge.js';
 import { isSendableToken, MIN_TOKEN_LENGTH } from '../../observe/dashboard/token.js';
 import { type HttpIncoming, RawHttpClient } from '../../transports/http/client.js';
 import { isLoopback, mediaType } from '../../transports/http/wire.js';
 import { tryParseJson } from '../../wire/parse-json.js';
 import type { SchedulesRequest } from '../../wire/schedules.js';
-import { type Address, readAddress } from '../address.js';
+import { type Address, readAddress, redactUrl } from '../address.js';
 import { httpOptions, withTimeout } from '../client.js';
 import type { ClientOptions } from '../options.js';
 import { errorIn, lostReply } from './replies.js';
+
+const SIGN_IN_ADVICE =
+  'pass valid credentials with --header "Authorization: Basic ..." or --header "Cookie: ..."';
 
 interface Answer extends HttpIncoming {
   /** The parsed body, or null. */
@@ -31,13 +35,17 @@ export function checkToken(source: string, text: string): string {
 /** Returns the undecoded reply. @throws RaftError if the request fails */
 export async function askDashboard(
   url: string,
-  options: ClientOptions,
+  options: ClientOptions & { readonly headers: Readonly<Record<string, string>> },
   token: string | undefined,
   request: SchedulesRequest,
 ): Promise<unknown> {
   const address = readAddress(withScheme(url));
   const client = new RawHttpClient(httpOptions(address, options));
-  const headers = { 'x-raftbeat': '1', ...(token !== undefined && { authorization: `Bearer ${token}` }) };
+  const headers = {
+    ...options.headers,
+    'x-raftbeat': '1',
+    ...(token !== undefined && { authorization: `Bearer ${token}` }),
+  };
   const send: Send = async (method, path, query) => {
     const outgoing = { method, path: `${path}?${query}`, headers, body: '' };
     const answer = await withTimeout(address, options, (signal) =>
@@ -113,7 +121,8 @@ function queryOf(parameters: Readonly<Record<string, string | undefined>>): stri
   return String(new URLSearchParams(given));
 }
 
-function isFromDashboard({ status, reply }: Answer): boolean {
+function isFromDashboard({ status, reply, message }: Answer): boolean {
+  if (status === 401) return asksForToken(message.headers['www-authenticate'], reply);
   if (status === 200) return ['kind', 'action'].some((field) => field in Object(reply));
   const error = errorIn(reply);
   // A transport answers an unknown path with 404, too.
@@ -122,8 +131,10 @@ function isFromDashboard({ status, reply }: Answer): boolean {
 
 function replyOf({ url }: Address, { status, reply }: Answer, token: string | undefined): unknown {
   const error = errorIn(reply);
-  if (error === null) return reply;
-  if (status !== 401) throw error;
+  if (status !== 401) {
+    if (error === null) return reply;
+    throw error;
+  }
   const problem = token === undefined ? 'requires a token' : 'rejected the token';
   throw new RaftError(
     'UNAUTHORIZED',
@@ -135,12 +146,15 @@ function replyOf({ url }: Address, { status, reply }: Answer, token: string | un
 function explain(answers: readonly Answer[], token: string | undefined): string {
   if (answers.some(({ status, body }) => status === 200 && body.includes('<title>raftbeat')))
     return 'serves the status page of an older release, or a proxy drops the query string; upgrade raftbeat there';
+  const { status, message } = answers[0] as Answer;
+  if (status === 401 || status === 403)
+    return `is behind a proxy or middleware that answered with status ${status}; ${SIGN_IN_ADVICE}`;
   if (answers.some(({ reply }) => errorIn(reply) !== null)) {
     const unset = token === undefined ? '' : 'leave out the token (RAFTBEAT_UI_TOKEN or --token-file), and ';
     return `is a node without a status page; ${unset}set RAFTBEAT_SECRET to the cluster's secret, or pass --secret-file`;
   }
-  const { status, message } = answers[0] as Answer;
   const { location } = message.headers;
-  if (location !== undefined) return `redirects to ${location}; use the dashboard's final URL`;
+  if (location !== undefined)
+    return `redirects to ${redactUrl(location)}; use the dashboard's final URL or, if that is a sign-in, ${SIGN_IN_ADVICE}`;
   return `did not answer as a raftbeat dashboard: status ${status}, content-type '${mediaType(message)}'`;
 }

@@ -1,7 +1,16 @@
 // Formats the output of `raftbeat schedules`. Names and errors come from the application, so all of it is sanitized.
-import { elapsedMsOf, isIncomplete, lastAttemptOf, type Outcome } from '../../wire/attempts.js';
+import {
+  canRunAgain,
+  elapsedMsOf,
+  lastAttemptOf,
+  type Outcome,
+  outcomeOfRun,
+  runningAttemptOf,
+  troubledRunsOf,
+} from '../../wire/attempts.js';
 import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
-import type { ActionReply, ScheduleReport } from '../../wire/schedules.js';
+import { type ActionReply, MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.js';
+import { describeUnreadable } from '../../wire/unreadable.js';
 import { sanitize, UNPRINTABLE } from '../command.js';
 import { tableOf } from '../table.js';
 import type { Report } from './replies.js';
@@ -23,15 +32,21 @@ export function describeAction({ action, schedule, scheduledAtMs }: ActionReply)
 }
 
 export function describeList(report: Report): string {
-  const { schedules, jobFaults, instance } = report;
+  const { schedules, jobs = [], jobFaults, instance } = report;
   const rows = schedules.map((schedule) => [
     schedule.name,
     stateOf(schedule),
-    time(schedule.lastRun?.scheduledAtMs),
-    lastResultOf(schedule),
-    time(schedule.nextRunAtMs),
+    ...(schedule.unreadable?.wasRead === false
+      ? ['unknown', 'unknown', 'unknown']
+      : [time(schedule.lastRun?.scheduledAtMs), lastResultOf(schedule), time(schedule.nextRunAtMs)]),
+  ]);
+  const jobRows = jobs.map(({ name, group, state }) => [
+    group === undefined ? name : `${group}/${name}`,
+    state === 'waiting' ? 'waiting for leadership' : state,
+    instance,
   ]);
   const problems = [
+    ...describeUnreadable(report),
     ...schedules.flatMap(({ fault }) => fault?.message ?? []),
     ...jobFaults.map((fault) => describeJobFault(instance, fault)),
   ];
@@ -39,6 +54,8 @@ export function describeList(report: Report): string {
     lines(headline(report)),
     table(['SCHEDULE', 'STATE', 'LAST RUN', 'RESULT', 'NEXT RUN'], rows) ||
       lines(`No schedule is registered on ${instance}.`),
+    table(['JOB', 'STATE', 'INSTANCE'], jobRows),
+    jobs.length < MAX_LISTED_JOBS ? '' : `Only the first ${MAX_LISTED_JOBS} jobs are listed.`,
     lines(...problems),
     schedules.length === 0 ? '' : "Add a schedule's name to the command to see its attempts and errors.",
   );
@@ -47,6 +64,7 @@ export function describeList(report: Report): string {
 export function describeSchedule(report: Report): string {
   const [schedule] = report.schedules;
   if (schedule === undefined) return describeList(report);
+  if (schedule.unreadable?.wasRead === false) return lines(headline(report), ...describeUnreadable(report));
   const { name, cron, timeZone, attempts, fault, lastRun, requestedRunAtMs } = schedule;
   const rows = attempts.map((attempt) => [
     time(attempt.scheduledAtMs),
@@ -57,7 +75,6 @@ export function describeSchedule(report: Report): string {
     resultOf(attempt),
     attempt.error ?? '',
   ]);
-  const unfinished = attempts.findLast((attempt, at) => needsRerun(attempt, attempts.slice(at + 1)));
   return paragraphs(
     lines(
       headline(report),
@@ -65,13 +82,12 @@ export function describeSchedule(report: Report): string {
       ...(schedule.nextRunAtMs === null ? [] : [`Next run: ${time(schedule.nextRunAtMs)}`]),
       ...(lastRun?.retryAtMs ? [`Next attempt: ${time(lastRun.retryAtMs)}`] : []),
       ...(requestedRunAtMs === undefined ? [] : [`Requested run: ${time(requestedRunAtMs)}`]),
+      ...describeUnreadable(report),
       ...(fault ? [fault.message] : []),
     ),
     table(['SCHEDULED AT', 'ATTEMPT', 'INSTANCE', 'STARTED', 'DURATION', 'RESULT', 'ERROR'], rows) ||
       'No attempts are recorded.',
-    unfinished === undefined
-      ? ''
-      : `To repeat the last unsuccessful run, add --run-again ${time(unfinished.scheduledAtMs)}`,
+    adviseRerun(schedule),
   );
 }
 
@@ -83,14 +99,15 @@ function headline({ instance, kind, isRunning, leader, errors }: Report): string
   return `${status}.${errors ? '' : " Errors are hidden; use the cluster's secret, or a token with `errors: true`."}`;
 }
 
-function stateOf({ fault, pausedAtMs }: ScheduleReport): string {
-  return [fault?.state, pausedAtMs !== undefined && 'paused'].filter(Boolean).join(', ') || 'ok';
+function stateOf({ fault, pausedAtMs, unreadable }: ScheduleReport): string {
+  const states = [unreadable && 'unknown', fault?.state, pausedAtMs !== undefined && 'paused'];
+  return states.filter(Boolean).join(', ') || 'ok';
 }
 
 function lastResultOf(schedule: ScheduleReport): string {
   const { lastRun } = schedule;
   if (!lastRun) return '-';
-  const attempt = lastAttemptOf(schedule);
+  const attempt = runningAttemptOf(schedule) ?? lastAttemptOf(schedule);
   return attempt === undefined ? resultOf(lastRun) : `${resultOf(attempt)} on ${attempt.instance}`;
 }
 
@@ -100,19 +117,26 @@ function resultOf({ result, wasAborted, isSuperseded }: Outcome): string {
   return (result === 'timedOut' ? 'timed out' : result) + sequel;
 }
 
-/** Whether `attempt` did not complete its run, and no later attempt has taken that run over. */
-function needsRerun(attempt: ScheduleAttempt, later: readonly ScheduleAttempt[]): boolean {
-  return (
-    isIncomplete(attempt) &&
-    attempt.result !== 'unknown' &&
-    !attempt.isSuperseded &&
-    !later.some(({ scheduledAtMs }) => scheduledAtMs === attempt.scheduledAtMs)
-  );
+/**
+ * Advises repeating only a run that the state itself shows as unsuccessful. The history is no proof, because an
+ * older release completes runs without updating it.
+ */
+function adviseRerun(schedule: ScheduleReport): string {
+  const isOpen = (atMs: number): boolean => canRunAgain(schedule, atMs);
+  const wasAborted = (atMs: number): boolean => outcomeOfRun(schedule, atMs)?.wasAborted === true;
+  const lostMs = troubledRunsOf(schedule).find((atMs) => isOpen(atMs) && !wasAborted(atMs));
+  if (lostMs !== undefined) return `To repeat the last unsuccessful run, add --run-again ${time(lostMs)}`;
+  const atMs = schedule.attempts.map(({ scheduledAtMs }) => scheduledAtMs).findLast(isOpen);
+  if (atMs === undefined) return '';
+  return wasAborted(atMs)
+    ? `The run for ${time(atMs)} returned after its signal was aborted. It is complete unless the job stops early; only in that case, repeat it with --run-again.`
+    : `The history shows no success of the run for ${time(atMs)}. Check whether its work was done before you repeat it with --run-again.`;
 }
 
-function describeJobFault(instance: string, { state, message, group }: JobFault): string {
+function describeJobFault(instance: string, { state, message, group, job }: JobFault): string {
   const where = group === undefined ? instance : `${instance} in group ${group}`;
-  return `A whileLeader job on ${where} (${state}): ${message}`;
+  const subject = job === undefined ? 'A whileLeader job' : `Job ${JSON.stringify(job)}`;
+  return `${subject} on ${where} (${state}): ${message}`;
 }
 
 function durationOf(attempt: ScheduleAttempt, nowMs: number): string {

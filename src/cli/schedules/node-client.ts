@@ -45,7 +45,7 @@ async function fetchId(address: Address, options: ClientOptions): Promise<string
     if ((error as RaftError).code !== 'BAD_REPLY') throw error;
     throw withAdvice(
       error as RaftError,
-      'if this is the URL of a dashboard, set RAFTBEAT_UI_TOKEN or pass --token-file',
+      'if this is the URL of a dashboard, set RAFTBEAT_UI_TOKEN or pass --token-file or --header',
     );
   }
 }

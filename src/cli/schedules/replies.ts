@@ -34,10 +34,12 @@ export function readReport(raw: unknown): Report {
   const fields = new Fields(raw, 'reply', 'BAD_REPLY');
   fields.text('instance', ANY);
   fields.list('jobFaults', ANY, checkFault);
+  if (fields.has('jobs')) fields.list('jobs', ANY, (job) => job.text('name', ANY));
   fields.list('schedules', ANY, (schedule) => {
     schedule.text('name', ANY);
     if (schedule.has('fault')) checkFault(schedule.object('fault'));
     if (schedule.has('lastRun')) checkAttempt(schedule.object('lastRun'));
+    if (schedule.has('unreadable')) schedule.object('unreadable').boolean('wasRead');
     schedule.list('attempts', ANY, checkAttempt);
   });
   const { metrics: _metrics, ...report } = raw as JobsReport;

@@ -4,6 +4,7 @@ import { type ErrorReply, RaftError, type RaftErrorCode, shortText } from '../..
 import { isMisspelling } from '../../runtime/options/unknown-options.js';
 import { readAction, type SchedulesReply, type SchedulesRequest } from '../../wire/schedules.js';
 import { parseTime } from '../../wire/time.js';
+import { TOKEN_REFUSAL } from './challenge.js';
 import { dataResponse, htmlResponse, type PageResponse } from './responses.js';
 import { isSameToken, presentedToken } from './token.js';
 
@@ -80,7 +81,7 @@ export function checkToken(
   const advice = controls
     ? 'send it as "Authorization: Bearer ...", because ?token= is not accepted while controls are on'
     : 'send it as "Authorization: Bearer ...", or add ?token=... to the URL';
-  return dataResponse(401, { code: 'UNAUTHORIZED', message: `missing or invalid token; ${advice}` });
+  return dataResponse(401, { code: 'UNAUTHORIZED', message: `${TOKEN_REFUSAL}; ${advice}` });
 }
 
 function checkMethod({ method, query }: PageRequest): PageResponse | null {
@@ -124,7 +125,12 @@ function readActionQuery(query: URLSearchParams): SchedulesRequest {
   const action = readAction(single(query, 'action') ?? '');
   const time = single(query, 'scheduledAt');
   const scheduledAtMs = time === undefined ? undefined : parseTime('scheduledAt', time, 'BAD_REQUEST');
-  return { ...readReportQuery(query), action, scheduledAtMs };
+  return {
+    ...readReportQuery(query),
+    action,
+    scheduledAtMs,
+    ...(query.has('ifIncomplete') && { ifIncomplete: true }),
+  };
 }
 
 function isTimeParameter(name: string): boolean {

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { statusPage } from '../status-page.js';
+import { TOKEN_CHALLENGE } from './challenge.js';
 
 export interface PageResponse {
   readonly status: number;
@@ -32,7 +33,7 @@ export function dataResponse(
 }
 
 function responseOf(status: number, body: string, headers: PageResponse['headers']): PageResponse {
-  const challenge = status === 401 && { 'www-authenticate': 'Bearer realm="raftbeat"' };
+  const challenge = status === 401 && { 'www-authenticate': TOKEN_CHALLENGE };
   return { status, body, headers: { ...PAGE_HEADERS, ...challenge, ...headers } };
 }
 

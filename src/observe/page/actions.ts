@@ -1,4 +1,6 @@
+import { outcomeOfRun } from '../../wire/attempts.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
+import { ABORTED } from './diagnosis.js';
 import { find, show } from './dom.js';
 import { moment } from './format.js';
 import { post } from './server.js';
@@ -26,11 +28,13 @@ export async function perform(action: Action, schedule: ScheduleReport, atMs: nu
   if (!(await confirm(question, effect, verb))) return false;
   showResult('Sending the request…');
   const query =
-    action === 'runAgain' ? { action: 'runNow', scheduledAt: new Date(atMs).toISOString() } : { action };
+    action === 'runAgain'
+      ? { action: 'runNow', scheduledAt: new Date(atMs).toISOString(), ifIncomplete: '1' }
+      : { action };
   const reply = await post({ ...query, schedule: schedule.name });
   if (reply.ok) showResult(done);
   // raftbeat's own errors say whether the action may still take effect.
-  else if (reply.code !== undefined || (reply.status >= 400 && reply.status < 500))
+  else if (reply.code !== undefined || reply.kind === 'signIn' || (reply.status >= 400 && reply.status < 500))
     showResult(`“${verb}” failed: ${reply.message}.`, 'bad');
   else
     showResult(
@@ -58,10 +62,11 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
         lastRun.scheduledAtMs !== atMs &&
         (lastRun.result === 'running' || lastRun.retryAtMs !== null);
       const caution = isOtherUnfinished ? ` Another run is unfinished. ${HURRIES_RETRIES}` : '';
+      const aborted = outcomeOfRun(schedule, atMs)?.wasAborted ? `${ABORTED} ` : '';
       return {
         verb: 'Run again',
         question: `Run ${name} again?`,
-        effect: `The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${caution}`,
+        effect: `${aborted}The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${caution}`,
         done: `Requested the run of ${name} for ${time}.`,
       };
     }

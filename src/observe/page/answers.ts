@@ -1,5 +1,6 @@
-import type { JobFault } from '../../wire/metrics-reply.js';
+import type { JobFault, JobStatus } from '../../wire/metrics-reply.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
+import { describeUnreadable } from '../../wire/unreadable.js';
 import type { Report } from './report.js';
 
 /** How long an instance's `whileLeader` faults are shown after its last answer. */
@@ -13,6 +14,10 @@ export interface InstanceFault extends JobFault {
   readonly ageMs: number | null;
 }
 
+export interface InstanceJob extends JobStatus {
+  readonly instance: string;
+}
+
 /** What the page shows. */
 export interface View {
   /** The answer of the instance that the page describes. */
@@ -20,6 +25,10 @@ export interface View {
   readonly nowMs: number;
   readonly schedules: readonly ScheduleReport[];
   readonly faults: readonly InstanceFault[];
+  /** The `whileLeader` jobs of the instances that answered recently, starting with those of `report`. */
+  readonly jobs: readonly InstanceJob[];
+  /** Says which of those instances cannot read the state of their schedules. */
+  readonly unreadable: readonly string[];
   /** How many instances have answered in the last minute. */
   readonly instances: number;
 }
@@ -50,17 +59,20 @@ export class Answers {
     const faults = all.flatMap(({ report: { instance, jobFaults }, ageMs }) =>
       jobFaults.map((fault) => ({ ...fault, instance, ageMs: ageMs > FRESH_MS ? ageMs : null })),
     );
+    const current = [...new Set([report, ...fresh])];
     return {
       report,
       nowMs: newest.nowMs,
       schedules: mergeSchedules(report, fresh),
       faults,
+      jobs: current.flatMap(({ instance, jobs = [] }) => jobs.map((job) => ({ ...job, instance }))),
+      unreadable: current.flatMap(describeUnreadable),
       instances: all.length,
     };
   }
 }
 
-/** Adds what only other instances know: a schedule that this one lacks, or a fault such as a hung job. */
+/** Adds what only other instances know: a schedule that this one lacks or cannot read, or a fault such as a hung job. */
 function mergeSchedules(shown: Report, others: readonly Report[]): readonly ScheduleReport[] {
   const merged = new Map(shown.schedules.map((schedule) => [schedule.name, schedule]));
   for (const other of others.flatMap(({ schedules }) => schedules)) {
@@ -70,7 +82,12 @@ function mergeSchedules(shown: Report, others: readonly Report[]): readonly Sche
       known?.fault === null &&
       other.fault !== null &&
       JSON.stringify(known.lastRun) === JSON.stringify(other.lastRun);
-    if (known === undefined || addsFault) merged.set(other.name, other);
+    if (known === undefined) merged.set(other.name, other);
+    else if (known.unreadable && !other.unreadable) {
+      // The faults of a leader that cannot read the state are current, but a follower's may be outdated.
+      const isCurrent = shown.instance === shown.leader || known.fault?.state === 'hung';
+      if (!isCurrent) merged.set(other.name, other);
+    } else if (addsFault) merged.set(other.name, { ...known, fault: other.fault });
   }
   return [...merged.values()];
 }

@@ -1,18 +1,34 @@
+import { MAX_LISTED_JOBS } from '../../wire/schedules.js';
 import type { InstanceFault, View } from './answers.js';
 import { statusOf, troubleOf } from './diagnosis.js';
 import { badge, find, html, show } from './dom.js';
-import { count, long, number } from './format.js';
+import { count, long, number, type Tone } from './format.js';
+import { type Poller, pollersOf } from './pollers.js';
 
-/** Shows how many jobs are in trouble, and the faults of `whileLeader` jobs, which are local to an instance. */
-export function showJobs({ report, schedules, faults, instances }: View): void {
-  const troubled = faults.length + schedules.filter((schedule) => troubleOf(schedule) !== null).length;
+const TONES: Readonly<Record<Poller['state'], Tone>> = {
+  running: 'good',
+  waiting: 'neutral',
+  returned: 'neutral',
+  retrying: 'fair',
+  failed: 'bad',
+  hung: 'bad',
+};
+
+/** Shows how many jobs are in trouble, and lists the `whileLeader` jobs. */
+export function showJobs(view: View): void {
+  const { report, schedules, unreadable, instances } = view;
+  const pollers = pollersOf(view);
+  const troubled =
+    pollers.filter(({ faults }) => faults.length > 0).length +
+    schedules.filter((schedule) => troubleOf(schedule) !== null).length;
   const isLeaderless = report.kind !== 'host' && report.leader === null;
-  const calm = isLeaderless ? 'Waiting for a leader' : 'No problems reported';
-  show(
-    'verdict',
-    troubled === 0 ? calm : `${count(troubled, 'job')} ${troubled === 1 ? 'needs' : 'need'} attention`,
-  );
-  find('verdict').classList.toggle('alarm', troubled > 0);
+  const alarms = [
+    unreadable.length > 0 && 'The state cannot be read',
+    troubled > 0 && `${count(troubled, 'job')} ${troubled === 1 ? 'needs' : 'need'} attention`,
+  ].filter(Boolean);
+  show('verdict', alarms.join('; ') || (isLeaderless ? 'Waiting for a leader' : 'No problems reported'));
+  find('verdict').classList.toggle('alarm', alarms.length > 0);
+  show('unreadable', ...unreadable.map((text) => html('p', 'error', text)));
   const tally = new Map<string, number>();
   for (const [status] of schedules.map(statusOf)) tally.set(status, (tally.get(status) ?? 0) + 1);
   const parts = [...tally].sort().map(([status, times]) => `${number(times)} ${status}`);
@@ -20,22 +36,33 @@ export function showJobs({ report, schedules, faults, instances }: View): void {
     schedules.length === 0
       ? 'No schedules are registered.'
       : `${count(schedules.length, 'schedule')}: ${parts.join(', ')}.`,
-    isLeaderless && schedules.length > 0 && 'Without a leader, nothing runs and their state may be outdated.',
+    isLeaderless && schedules.length > 0 && 'Without a leader, no run starts.',
+    report.jobs?.length === MAX_LISTED_JOBS && `Only the first ${MAX_LISTED_JOBS} jobs are listed.`,
     instances > 1 && `${instances} instances answered in the last minute.`,
   ];
   show('counts', sentences.filter(Boolean).join(' '));
-  show('faults', ...faults.map(itemOf));
+  show('faults', ...pollers.map(drawPoller));
 }
 
-function itemOf({ state, message, group, instance, ageMs }: InstanceFault): Element {
+function drawPoller({ key, name, group, state, instance, faults }: Poller): Element {
   return html(
     'li',
-    { 'data-key': instance },
-    badge([state, state === 'retrying' ? 'fair' : 'bad']),
-    ' on ',
-    html('b', '', instance),
-    group !== undefined && html('span', '', `, in group ${group}`),
-    ageMs !== null && html('span', 'quiet', `, as of ${long(ageMs)} ago`),
-    html('p', 'error', message),
+    { 'data-key': key },
+    html('b', '', html('bdi', '', name)),
+    group !== undefined && ` in group ${group}`,
+    ' ',
+    badge([state, TONES[state]]),
+    html('span', 'quiet', ` on ${instance}${state === 'waiting' ? ', which is not the leader' : ''}`),
+    ...[...new Set(faults.map(({ message }) => message))].map((message) => {
+      const places = faults
+        .filter((fault) => fault.message === message)
+        .map(placeOf)
+        .join(', ');
+      return html('p', 'error', places !== instance && html('span', 'quiet', `On ${places}: `), message);
+    }),
   );
+}
+
+function placeOf({ instance, ageMs }: InstanceFault): string {
+  return ageMs === null ? instance : `${instance} (${long(ageMs)} ago)`;
 }

@@ -2,22 +2,18 @@ import type { HostMetrics, RaftMetrics } from '../../wire/metrics-reply.js';
 import type { View } from './answers.js';
 import { type Child, find, html, show } from './dom.js';
 import { type Label, moment, number, rough } from './format.js';
+import { summarizeNoLeader } from './no-leader.js';
 import type { Report } from './report.js';
 
 /** Shows which instance the page describes, who leads, and the health of the cluster. */
 export function showLeader({ report, nowMs }: View): void {
-  const { instance, leader, metrics } = report;
+  const { instance, metrics } = report;
   const [role, tone] = roleOf(report);
   show('ip', instance);
   show('state', role);
   find('state').className = `badge ${tone}`;
   document.title = `${instance} · ${role} · raftbeat`;
-  // A healthy follower's summary would only repeat the heading.
-  show(
-    'health',
-    metrics !== undefined && metrics.health.text !== `${leader} is the leader` && metrics.health.text,
-  );
-  find('health').className = metrics?.health.ok ? 'small quiet' : 'small alarm';
+  showHealth(report);
   if (metrics !== undefined && 'groups' in metrics) showGroups(metrics);
   else showSingleLeader(report, metrics, nowMs);
 }
@@ -30,6 +26,17 @@ export function isServedByTransport({ instance, kind }: Report): boolean {
   const url = `${location.protocol}//${instance}`;
   const isSamePort = URL.canParse(url) && new URL(url).port === location.port;
   return kind === 'node' && location.pathname.endsWith('/ui') && isSamePort;
+}
+
+function showHealth({ leader, metrics }: Report): void {
+  const text = metrics?.health.text ?? '';
+  const summary = summarizeNoLeader(text);
+  // A healthy follower's text would only repeat the heading.
+  show('health', summary?.cause ?? (text !== `${leader} is the leader` && text));
+  find('health').className = metrics?.health.ok ? 'small quiet' : 'small alarm';
+  show('next-step', summary?.nextStep ?? '');
+  find('diagnosis').hidden = !summary?.hasMore;
+  show('diagnosis-text', text);
 }
 
 function roleOf({ instance, leader, isRunning, metrics }: Report): Label {

@@ -1,6 +1,7 @@
 import { Answers } from './answers.js';
+import { Backoff, POLL_MS } from './backoff.js';
 import { find, show } from './dom.js';
-import { moment } from './format.js';
+import { long, moment } from './format.js';
 import { showJobs } from './jobs.js';
 import { showLeader } from './leader.js';
 import { showNodes } from './nodes.js';
@@ -9,29 +10,47 @@ import { showSchedules } from './schedule-list.js';
 import { get, hasToken, setToken } from './server.js';
 import { showStatistics } from './statistics.js';
 
-const POLL_MS = 1_000;
 /** Longer than a few polls, so that one dead instance behind a load balancer does not make the page blink. */
-const STALE_MS = 4_000;
+const GRACE_MS = 3_000;
 
 const answers = new Answers();
+const backoff = new Backoff();
 let updatedAtMs: number | null = null;
 let staleTimer: ReturnType<typeof setTimeout> | undefined;
 let isStale = true;
 let failure: string | null = null;
+let isBlockedByPolicy = false;
 
-/** Polls until the server asks for a token. */
+/** Polls until the user has to enter the token or to sign in. */
 async function poll(): Promise<void> {
+  if (document.hidden) return rest();
   const startedAtMs = performance.now();
   const reply = await get<Report>();
-  if (!reply.ok && reply.status === 401) return askForToken();
-  setTimeout(poll, startedAtMs + POLL_MS - performance.now());
+  if (!reply.ok && reply.kind === 'token') return askForToken();
   find('login').hidden = true;
-  failure = reply.ok ? null : reply.message;
-  if (reply.ok) render(reply.body);
-  else if (isStale) showStale();
+  if (reply.ok) {
+    const intervalMs = backoff.afterSuccess();
+    setTimeout(poll, startedAtMs + intervalMs - performance.now());
+    failure = null;
+    return render(reply.body, intervalMs);
+  }
+  const delayMs = backoff.afterFailure(reply);
+  if (delayMs < Infinity) setTimeout(poll, delayMs);
+  // A stored token would replace the browser's Basic credentials after the reload, too.
+  if (reply.status === 401) setToken(null);
+  failure = reply.message;
+  if (isStale || reply.kind !== 'outage') showStale();
 }
 
-function render(report: Report): void {
+/** Waits until the tab is visible. The old data stays dimmed until the next answer. */
+function rest(): void {
+  clearTimeout(staleTimer);
+  if (!isStale) showConnection('lost', 'connecting', '');
+  isStale = true;
+  document.addEventListener('visibilitychange', poll, { once: true });
+}
+
+function render(report: Report, intervalMs: number): void {
   const view = answers.add(report, performance.now());
   showLeader(view);
   showJobs(view);
@@ -40,22 +59,22 @@ function render(report: Report): void {
   showStatistics(view.report);
   find('data').hidden = false;
   const { instance, isRunning } = view.report;
-  if (isRunning) showConnection('live', 'live', '');
+  const pace = intervalMs > POLL_MS ? `rate limited, updates every ${long(intervalMs)}` : 'live';
+  if (isRunning) showConnection('live', pace, '');
   else showConnection('lost', 'stopped', `${instance} is not running, so this state may be outdated.`);
   updatedAtMs = Date.now();
   isStale = false;
   clearTimeout(staleTimer);
-  staleTimer = setTimeout(showStale, STALE_MS);
+  staleTimer = setTimeout(showStale, intervalMs + GRACE_MS);
 }
 
 function showStale(): void {
   isStale = true;
   const age = updatedAtMs === null ? '' : ` The page shows the state at ${moment(updatedAtMs)}.`;
-  showConnection(
-    'lost',
-    'not updating',
-    `Cannot update: ${failure ?? 'the server is not responding'}.${age}`,
-  );
+  const reason = isBlockedByPolicy
+    ? 'a Content-Security-Policy blocks the page’s requests; exempt this path from the policy that your proxy adds'
+    : (failure ?? 'the server is not responding');
+  showConnection('lost', 'not updating', `Cannot update: ${reason}.${age}`);
 }
 
 function showConnection(state: 'live' | 'lost' | 'locked', text: string, banner: string): void {
@@ -90,4 +109,13 @@ find('login').addEventListener('submit', (event) => {
   void poll();
 });
 
+document.addEventListener('securitypolicyviolation', ({ effectiveDirective, disposition, blockedURI }) => {
+  const isOwnRequest = effectiveDirective === 'connect-src' && blockedURI.startsWith(location.origin);
+  if (!isOwnRequest || disposition !== 'enforce') return;
+  isBlockedByPolicy = true;
+  showStale();
+});
+
+find('blocked').remove();
+show('link-text', 'connecting');
 void poll();

@@ -109,6 +109,7 @@ function refresh(): void {
 function rankOf(schedule: ScheduleReport): number {
   const trouble = troubleOf(schedule);
   if (trouble !== null) return trouble[1] === 'bad' ? 0 : 1;
+  if (schedule.unreadable !== undefined) return 1;
   return schedule.pausedAtMs === undefined ? 3 : 2;
 }
 

@@ -1,14 +1,12 @@
-import { elapsedMsOf, lastAttemptOf } from '../../wire/attempts.js';
+import { canRunAgain, elapsedMsOf, runningAttemptOf, troubledRunsOf } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Action } from './actions.js';
 import { drawBars } from './bars.js';
-import { canRunAgain, outcomeOf, statusOf, troubledRunsOf, troubleOf } from './diagnosis.js';
+import { ABORTED, lastOutcomeOf, outcomeOf, statusOf, troubleOf } from './diagnosis.js';
 import { badge, type Child, html } from './dom.js';
 import { moment, relative, short } from './format.js';
 
-const ABORTED =
-  'The job returned after its signal was aborted. It counted as a success, but its work may be incomplete.';
 const COLUMNS = ['Run for', 'Attempt', 'Started', 'Duration', 'Instance', 'Outcome', ''];
 
 export interface RowOptions {
@@ -30,7 +28,12 @@ export function drawRow(schedule: ScheduleReport, options: RowOptions): readonly
 export function signatureOf(schedule: ScheduleReport, { nowMs, isOpen, controls }: RowOptions): string {
   const { lastRun } = schedule;
   const times = [lastRun?.startedAtMs, nextOf(schedule).atMs].map((atMs) => relative(atMs ?? nowMs, nowMs));
-  return JSON.stringify([schedule, isOpen, controls, lastRun?.result === 'running' ? nowMs : times]);
+  return JSON.stringify([
+    schedule,
+    isOpen,
+    controls,
+    lastOutcomeOf(schedule)?.result === 'running' ? nowMs : times,
+  ]);
 }
 
 function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): Element {
@@ -56,7 +59,7 @@ function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): 
     ),
     html('div', 'status', badge(status), isAlsoPaused && badge(['paused', 'neutral'])),
     html('div', 'chart', attempts.length > 0 && drawBars(attempts, nowMs)),
-    when('Last run', lastRun === null ? 'never' : relative(lastRun.startedAtMs, nowMs), lastRun?.startedAtMs),
+    when('Last run', describeLastRun(schedule, nowMs), (runningAttemptOf(schedule) ?? lastRun)?.startedAtMs),
     when(
       'Next run',
       next.describe(relative(next.atMs ?? nowMs, nowMs), (next.atMs ?? nowMs) < nowMs - 1_000),
@@ -65,12 +68,22 @@ function drawOverview(schedule: ScheduleReport, { nowMs, isOpen }: RowOptions): 
   );
 }
 
+function describeLastRun(schedule: ScheduleReport, nowMs: number): string {
+  const { lastRun, unreadable } = schedule;
+  if (lastRun === null) return unreadable === undefined ? 'never' : 'unknown';
+  const distance = relative(lastRun.startedAtMs, nowMs);
+  if (unreadable !== undefined) return `${distance}, or later`;
+  const running = runningAttemptOf(schedule);
+  return running === undefined ? distance : `running on ${running.instance} since`;
+}
+
 interface Next {
   readonly atMs: number | null;
   readonly describe: (distance: string, isPast: boolean) => string;
 }
 
-function nextOf({ lastRun, requestedRunAtMs, pausedAtMs, nextRunAtMs }: ScheduleReport): Next {
+function nextOf({ lastRun, requestedRunAtMs, pausedAtMs, nextRunAtMs, unreadable }: ScheduleReport): Next {
+  if (unreadable !== undefined) return { atMs: null, describe: () => 'unknown' };
   if (requestedRunAtMs !== undefined) return { atMs: requestedRunAtMs, describe: () => 'requested, for' };
   const retryAtMs = lastRun?.retryAtMs ?? null;
   if (retryAtMs === null && pausedAtMs !== undefined)
@@ -113,7 +126,7 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
     'div',
     { class: `trouble ${trouble[1]}`, 'data-key': 'trouble' },
     fault !== null && (isRange || !isRepeated) && html('p', 'error', fault.message),
-    lastAttemptOf(schedule)?.wasAborted === true && html('p', '', ABORTED),
+    lastOutcomeOf(schedule)?.wasAborted === true && html('p', '', ABORTED),
     ...items,
   );
 }
@@ -125,7 +138,9 @@ function summaryOf(attempt: ScheduleAttempt): string {
 }
 
 function drawDetails(schedule: ScheduleReport, options: RowOptions): Element {
-  const { attempts, lastSuccessAtMs, timeZone, pausedAtMs } = schedule;
+  const { attempts, lastSuccessAtMs, timeZone, pausedAtMs, unreadable } = schedule;
+  if (unreadable !== undefined && attempts.length === 0)
+    return html('p', 'details quiet', 'The attempts are unknown, because the state cannot be read.');
   const table = html(
     'table',
     '',

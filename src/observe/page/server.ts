@@ -1,11 +1,9 @@
 // Every URL is the page's own with another query string, so the page works under any path and behind any proxy.
+import { type Failure, failureOf } from './failure.js';
 
 const TOKEN_KEY = `raftbeat token for ${location.pathname.replace(/\/$/, '')}`;
 
-export type Reply<Body> =
-  | { readonly ok: true; readonly body: Body }
-  /** `status` is 0 if no response arrived. `code` is set if the error comes from raftbeat. */
-  | { readonly ok: false; readonly status: number; readonly code?: string; readonly message: string };
+export type Reply<Body> = { readonly ok: true; readonly body: Body } | ({ readonly ok: false } & Failure);
 
 let token: string | null = null;
 try {
@@ -43,20 +41,31 @@ async function send<Body>(method: string, query: string, timeoutMs: number): Pro
   try {
     if (token !== null) headers.set('authorization', `Bearer ${token}`);
   } catch {
-    return { ok: false, status: 401, message: 'the token contains characters that HTTP does not allow' };
+    return {
+      ok: false,
+      kind: 'token',
+      status: 401,
+      message: 'the token contains characters that HTTP does not allow',
+    };
   }
   const signal = AbortSignal.timeout(timeoutMs);
   // `fetch` rejects a URL with credentials, which a relative URL would inherit from the page's.
   const url = `${location.origin}${location.pathname}?${query}`;
-  const response = await fetch(url, { method, headers, signal, cache: 'no-store' }).catch(() => null);
-  if (response === null) return { ok: false, status: 0, message: 'the server is unreachable' };
-  const body = await response.json().catch(() => null);
-  if (response.ok && body !== null) return { ok: true, body };
-  const { status } = response;
-  if (typeof body?.message === 'string') return { ok: false, status, code: body.code, message: body.message };
-  // A proxy or a login page answered instead of raftbeat.
-  const message = response.ok
-    ? 'the response is not JSON; reload the page'
-    : `the server answered with HTTP ${status}`;
-  return { ok: false, status, message };
+  const options = { method, headers, signal, cache: 'no-store', redirect: 'manual' } as const;
+  const response = await fetch(url, options).catch(() => null);
+  const text = await response?.text().catch(() => undefined);
+  if (response === null || text === undefined)
+    return { ok: false, kind: 'outage', status: 0, message: 'the server is unreachable' };
+  const body = parse(text);
+  if (response.ok && (method === 'POST' ? 'action' : 'schedules') in Object(body))
+    return { ok: true, body: body as Body };
+  return { ok: false, ...failureOf(method, response, body) };
+}
+
+function parse(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
 }

@@ -1,10 +1,17 @@
 import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.js';
+import type { UnreadableState } from '../../wire/schedules.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
 import type { ScheduleLog } from '../reporting/reporter.js';
 import { LeasedRuns } from './leased-runs.js';
 import type { Task, TaskHooks } from './types.js';
+
+export interface RerunOptions {
+  readonly scheduledAt?: Date | undefined;
+  /** See `SchedulesRequest`. */
+  readonly ifIncomplete?: boolean | undefined;
+}
 
 /**
  * A registered schedule, as the dashboard and the admin command see it. They cannot import the schedule code,
@@ -18,9 +25,11 @@ export interface HostedSchedule {
   attempts(): readonly ScheduleAttempt[];
   /** Returns the schedule's entry for `health.jobFaults`, even if that list is full. It may quote an error. */
   fault(): JobFault | null;
+  /** Returns why the state cannot be read, which may quote an error. An older copy of the package lacks it. */
+  unreadable?(): UnreadableState | null;
   /** See `ScheduleControl`. */
   readonly control: {
-    runNow(options?: { readonly scheduledAt?: Date | undefined }): Promise<Date>;
+    runNow(options?: RerunOptions): Promise<Date>;
     pause(): Promise<void>;
     resume(): Promise<void>;
   };

@@ -67,7 +67,7 @@ export function createOperations(target: Target, view: () => InstanceView): Oper
 async function handle(
   target: Target,
   view: InstanceView,
-  { schedule: name, action, scheduledAtMs }: SchedulesRequest,
+  { schedule: name, action, scheduledAtMs, ifIncomplete }: SchedulesRequest,
   client: Client,
 ): Promise<SchedulesReply> {
   const nowMs = Math.floor(target.host.options.clock.wallNow());
@@ -85,7 +85,11 @@ async function handle(
   const log = (what: string): void =>
     logAction(target, view.instance, name, `schedule ${JSON.stringify(name)}: ${client.name} ${what}`);
   try {
-    const reply = { action, schedule: name, ...(await perform(schedule, action, scheduledAtMs)) };
+    const reply = {
+      action,
+      schedule: name,
+      ...(await perform(schedule, action, { scheduledAtMs, ifIncomplete })),
+    };
     log(describe(reply));
     return reply;
   } catch (cause) {
@@ -119,10 +123,10 @@ function unknownSchedule(name: string, instance: string, known: readonly string[
 async function perform(
   { control }: HostedSchedule,
   action: ScheduleAction,
-  scheduledAtMs: number | undefined,
+  { scheduledAtMs, ifIncomplete }: Pick<SchedulesRequest, 'scheduledAtMs' | 'ifIncomplete'>,
 ): Promise<Pick<ActionReply, 'scheduledAtMs'>> {
   if (action !== 'runNow') return control[action]().then(() => ({}));
-  const options = scheduledAtMs === undefined ? {} : { scheduledAt: new Date(scheduledAtMs) };
+  const options = scheduledAtMs === undefined ? {} : { scheduledAt: new Date(scheduledAtMs), ifIncomplete };
   return { scheduledAtMs: (await control.runNow(options)).getTime() };
 }
 

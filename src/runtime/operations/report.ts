@@ -9,15 +9,15 @@ export type InstanceView = Omit<JobsReport, 'nowMs' | 'errors' | 'schedules'>;
 /** Describes a node, replica or host by its metrics. */
 export function viewOf(kind: JobsReport['kind'], all: RaftMetrics | HostMetrics): InstanceView {
   const { schedules: _schedules, ...metrics } = all;
-  const { ip: instance, isRunning, health } = metrics;
+  const { ip: instance, isRunning, health, jobs } = metrics;
   const leader = 'leader' in metrics ? metrics.leader : null;
-  return { instance, kind, isRunning, leader, jobFaults: health.jobFaults, metrics };
+  return { instance, kind, isRunning, leader, jobFaults: health.jobFaults, ...(jobs && { jobs }), metrics };
 }
 
 /** @param errors whether the client may see the texts of errors */
 export function reportOf(
   { metrics, jobFaults, ...view }: InstanceView,
-  schedules: readonly Pick<HostedSchedule, 'status' | 'attempts' | 'fault'>[],
+  schedules: readonly Pick<HostedSchedule, 'status' | 'attempts' | 'fault' | 'unreadable'>[],
   nowMs: number,
   errors: boolean,
 ): JobsReport {
@@ -30,10 +30,12 @@ export function reportOf(
     schedules: schedules.map((schedule): ScheduleReport => {
       const fault = schedule.fault();
       const attempts = schedule.attempts();
+      const unreadable = schedule.unreadable?.();
       return {
         ...schedule.status(),
         fault: fault && shown(fault),
         attempts: errors ? attempts : attempts.map(({ error: _error, ...attempt }) => attempt),
+        ...(unreadable && { unreadable: errors ? unreadable : { wasRead: unreadable.wasRead } }),
       };
     }),
     ...(metrics !== undefined && { metrics: errors ? metrics : redactJobErrors(metrics) }),

@@ -190,7 +190,7 @@ export class Reports {
    * `health.jobFaults` until `onTime` is called.
    */
   stateUnavailable(cause: unknown): void {
-    this.#delay = `is paused until its state can be read and written: ${reasonOf(cause)}`;
+    this.#delay = `cannot start a run until its state can be read and written: ${reasonOf(cause)}`;
     this.#stateError(this.#delay, cause);
   }
 

@@ -1,7 +1,9 @@
+import { shortError } from '../../runtime/short-error.js';
 import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../../wire/metrics-reply.js';
+import type { UnreadableState } from '../../wire/schedules.js';
 import type { Registration } from '../registration.js';
 import { recentOf } from '../state/recent.js';
-import type { Run, State } from '../state/state.js';
+import { decodeState, INITIAL, type Run, type State } from '../state/state.js';
 import { durationOf } from './reports.js';
 
 export function statusOf({ name, calendar, seen, reports }: Registration): ScheduleStatus {
@@ -21,6 +23,16 @@ export function statusOf({ name, calendar, seen, reports }: Registration): Sched
     ...(lastDurationMs !== null && { lastDurationMs }),
     attemptCounts: reports.counts,
   };
+}
+
+/** Returns why the status may not match the stored state, or null if this instance can read that state. */
+export function unreadableOf({ store, seen }: Registration): UnreadableState | null {
+  try {
+    decodeState(store.peek());
+    return null;
+  } catch (cause) {
+    return { wasRead: seen.state !== INITIAL, reason: shortError(cause) };
+  }
 }
 
 /** Ignores interrupted attempts, because after a crash their end is unknown. */

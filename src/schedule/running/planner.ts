@@ -6,6 +6,7 @@ import { missedRuns } from '../calendar/missed-runs.js';
 import type { Registration } from '../registration.js';
 import { iso } from '../reporting/reports.js';
 import { withRun } from '../state/outcomes.js';
+import { withClaim } from '../state/recent.js';
 import {
   isUnfinished,
   type Loss,
@@ -343,7 +344,7 @@ export class Planner {
       finishedAtMs: null,
       retryAtMs: null,
     };
-    return { state: { ...state, run: claim }, claim };
+    return { state: withClaim(state, claim), claim };
   }
 
   #isOwn({ attemptId }: Run): boolean {

@@ -65,6 +65,14 @@ export function withLateEntry(state: State, outcome: Run, notes: AttemptNotes): 
   return withEntries(state, entries.with(entries.indexOf(known), { ...known, ...entryOf(outcome, notes) }));
 }
 
+/**
+ * Replaces the state's attempt with `claim`. First it notes in the history whether the replaced attempt completed
+ * its run, because an older release may have stored that success.
+ */
+export function withClaim(state: State, claim: Run): State {
+  return { ...withEntries(state, withSuperseded(recentOf(state), state.run)), run: claim };
+}
+
 export function withEntries(state: State, recent: readonly ScheduleAttempt[]): State {
   return { ...state, recent: recent.length === 0 ? undefined : recent };
 }

@@ -63,6 +63,8 @@ export class RecordStore {
   readonly #users = new Set<User>();
   #text: string | null = null;
   #states: ReadonlyMap<string, unknown> = new Map();
+  /** Why `#states` may be outdated, or null if the last read succeeded. */
+  #readFailure: { readonly cause: unknown } | null = { cause: new Error('the record has not responded yet') };
   #tail: Promise<unknown> = Promise.resolve();
   #queuedRead: Promise<void> | null = null;
   #queuedWrites: Batch | null = null;
@@ -109,6 +111,10 @@ export class RecordStore {
         expected = this.#states.get(name);
         return expected;
       },
+      peek: () => {
+        if (this.#readFailure !== null) throw this.#readFailure.cause;
+        return this.#states.get(name);
+      },
       write: async (state) => {
         await this.#write({ name, expected, state });
         expected = state;
@@ -123,7 +129,7 @@ export class RecordStore {
 
   /**
    * Reads the shared record periodically, so that the leader sees an operator's requests and followers see
-   * the status. Failed reads are ignored, because the leader reports outages when it next writes.
+   * the status. A failed read emits nothing, because the leader reports outages when it next writes.
    */
   #poll(): void {
     const intervalMs = this.#pollMs * Math.max(1, (this.#text?.length ?? 0) / POLL_SIZE);
@@ -206,8 +212,14 @@ export class RecordStore {
   }
 
   async #load(): Promise<void> {
-    const text = await this.#client.read();
-    if (text !== this.#text) this.#update(text, text === null ? new Map() : decodeDocument(text));
+    try {
+      const text = await this.#client.read();
+      if (text !== this.#text) this.#update(text, text === null ? new Map() : decodeDocument(text));
+      this.#readFailure = null;
+    } catch (cause) {
+      this.#readFailure = { cause };
+      throw cause;
+    }
   }
 
   #update(text: string | null, states: ReadonlyMap<string, unknown>): void {

@@ -17,6 +17,12 @@ export interface StateStore {
   watch(listener: (value: unknown) => void): void;
   read(): Promise<unknown>;
   /**
+   * Returns this process's copy of the value, without I/O.
+   *
+   * @throws the reason why the copy is missing or is not being updated
+   */
+  peek(): unknown;
+  /**
    * Writes `state` if the stored value is still the one that this handle last read or wrote. Writing
    * undefined deletes the state.
    *
@@ -50,6 +56,13 @@ export function inRegistry(
     async read() {
       const datum = await node.readDatum(key);
       ifTimestamp = datum?.timestamp ?? 0;
+      return datum?.value;
+    },
+    peek() {
+      if (node.leader === null) throw new Error('there is no leader');
+      const datum = node.getDatum(key);
+      if (datum === null && !node.isLeader())
+        throw new Error('this node has not received it from the leader, which may lack the schedule');
       return datum?.value;
     },
     async write(state) {

@@ -91,7 +91,7 @@ test('lists the jobs in trouble first, with their errors, and every time with it
   );
   expect(await texts(page, '#leader, #verdict')).toEqual(['a', '5 jobs need attention']);
   expect(await texts(page, '#faults li')).toEqual([
-    expect.stringMatching(/^retrying on a\s+the poller threw$/),
+    expect.stringMatching(/^unnamed retrying on a\s+the poller threw$/),
   ]);
   expect(await texts(page, '.toggle bdi')).toEqual([
     'invoices',
@@ -177,7 +177,7 @@ test('sends each action once, and only after a confirmation', async () => {
   await until(page, '#result', 'Resumed');
   expect(server.actions).toEqual(
     [
-      { action: 'runNow', scheduledAtMs: NIGHT },
+      { action: 'runNow', scheduledAtMs: NIGHT, ifIncomplete: true },
       { action: 'runNow' },
       { action: 'pause' },
       { action: 'resume' },

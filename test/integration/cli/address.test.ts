@@ -11,6 +11,11 @@ test.each([
   expect(readAddress(url)).toEqual({ url, endpoint, path, isTls });
 });
 
+test.each(['me:hunter2@a:1', 'https://me:hunter2#/?@a', 'ftp://me:x@hunter2@a', 'a:1?token=hunter2'])(
+  'the CLI does not echo the password in %s',
+  (url) => expect(() => readAddress(url)).toThrow(/^invalid URL (?!.*hunter2)/),
+);
+
 test.each([
   '',
   'http://',

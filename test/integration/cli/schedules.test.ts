@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
 import { createServer, type RequestListener } from 'node:http';
 import { join } from 'node:path';
@@ -51,7 +52,7 @@ async function mounted({
   await vi.waitUntil(() => status()?.lastRun?.result === 'failed', PATIENCE_MS);
   const jobs = dashboard(replica, { token: TOKEN, controls: true, ...options });
   const ip = await listening(createServer(express().use('/jobs', jobs)));
-  return { url: `${ip}/jobs`, ip, jobs, job, status };
+  return { url: `${ip}/jobs`, ip, jobs, job, status, replica };
 }
 
 async function tempDirectory() {
@@ -267,6 +268,12 @@ describe('raftbeat schedules with a token', () => {
     expect([status(), job.mock.calls.length]).toEqual([before, 1]);
   });
 
+  test('lists a healthy whileLeader job by name', async () => {
+    const { url, replica } = await mounted();
+    void replica.whileLeader(({ signal }) => once(signal, 'abort'), { name: 'pollOrders' });
+    expect((await schedules([url], WITH_TOKEN)).stdout).toMatch(/^pollOrders +(running|waiting.*) +web-1$/m);
+  });
+
   test('explains that the dashboard is read-only', async () => {
     const { url } = await mounted({ controls: false });
     expect(await schedules([url, 'report', '--pause'], WITH_TOKEN)).toEqual(
@@ -296,5 +303,35 @@ describe('raftbeat schedules with a token', () => {
       failure(1, 'may still take effect'),
     );
     expect(onPost).toHaveBeenCalledOnce();
+  });
+});
+
+describe('raftbeat schedules with --header', () => {
+  test('passes Basic and cookie authentication, whatever the environment holds', async () => {
+    const { jobs, status } = await mounted({
+      token: undefined,
+      authorize: ({ headers }) => headers.cookie === 'a=1; b=2',
+    });
+    const guard: RequestListener = (req, res) =>
+      req.headers.authorization === 'Basic bWU6cHc=' ? jobs(req, res) : res.writeHead(401).end();
+    const ip = await listening(createServer(guard));
+    expect(await schedules([ip])).toEqual(failure(1, 'status 401; pass valid credentials with --header'));
+    const file = join(await tempDirectory(), 'headers');
+    writeFileSync(file, '\uFEFFAuthorization: Basic bWU6cHc=\r\nCookie: a=1\r\n');
+    const args = [ip, 'report', '--pause', '--header', `@${file}`, '--header', 'cookie:b=2'];
+    expect(await schedules(args, { ...WITH_TOKEN, ...WITH_SECRET })).toMatchObject({ code: 0 });
+    expect(status()?.pausedAtMs).toBeDefined();
+  });
+
+  test.each([
+    ['http://me:hunter2#x@URL'],
+    ['URL', '--header', 'Basic hunter2'],
+    ['URL', '--header', 'Cookie:', 'hunter2'],
+    ['URL', '--header', 'Cookie: hunter2\nx: y'],
+  ])('does not echo the password of a mistyped command (%#)', async (...args) => {
+    const ip = await listening(createServer((_, res) => res.end()));
+    expect(await schedules(args.map((arg) => arg.replace('URL', ip)))).toEqual(
+      failure(2, /^(?!.*hunter2).*--header/s),
+    );
   });
 });

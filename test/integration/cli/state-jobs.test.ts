@@ -42,7 +42,7 @@ test('`raftbeat state` names the host and the group of a failed whileLeader job'
     .whileLeader(fail)
     .catch(() => {});
   const { stdout } = await raftbeat(['state', ip, '--voters']);
-  expect(stdout).toContain(`A whileLeader job in group "billing" is in trouble (failed) on ${ip}\n`);
+  expect(stdout).toContain(`Job "fail" in group "billing" is in trouble (failed) on ${ip}\n`);
 });
 
 test('`raftbeat state` names at most ten jobs', () => {

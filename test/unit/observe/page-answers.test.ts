@@ -2,6 +2,7 @@
 import type { JobsReport, ScheduleReport } from 'raftbeat/dashboard';
 import { expect, test } from 'vitest';
 import { Answers } from '../../../src/observe/page/answers.js';
+import { pollersOf } from '../../../src/observe/page/pollers.js';
 import { attemptOf, failedSchedule, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
 
 const from = (instance: string, changes: Partial<JobsReport> = {}, ...schedules: ScheduleReport[]) => ({
@@ -52,5 +53,29 @@ test('ignores the fault of a follower that has not seen the latest run', () => {
   const repaired = scheduleOf('report', [attemptOf(0, { attempt: 2 })]);
   expect(viewsOf(from('a', {}, repaired), from('b', {}, failedSchedule('report')))[1]?.schedules).toEqual([
     repaired,
+  ]);
+});
+
+test('prefers a follower that can read the state, and still names the one that cannot', () => {
+  const unread = scheduleOf('report', [], { unreadable: { wasRead: false } });
+  expect(viewsOf(from('b', {}, unread), from('c', {}, scheduleOf('report')))[1]).toMatchObject({
+    schedules: [scheduleOf('report')],
+    unreadable: ['The state of "report" cannot be read on b.'],
+  });
+});
+
+test('lists a job once, however many instances report it', () => {
+  const jobFaults = [{ job: 'orders', state: 'retrying', message: 'it threw' }] as const;
+  const on = (instance: string, state: 'running' | 'waiting') =>
+    from(instance, {
+      jobFaults,
+      jobs: [
+        { name: 'mail', state },
+        { name: 'orders', state: 'retrying' },
+      ],
+    });
+  expect(pollersOf(viewsOf(on('b', 'waiting'), on('a', 'running'))[1]!)).toMatchObject([
+    { name: 'orders', state: 'retrying', faults: [{ instance: 'b' }, { instance: 'a' }] },
+    { name: 'mail', state: 'running', instance: 'a', faults: [] },
   ]);
 });

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import { describeSchedule } from '../../../src/cli/schedules/format.js';
-import { canRunAgain } from '../../../src/observe/page/diagnosis.js';
+import { statusOf } from '../../../src/observe/page/diagnosis.js';
+import { canRunAgain } from '../../../src/wire/attempts.js';
+import { attemptOf, DAY, NIGHT, reportOf, scheduleOf } from '../../support/dashboard/reports.js';
 
 test.each([
   [{}, true],
@@ -28,4 +30,53 @@ test.each([
   const text = describeSchedule({ ...report, jobFaults: [], schedules: [schedule] });
   expect([canRunAgain(schedule, 0), text.includes('--run-again')]).toEqual([isOffered, isOffered]);
   expect(text.includes('failed, completed later')).toBe(!isOffered);
+});
+
+const lost = (daysAgo: number) => attemptOf(daysAgo, { result: 'failed' });
+const lostRuns = { firstMs: NIGHT - 2 * DAY, lastMs: NIGHT };
+
+test.each([
+  [
+    'the newest of several lost runs',
+    [lost(2), lost(1), lost(0)],
+    { lostRuns },
+    'add --run-again 2027-01-10T',
+  ],
+  [
+    'the newest lost run, after an older one failed again',
+    [lost(0), lost(2)],
+    { lostRuns },
+    'add --run-again 2027-01-10T',
+  ],
+  [
+    'a lost run that is not yet requested',
+    [lost(2), lost(0)],
+    { lostRuns, requestedRunAtMs: NIGHT },
+    'add --run-again 2027-01-08T',
+  ],
+  [
+    'a check if only the history shows failures',
+    [lost(2), lost(1), attemptOf(0)],
+    {},
+    '2027-01-09T03:00:00Z. Check whether',
+  ],
+  [
+    'that an aborted success is probably complete',
+    [attemptOf(0, { wasAborted: true })],
+    {},
+    'It is complete unless the job stops early',
+  ],
+])('the CLI advises %s', (_, attempts, changes, advice) => {
+  const text = describeSchedule(reportOf([scheduleOf('report', attempts, changes)]));
+  expect(text.split('\n').at(-1)).toContain(advice);
+});
+
+test("a run is not offered while its retry outlives a former leader's late success", () => {
+  const late = attemptOf(0, { wasAborted: true });
+  const schedule = {
+    ...scheduleOf('report', [late]),
+    attempts: [late, attemptOf(0, { attempt: 2, result: 'running' })],
+  };
+  expect([canRunAgain(schedule, NIGHT), statusOf(schedule)[0]]).toEqual([false, 'running']);
+  expect(describeSchedule(reportOf([schedule]))).not.toContain('--run-again');
 });

@@ -1,0 +1,33 @@
+// Shortens `health.text` while there is no leader. That text is written for a log, and ends in disaster recovery.
+
+/** A full stop outside parentheses, which quote errors. */
+const SENTENCE_END = /\. (?![^(]*\))/;
+const HEADLINE = /^There is no leader[.;] /;
+/** The sentences that come before the cause. */
+const PREAMBLE = /^(There is no leader in|An event loop delay) /;
+const STEP = /^(Start|Call|If this persists)\b/;
+
+export interface Summary {
+  readonly cause: string;
+  /** Empty if there is nothing to do but wait. */
+  readonly nextStep: string;
+  /** Whether the text says more than the summary. */
+  readonly hasMore: boolean;
+}
+
+/** Returns null unless `text` explains why there is no leader. */
+export function summarizeNoLeader(text: string): Summary | null {
+  if (!text.startsWith('There is no leader')) return null;
+  const sentences = text.replace(HEADLINE, '').split(SENTENCE_END);
+  const causes = sentences.findIndex((sentence) => !PREAMBLE.test(sentence)) + 1 || sentences.length;
+  const rest = sentences.slice(causes);
+  const fallback = rest.some((sentence) => sentence.includes('`raftbeat recover'))
+    ? 'The cluster must be recovered by hand; the full diagnosis has the steps'
+    : rest.find((sentence) => !sentence.includes(' has not responded since '));
+  const step = rest.find((sentence) => STEP.test(sentence)) ?? fallback;
+  return {
+    cause: `${sentences.slice(0, causes).join('. ')}.`,
+    nextStep: step === undefined ? '' : `${step}.`,
+    hasMore: rest.some((sentence) => sentence !== step),
+  };
+}
