@@ -15,7 +15,7 @@ const ACTIONS: readonly ScheduleAction[] = ['runNow', 'pause', 'resume'];
 /** This is enough for `group/name`. */
 const MAX_NAME_LENGTH = 2_000;
 
-/** How many `whileLeader` jobs an instance lists. */
+/** How many `whileLeader` jobs an instance lists. A host can have thousands, too many for a reply. */
 export const MAX_LISTED_JOBS = 100;
 
 export type ScheduleAction = 'runNow' | 'pause' | 'resume';

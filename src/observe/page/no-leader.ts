@@ -2,10 +2,12 @@
 
 /** A full stop outside parentheses, which quote errors. */
 const SENTENCE_END = /\. (?![^(]*\))/;
-const HEADLINE = /^There is no leader[.;] /;
+const HEADLINE = /^There is no leader\. /;
 /** The sentences that come before the cause. */
 const PREAMBLE = /^(There is no leader in|An event loop delay) /;
 const STEP = /^(Start|Call|If this persists)\b/;
+/** The sentences that describe a symptom, and give no advice. */
+const SYMPTOM = / (has not responded since|not running normally) /;
 
 export interface Summary {
   readonly cause: string;
@@ -21,13 +23,18 @@ export function summarizeNoLeader(text: string): Summary | null {
   const sentences = text.replace(HEADLINE, '').split(SENTENCE_END);
   const causes = sentences.findIndex((sentence) => !PREAMBLE.test(sentence)) + 1 || sentences.length;
   const rest = sentences.slice(causes);
-  const fallback = rest.some((sentence) => sentence.includes('`raftbeat recover'))
-    ? 'The cluster must be recovered by hand; the full diagnosis has the steps'
-    : rest.find((sentence) => !sentence.includes(' has not responded since '));
-  const step = rest.find((sentence) => STEP.test(sentence)) ?? fallback;
+  const step = rest.find((sentence) => STEP.test(sentence)) ?? otherStepOf(text, rest);
   return {
     cause: `${sentences.slice(0, causes).join('. ')}.`,
     nextStep: step === undefined ? '' : `${step}.`,
     hasMore: rest.some((sentence) => sentence !== step),
   };
+}
+
+function otherStepOf(text: string, rest: readonly string[]): string | undefined {
+  if (text.includes('`raftbeat recover'))
+    return 'The cluster must be recovered by hand; the full diagnosis has the steps';
+  const advice = rest.find((sentence) => !SYMPTOM.test(sentence));
+  if (advice !== undefined || !text.includes('cannot use the shared record')) return advice;
+  return 'Check the database or server that holds the record. The replicas keep retrying';
 }

@@ -1,7 +1,5 @@
 import type { CommonMetrics, JobStatus } from '../../wire/metrics-reply.js';
-
-/** Metrics are sent over the network, and a host can have thousands of groups with a job each. */
-const MAX_LISTED_JOBS = 100;
+import { MAX_LISTED_JOBS } from '../../wire/schedules.js';
 
 /** Returns the `jobs` field of the metrics, for a node's runner or for groups. */
 export function listJobs(

@@ -68,6 +68,7 @@ test('says that the state is unknown during a database outage', async () => {
   expect(await page.innerText('#unreadable')).toMatch(
     /^The state of 2 schedules cannot be read on .*ECONNREFUSED/,
   );
+  expect(await page.innerText('#next-step')).toContain('Check the database');
   await expectToFit(page, 'database-outage');
 });
 
@@ -116,7 +117,7 @@ test('shows a run with a run lease on its instance, which no longer leads', asyn
   service.add({ cron: '30 * * * * *', runLeaseMs: 5_000 }, (_, instance) => instance.work(50_000));
   await service.runTo(11);
   const former = service.leader;
-  await service.finish(former.raft.resign());
+  await service.finish<unknown>(former.raft.resign());
   await service.runTo(25);
   expect(service.leader.ip).not.toBe(former.ip);
   const { page } = await open(handlerOf(service.leader));

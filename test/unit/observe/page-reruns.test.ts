@@ -74,7 +74,7 @@ test('a run that returned after an abort can be repeated until an attempt comple
 test("a run is refused while its retry outlives a former leader's late success", async () => {
   const service = (await elected('replicas', QUIET)).add({ cron }, (_, instance) => instance.work(8_000));
   await service.runTo(10.1);
-  await service.finish(service.leader.raft.resign());
+  await service.finish<unknown>(service.leader.raft.resign());
   await service.runTo(18.2);
   expect(await click(service)).toMatch(/^409 .*is in progress/);
   expect(service.followers[0].attempts).toMatchObject([{ wasAborted: true }, { result: 'running' }]);
