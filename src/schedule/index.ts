@@ -16,9 +16,9 @@ export type { ScheduleContext, ScheduleOptions } from './options.js';
 export type { ScheduleTarget } from './registration.js';
 
 /**
- * Runs `job` on the leader at each time that matches a cron expression. Call `schedule` on every node.
- * Requires `croner` 11.0.1 or later. Resolves when the node stops or `signal` aborts. A failing job is
- * reported by an `error` event and does not affect leadership.
+ * Runs `job` on the leader at each time that matches a cron expression, or at a fixed interval. Call `schedule`
+ * on every node. Requires `croner` 11.0.1 or later. Resolves when the node stops or `signal` aborts. A failing
+ * job is reported by an `error` event and does not affect leadership.
  *
  * A run can repeat if its process dies before the result is recorded. For exactly-once effects, make the job
  * idempotent per `scheduledAt`.

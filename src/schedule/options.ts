@@ -14,11 +14,14 @@ export interface ScheduleOptions {
    */
   readonly name: string;
   /**
-   * A cron expression, or an alias such as `@daily`. The expression has five fields, or six fields if the
-   * first field is the seconds.
+   * A cron expression, an alias such as `@daily`, or an interval such as `@every 90m`. The expression has five
+   * fields, or six fields if the first field is the seconds.
+   *
+   * An interval takes the units `d`, `h`, `m` and `s`. It is due at its multiples since 1970, so a restart does
+   * not move it.
    */
   readonly cron: string;
-  /** The IANA time zone of `cron`. @default 'UTC' */
+  /** The IANA time zone of `cron`. It does not affect an interval. @default 'UTC' */
   readonly timeZone?: string | undefined;
   /**
    * The shared record in which to keep the schedule's state. Required unless the node has a registry. Up to

@@ -1,6 +1,7 @@
 import { Cron } from 'croner';
 import { checkOption, RaftError, shortText } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
+import { formatInterval, isInterval, multiplesBackwards, nextMultiple, parseInterval } from './interval.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
 import { steadyOffsetMs } from './zone-offset.js';
 
@@ -10,6 +11,9 @@ import { steadyOffsetMs } from './zone-offset.js';
  */
 const knownTicks = new Map<string, number>();
 const MAX_KNOWN_TICKS = 10_000;
+
+/** Matches a step, `every 5m` or `5m`. If such an expression is invalid, its author may want an interval. */
+const INTERVAL_ATTEMPT = /\/\d|^every|^\d+ ?[a-z]/i;
 
 const validZones = new Set<unknown>();
 
@@ -26,14 +30,19 @@ const nextMatch: Search = (cron, from) => cron.nextRun(new Date(from))?.getTime(
 const previousMatch: Search = (cron, from) => cron.previousRuns(1, new Date(from))[0]?.getTime() ?? -Infinity;
 
 /**
- * Computes the times that match a cron expression in a time zone, in ms since the epoch. The code calls such
- * a scheduled time a tick.
+ * Computes the times that match a cron expression in a time zone, or the multiples of an interval, in ms since
+ * the epoch. The code calls such a scheduled time a tick.
  */
 export class Calendar {
   readonly cron: string;
   readonly timeZone: string;
-  /** The cron expression and time zone as one string, which identifies this calendar in the stored state. */
+  /**
+   * The cron expression and time zone as one string, which identifies this calendar in the stored state. An
+   * interval has the same id in every spelling and time zone, because it has the same times.
+   */
   readonly id: string;
+  /** Null for a cron expression. */
+  readonly #intervalMs: number | null;
   readonly #mayHitMidnightGap: boolean;
   #cached = { after: 0, next: 0 };
 
@@ -43,9 +52,15 @@ export class Calendar {
    */
   constructor(cron: string, timeZone: string) {
     if (validZones.size === 0) checkCronerVersion();
+    this.#intervalMs = isInterval(cron) ? parseInterval(cron) : null;
     // croner reads any string with a colon as a single date.
     const isExpression = typeof cron === 'string' && !cron.includes(':');
-    checkOption('cron', isExpression, 'a cron expression with five or six fields', cron);
+    checkOption(
+      'cron',
+      isExpression,
+      "a cron expression with five or six fields, or an interval such as '@every 90m'",
+      cron,
+    );
     checkOption(
       'timeZone',
       validZones.has(timeZone) || isTimeZone(timeZone),
@@ -55,8 +70,10 @@ export class Calendar {
     validZones.add(timeZone);
     this.cron = cron.trim().replaceAll(/\s+/g, ' ');
     this.timeZone = timeZone;
-    this.id = `${this.cron} ${timeZone}`;
+    this.id =
+      this.#intervalMs === null ? `${this.cron} ${timeZone}` : `${formatInterval(this.#intervalMs)} UTC`;
     this.#mayHitMidnightGap = timeZone !== 'UTC' && hasFixedLateTime(this.cron);
+    if (this.#intervalMs !== null) return;
     checkOption('cron', this.#cronerTick(0) < Infinity, 'an expression that matches an existing date', cron);
   }
 
@@ -75,6 +92,7 @@ export class Calendar {
 
   /** Returns the first scheduled time that is later than `after`, or Infinity if there is none. */
   next(after: number): number {
+    if (this.#intervalMs !== null) return nextMultiple(this.#intervalMs, after);
     if (after < this.#cached.after || after >= this.#cached.next)
       this.#cached = { after, next: Math.min(this.#cronerTick(after), this.#gapTick(after)) };
     return this.#cached.next;
@@ -88,6 +106,7 @@ export class Calendar {
 
   /** Yields the scheduled times later than `after`, up to and including `until`, newest first. */
   *backwards(after: number, until: number): Generator<number> {
+    if (this.#intervalMs !== null) return yield* multiplesBackwards(this.#intervalMs, after, until);
     for (let before = until + 1; before > after; ) {
       const key = `${this.id} before ${Math.ceil(before / 1_000)}`;
       const tick = Math.max(
@@ -142,9 +161,11 @@ export class Calendar {
         fixedTimeRule: 'no-wildcard',
       });
     } catch (cause) {
-      throw new RaftError('BAD_OPTION', `cron: cannot parse ${shortText(this.cron)}: ${reasonOf(cause)}`, {
-        cause,
-      });
+      const problem = `cron: cannot parse ${shortText(this.cron)}: ${reasonOf(cause)}`;
+      const advice = INTERVAL_ATTEMPT.test(this.cron)
+        ? ". For a fixed interval, use the form '@every 90m'"
+        : '';
+      throw new RaftError('BAD_OPTION', problem + advice, { cause });
     }
   }
 }

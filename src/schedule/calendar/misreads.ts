@@ -1,4 +1,5 @@
 import type { Calendar } from './calendar.js';
+import { isInterval } from './interval.js';
 
 /**
  * The three-letter names that are real time zones. Any other three-letter name is an ambiguous abbreviation,
@@ -22,6 +23,7 @@ const PLAIN_ZONES: ReadonlySet<string> = new Set([
  * author intended.
  */
 export function findMisreads({ cron, timeZone }: Calendar): readonly string[] {
+  if (isInterval(cron)) return [];
   return [findStraySpace(cron) ?? findTrailingYear(cron), findAbbreviation(timeZone)].filter(
     (text) => text !== null,
   );
