@@ -5,19 +5,13 @@ import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { StopArgument } from '../runtime/options/stop-options.js';
 import type { Settings } from './settings.js';
+import type { Wait } from './wait.js';
 
 const POLL_MS = 100;
 
-/** The settings with which a pm2 worker waits for another process to release the store or the port. */
-interface Wait {
-  readonly ms: number;
-  /** The worker's `NODE_APP_INSTANCE`. */
-  readonly instance: string;
-}
-
 /**
  * A node that reports configuration warnings when it starts. If another process still holds the store or the
- * port, as during `pm2 reload`, the node can wait for that process to stop.
+ * port, as during `pm2 reload` or `nest start --watch`, the node can wait for that process to stop.
  */
 export class EnvNode extends RaftNode {
   readonly #warnings: RaftWarning[];
@@ -61,11 +55,8 @@ export class EnvNode extends RaftNode {
   }
 }
 
-function waitingWarning(ip: string, { ms, instance }: Wait, cause: RaftError): RaftWarning {
-  const message =
-    `waiting up to ${Math.round(ms / 1_000)} s for another process that runs as ${ip} to stop (${cause.message}). This is normal during ` +
-    `pm2 reload. Otherwise, several workers have the same NODE_APP_INSTANCE (${instance}) or RAFTBEAT_ADDRESS: run them as one pm2 app ` +
-    'with `instances` and set neither variable, or give each its own RAFTBEAT_ADDRESS';
+function waitingWarning(ip: string, { ms, advice }: Wait, cause: RaftError): RaftWarning {
+  const message = `waiting up to ${Math.round(ms / 1_000)} s for another process that runs as ${ip} to stop (${cause.message}). ${advice}`;
   return { code: 'START_DELAYED', message };
 }
 

@@ -7,14 +7,9 @@ import { EnvNode } from './env-node.js';
 import { checkEnvOptions, type EnvOptions } from './options.js';
 import { readSettings } from './settings.js';
 import { ignoredVariables } from './variables.js';
+import { chooseWait } from './wait.js';
 
 export type { EnvOptions } from './options.js';
-
-/**
- * How long a new pm2 worker waits for the old worker to release the port and the store. `pm2 reload` starts
- * the new worker first, and stops the old worker after pm2's `listen_timeout` has passed.
- */
-const PM2_RELOAD_MS = 60_000;
 
 /**
  * Creates a node from environment variables. It uses HTTP, a file store, `preset: 'service'` and
@@ -30,7 +25,8 @@ const PM2_RELOAD_MS = 60_000;
  * - `RAFTBEAT_TIMEOUT_MS`: the election timeout. The default is 5000.
  *
  * Under pm2, `start()` waits up to a minute, plus any `handoverMs` you set, for the old worker to release the
- * port and the store.
+ * port and the store. A single node without `RAFTBEAT_MEMBERS` waits for `handoverMs` plus 2 s, because a file
+ * watcher may start it while the old process is finishing a job.
  *
  * @param options node options, which override the environment, and `http` for transport options. If you pass
  *   a `transport` instead, give it the secret yourself.
@@ -63,11 +59,12 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
   checkEnvOptions(options);
   const { env } = process;
   const ignored = ignoredVariables(env);
-  const instance = env['NODE_APP_INSTANCE'];
-  const wait = instance ? { instance, ms: PM2_RELOAD_MS + (options.handoverMs ?? 0) } : null;
   try {
     const settings = readSettings(env, options);
-    return new EnvNode({ ...settings, warnings: [...ignored, ...settings.warnings] }, wait);
+    return new EnvNode(
+      { ...settings, warnings: [...ignored, ...settings.warnings] },
+      chooseWait(env, settings),
+    );
   } catch (error) {
     if (!(error instanceof RaftError) || ignored.length === 0) throw error;
     // Add the warnings about ignored variables to the error message. An ignored variable is the likely cause

@@ -15,6 +15,8 @@ import {
 import type { Transport } from '../transport.js';
 import { memberWarnings } from './unknown-options.js';
 
+export const DEFAULT_HANDOVER_MS = 5_000;
+
 /** The name of a consistent set of timing options. */
 export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
 
@@ -131,7 +133,13 @@ export function resolveRuntimeOptions(
   options: WithAnyLogger<RuntimeOptions> & { readonly preset?: PresetName },
   canJoin = false,
 ): ResolvedRuntimeOptions {
-  const { ip, preset = 'lan', bootstrap = false, rejoin = 'majority', handoverMs = 5_000 } = options;
+  const {
+    ip,
+    preset = 'lan',
+    bootstrap = false,
+    rejoin = 'majority',
+    handoverMs = DEFAULT_HANDOVER_MS,
+  } = options;
   const { clock = systemClock, random = Math.random } = options;
   checkIp('ip', ip);
   checkOption('preset', Object.hasOwn(PRESETS, preset), `one of ${Object.keys(PRESETS).join(', ')}`, preset);

@@ -86,9 +86,25 @@ describe('under pm2, start()', () => {
   });
 });
 
-test('outside pm2, start() fails at once if the store is in use', async () => {
+test('outside pm2, a node with a member list fails at once if the store is in use', async () => {
   vi.stubEnv('NODE_APP_INSTANCE', undefined);
-  expect((await start(STORE_IN_USE, 1)).outcome).toBe('STORE_IN_USE');
+  expect((await start(STORE_IN_USE, 1, { ip: 'a', members: ['a'] })).outcome).toBe('STORE_IN_USE');
+});
+
+describe('a single development node', () => {
+  test('says that it waits for the old process, and then runs the jobs that were registered', async () => {
+    const worker = await start(STORE_IN_USE, 2);
+    const job = vi.fn();
+    void worker.node.whileLeader(job);
+    expect(worker.warnings.at(-1)?.message).toMatch(/^waiting up to 7 s .* file watcher/);
+    expect([await worker.retryAt(100), await worker.retryAt(5_100)]).toEqual(['waiting', 'started']);
+    expect(job).toHaveBeenCalledOnce();
+  });
+
+  test('fails soon after the old process should have finished its handover', async () => {
+    const worker = await start(STORE_IN_USE, 9, { handoverMs: 20_000 });
+    expect([await worker.retryAt(21_999), await worker.retryAt(22_000)]).toEqual(['waiting', 'STORE_IN_USE']);
+  });
 });
 
 test('start() emits the warnings that fromEnv collected about environment variables', async () => {

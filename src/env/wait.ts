@@ -1,0 +1,35 @@
+// Decides whether `start()` waits for another process to release the store or the port.
+import { DEFAULT_HANDOVER_MS } from '../runtime/options/options.js';
+import type { Environment } from './parse.js';
+import type { Settings } from './settings.js';
+
+/** `pm2 reload` starts the new worker first, and stops the old worker after pm2's `listen_timeout` has passed. */
+const PM2_RELOAD_MS = 60_000;
+
+/** How long a development process may take to close its store after its handover. */
+const CLOSE_MS = 2_000;
+
+export interface Wait {
+  readonly ms: number;
+  /** When the wait is normal, and what to do otherwise. */
+  readonly advice: string;
+}
+
+/** Returns null if no earlier process is expected, so that `start()` should fail at once. */
+export function chooseWait(env: Environment, { options, warnings }: Settings): Wait | null {
+  const instance = env['NODE_APP_INSTANCE'];
+  if (instance)
+    return {
+      ms: PM2_RELOAD_MS + (options.handoverMs ?? 0),
+      advice:
+        `This is normal during pm2 reload. Otherwise, several workers have the same NODE_APP_INSTANCE (${instance}) or RAFTBEAT_ADDRESS: ` +
+        'run them as one pm2 app with `instances` and set neither variable, or give each its own RAFTBEAT_ADDRESS',
+    };
+  const isDevelopmentNode = warnings.some(({ code }) => code === 'NO_MEMBERS');
+  if (!isDevelopmentNode) return null;
+  return {
+    ms: (options.handoverMs ?? DEFAULT_HANDOVER_MS) + CLOSE_MS,
+    advice:
+      'This is normal if a file watcher has restarted the service while a job was running. Otherwise, stop the other process',
+  };
+}
