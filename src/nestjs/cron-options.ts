@@ -1,6 +1,7 @@
-// Translates the arguments of `@LeaderCron` into the options of `schedule`.
-import { RaftError } from '../core/errors.js';
+// Translates the arguments of `@LeaderCron` and `@LeaderInterval` into the options of `schedule`.
+import { RaftError, shortText } from '../core/errors.js';
 import { Calendar } from '../schedule/calendar/calendar.js';
+import { formatInterval, isInterval } from '../schedule/calendar/interval.js';
 import { ignoredOptions, resolveSchedule, type ScheduleOptions } from '../schedule/options.js';
 import type { JobMethod } from './discovery.js';
 import { CRON_DEFAULTS, type CronDefaults, checkKeys, withoutUndefined } from './options.js';
@@ -30,26 +31,37 @@ const UNSTABLE_NAME = /^(?:.{0,2}|[\da-f]{21})$/;
  */
 export function scheduleOptionsOf(
   method: JobMethod,
-  { cron, options }: NonNullable<JobMethod['schedule']>,
+  schedule: NonNullable<JobMethod['schedule']>,
   defaults: CronDefaults,
 ): ScheduleOptions | null {
-  checkSupported(cron, options);
+  const { options } = schedule;
+  const isCron = 'cron' in schedule;
+  if (isCron) checkExpression(schedule.cron);
+  checkOptions(isCron ? '@LeaderCron' : '@LeaderInterval', options);
   const { name, disabled, waitForCompletion: _, ...own } = options;
   if (disabled) return null;
+  const cron = isCron ? schedule.cron : intervalOf(schedule.intervalMs);
   const chosen = { ...withoutUndefined(defaults), ...withoutUndefined(own) };
   const result: ScheduleOptions = {
     maxAttempts: chosen.retryDelaysMs === undefined ? 1 : undefined,
     catchUp: 'none',
     ...chosen,
-    name: name ?? defaultName(method),
+    name: (isCron ? undefined : schedule.name) ?? name ?? defaultName(method),
     cron,
-    timeZone: chosen.timeZone ?? hostTimeZone(),
+    timeZone: chosen.timeZone ?? (isInterval(cron) ? 'UTC' : hostTimeZone()),
   };
   resolveSchedule(result);
   // `schedule` only warns about these values, and would then retry a job that did not ask for it.
   const [ignored] = ignoredOptions(result);
   if (ignored !== undefined) reject(ignored.replace(/^.*?because /, ''));
-  return { ...result, cron: withDayWildcards(withSundayAsSeven(cron)) };
+  return isInterval(cron) ? result : { ...result, cron: withDayWildcards(withSundayAsSeven(cron)) };
+}
+
+function intervalOf(ms: unknown): string {
+  if (typeof ms === 'number' && ms > 0 && ms % 1_000 === 0) return formatInterval(ms);
+  return reject(
+    `@LeaderInterval needs whole seconds as a positive number of milliseconds, such as 5_000, got ${shortText(ms)}. For other delays, write a loop in a @WhileLeader method`,
+  );
 }
 
 /** With `@Cron`, a weekday step such as `1/2` counts up to 7, which is Sunday. croner stops at 6. */
@@ -72,16 +84,19 @@ function withDayWildcards(cron: string): string {
   return isDaily(`* * ${weekday}`) ? fields.with(-1, '*').join(' ') : cron;
 }
 
-function checkSupported(cron: unknown, options: object): void {
+function checkExpression(cron: unknown): void {
   if (typeof cron === 'object' && cron !== null)
     reject('a date is not supported. Use a cron expression, or wait for the date in a @WhileLeader method');
   if (ALIASES.has(cron)) reject(`${cron} is not supported. Write '${ALIASES.get(cron)}' instead`);
+}
+
+function checkOptions(decorator: string, options: object): void {
   const given: Record<string, unknown> = { ...options };
   for (const [key, remedy] of Object.entries(UNSUPPORTED))
     if (given[key] !== undefined) reject(`${key} is not supported. ${remedy}`);
   if (given['waitForCompletion'] === false)
     reject('waitForCompletion: false is not supported, because a schedule runs one job at a time. Remove it');
-  checkKeys('@LeaderCron', options, ['name', 'disabled', 'waitForCompletion', ...CRON_DEFAULTS]);
+  checkKeys(decorator, options, ['name', 'disabled', 'waitForCompletion', ...CRON_DEFAULTS]);
 }
 
 function defaultName({ type, key }: JobMethod): string {

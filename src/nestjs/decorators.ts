@@ -24,8 +24,11 @@ export interface JobDecorator<Context> {
 export interface Mark {
   readonly key: string | symbol;
   /** Absent for `@WhileLeader`. */
-  readonly schedule?: { readonly cron: string; readonly options: LeaderCronOptions };
+  readonly schedule?: Timing & { readonly options: LeaderCronOptions };
 }
+
+/** When a method runs, as given to `@LeaderCron` or `@LeaderInterval`. */
+type Timing = { readonly cron: string } | { readonly intervalMs: unknown; readonly name: string | undefined };
 
 /** A registered symbol, because a library of the application may load another copy of this package. */
 const MARKS = Symbol.for('raftbeat: NestJS jobs');
@@ -34,15 +37,79 @@ const MARKS = Symbol.for('raftbeat: NestJS jobs');
  * Runs a method of a provider or controller on the leader, at each time that matches `cron`. It replaces
  * `@Cron` of `@nestjs/schedule`, and has the same defaults: the host's time zone, one attempt, and no
  * catch-up after downtime. An option that it cannot honor fails the application's bootstrap.
+ *
+ * @example
+ * ```ts
+ * import { Injectable } from '@nestjs/common';
+ * import { LeaderCron, type ScheduleContext } from 'raftbeat/nestjs';
+ *
+ * @Injectable()
+ * export class Reports {
+ *   @LeaderCron('0 3 * * *', { timeZone: 'Europe/Berlin' })
+ *   send({ scheduledAt }: ScheduleContext): void {
+ *     console.log('sending the report for', scheduledAt);
+ *   }
+ * }
+ * ```
  */
 export function LeaderCron(cron: string, options: LeaderCronOptions = {}): JobDecorator<ScheduleContext> {
   return marking({ schedule: { cron, options } });
 }
 
 /**
+ * Runs a method of a provider or controller on the leader every `ms` milliseconds. It replaces `@Interval` of
+ * `@nestjs/schedule`, and has the options and defaults of {@link LeaderCron}. Runs are due at the multiples of
+ * `ms` since 1970, so a deploy does not move them. The bootstrap fails unless `ms` is a multiple of 1,000.
+ *
+ * @example
+ * ```ts
+ * import { Injectable } from '@nestjs/common';
+ * import { LeaderInterval } from 'raftbeat/nestjs';
+ *
+ * @Injectable()
+ * export class Feeds {
+ *   @LeaderInterval(90 * 60_000, { catchUp: 'latest' })
+ *   sync(): void {
+ *     console.log('syncing the feeds');
+ *   }
+ * }
+ * ```
+ */
+export function LeaderInterval(ms: number, options?: LeaderCronOptions): JobDecorator<ScheduleContext>;
+/** Runs a method on the leader every `ms` milliseconds, as the schedule `name`. */
+export function LeaderInterval(
+  name: string,
+  ms: number,
+  options?: Omit<LeaderCronOptions, 'name'>,
+): JobDecorator<ScheduleContext>;
+export function LeaderInterval(...args: unknown[]): JobDecorator<ScheduleContext> {
+  const name = typeof args[0] === 'string' && args.length > 1 ? args[0] : undefined;
+  const [intervalMs, options = {}] = name === undefined ? args : args.slice(1);
+  return marking({ schedule: { intervalMs, name, options: options as LeaderCronOptions } });
+}
+
+/**
  * Calls a method of a provider or controller each time this instance becomes the leader. The method must end
  * when its `signal` aborts. If it throws, the error is logged and the method is retried, preferably on
  * another instance.
+ *
+ * @example
+ * ```ts
+ * import { setTimeout } from 'node:timers/promises';
+ * import { Injectable } from '@nestjs/common';
+ * import { type LeaderContext, WhileLeader } from 'raftbeat/nestjs';
+ *
+ * @Injectable()
+ * export class Outbox {
+ *   @WhileLeader()
+ *   async poll({ signal }: LeaderContext): Promise<void> {
+ *     while (!signal.aborted) {
+ *       console.log('polling the outbox');
+ *       await setTimeout(500, null, { signal });
+ *     }
+ *   }
+ * }
+ * ```
  */
 export function WhileLeader(): JobDecorator<LeaderContext> {
   return marking({});

@@ -1,13 +1,14 @@
 /**
  * Runs methods of a NestJS application on one instance. Import {@link RaftbeatModule} once, and mark the
- * methods with {@link LeaderCron} or {@link WhileLeader}. Requires NestJS 10 to 12, and `croner`.
+ * methods with {@link LeaderCron}, {@link LeaderInterval} or {@link WhileLeader}. Requires NestJS 10 to 12,
+ * and `croner`.
  *
  * @module raftbeat/nestjs
  */
 
 export type { LeaderContext } from '../runtime/jobs/types.js';
 export type { ScheduleContext } from '../schedule/options.js';
-export { type JobDecorator, LeaderCron, WhileLeader } from './decorators.js';
+export { type JobDecorator, LeaderCron, LeaderInterval, WhileLeader } from './decorators.js';
 export { ELECTOR } from './elector.js';
 export { RaftbeatModule } from './module.js';
 export type { CronDefaults, LeaderCronOptions, RaftbeatOptions, SharedOptions } from './options.js';

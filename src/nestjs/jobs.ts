@@ -6,6 +6,7 @@ import { type ScheduleOptions, schedule } from '../schedule/index.js';
 import { scheduleOptionsOf } from './cron-options.js';
 import { findJobMethods, invalidJob, type JobMethod } from './discovery.js';
 import { LOG_CONTEXT, type ModuleElector, type Settings } from './elector.js';
+import { ElectorWatch } from './elector-watch.js';
 
 interface Job extends JobMethod {
   /** Absent for `@WhileLeader`. */
@@ -17,6 +18,7 @@ export class Jobs {
   readonly #elector: ModuleElector;
   readonly #settings: Settings;
   readonly #modules: ModulesContainer;
+  #watch: ElectorWatch | null = null;
   #started: Promise<void> | null = null;
   #stopped: Promise<void> | null = null;
 
@@ -34,6 +36,7 @@ export class Jobs {
 
   /** Waits for running jobs. It never rejects, because Nest would then skip the hooks of other providers. */
   stop(): Promise<void> {
+    this.#watch?.close();
     // A test may have replaced the elector with a stub that has no `stop`.
     this.#stopped ??= outsideJob(async () => this.#elector.stop?.()).catch((error: unknown) =>
       new Logger(LOG_CONTEXT).error(`the shutdown failed: ${reasonOf(error)}`),
@@ -61,9 +64,13 @@ export class Jobs {
       // A shutdown cancels a start that is in progress.
       if (this.#stopped === null) throw error;
     }
+    if (this.#stopped === null) this.#watch = new ElectorWatch(this.#elector);
     // From here on, a job rejects only if the elector fails. Leave that unhandled, so that the process ends
-    // instead of serving without its jobs.
-    void Promise.all(running);
+    // instead of serving without its jobs. If a listener keeps the process alive, the watch goes on reporting it.
+    void Promise.all(running).catch((error: unknown) => {
+      this.#watch?.onJobsFailed(error);
+      throw error;
+    });
   }
 
   #validate(method: JobMethod): readonly Job[] {
@@ -77,9 +84,9 @@ export class Jobs {
     }
   }
 
-  #run({ options, call }: Job, record: ScheduleOptions['record']): Promise<void> {
+  #run({ options, call, type, key }: Job, record: ScheduleOptions['record']): Promise<void> {
     return options === undefined
-      ? this.#elector.whileLeader(call, { retry: true })
+      ? this.#elector.whileLeader(call, { retry: true, name: `${type.name}.${String(key)}` })
       : schedule(this.#elector, { ...options, record }, call);
   }
 }

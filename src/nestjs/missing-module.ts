@@ -20,7 +20,7 @@ export function expectModule(): void {
   setTimeout(() => {
     if (HAS_MODULE in globalThis) return;
     new Logger(LOG_CONTEXT).warn(
-      'no @LeaderCron or @WhileLeader method runs in this process. Add RaftbeatModule.forRoot() to the imports of the root module',
+      'no @LeaderCron, @LeaderInterval or @WhileLeader method runs in this process. Add RaftbeatModule.forRoot() to the imports of the root module',
     );
   }, GRACE_MS).unref();
 }

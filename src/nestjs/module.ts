@@ -14,6 +14,7 @@ import { createElector, ELECTOR, offReason, type Settings } from './elector.js';
 import { Jobs } from './jobs.js';
 import { noteModule } from './missing-module.js';
 import { checkModuleOptions, type RaftbeatOptions } from './options.js';
+import { ScopeCheck } from './scope-check.js';
 
 const SETTINGS = Symbol('raftbeat.SETTINGS');
 
@@ -24,10 +25,22 @@ const { ConfigurableModuleClass, MODULE_OPTIONS_TOKEN } = new ConfigurableModule
 }).build();
 
 /**
- * Runs the {@link LeaderCron} and {@link WhileLeader} methods of an application, and provides {@link ELECTOR}
- * to all of its modules. Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
+ * Runs the {@link LeaderCron}, {@link LeaderInterval} and {@link WhileLeader} methods of an application, and
+ * provides {@link ELECTOR} to all of its modules. Import the module once.
+ *
+ * Jobs start after every other `onApplicationBootstrap` hook. A shutdown waits for them,
  * before any other `onModuleDestroy` hook: for up to `handoverMs`, or until a run with `runLeaseMs` has ended.
- * Import the module once.
+ *
+ * @example
+ * ```ts
+ * import { Module } from '@nestjs/common';
+ * import { RaftbeatModule } from 'raftbeat/nestjs';
+ *
+ * @Module({
+ *   imports: [RaftbeatModule.forRoot({ schedules: { timeZone: 'Europe/Berlin' } })],
+ * })
+ * export class AppModule {}
+ * ```
  */
 export class RaftbeatModule {
   readonly #jobs: Jobs;
@@ -37,7 +50,7 @@ export class RaftbeatModule {
     return { ...ConfigurableModuleClass.register(options), module: RaftbeatModule };
   }
 
-  /** Takes the options from other providers, such as a configuration service or a database pool. */
+  /** Takes the options from singleton providers, such as a configuration service or a database pool. */
   static forRootAsync(options: ConfigurableModuleAsyncOptions<RaftbeatOptions>): DynamicModule {
     noteModule();
     return { ...ConfigurableModuleClass.registerAsync(options), module: RaftbeatModule };
@@ -101,6 +114,11 @@ Module({
       provide: Jobs,
       inject: [ELECTOR, SETTINGS, ModulesContainer],
       useFactory: (...dependencies: ConstructorParameters<typeof Jobs>) => new Jobs(...dependencies),
+    },
+    {
+      provide: ScopeCheck,
+      inject: [ModulesContainer],
+      useFactory: (modules: ModulesContainer) => new ScopeCheck(modules),
     },
   ],
   exports: [ELECTOR, Jobs],

@@ -24,7 +24,7 @@ export interface CronDefaults
   readonly catchUp?: ScheduleOptions['catchUp'];
 }
 
-/** Options of {@link LeaderCron}. */
+/** Options of {@link LeaderCron} and {@link LeaderInterval}. */
 export interface LeaderCronOptions extends CronDefaults {
   /**
    * Identifies the schedule across instances and deploys. A new name starts with no history, so set it before
@@ -52,7 +52,7 @@ export interface RaftbeatOptions {
    */
   readonly elector?: ((shared: SharedOptions) => RaftNode | Replica) | undefined;
   /**
-   * Defaults for every {@link LeaderCron} method, and the `record` for their state, which a replica needs. A
+   * Defaults for all scheduled methods, and the `record` for their state, which a replica needs. A
    * function creates the record only if the module is enabled, so that tests can mock the database.
    */
   readonly schedules?:

@@ -1,9 +1,10 @@
-import { LeaderCron, WhileLeader } from 'raftbeat/nestjs';
+import { LeaderCron, LeaderInterval, WhileLeader } from 'raftbeat/nestjs';
 import { expectTypeOf, test } from 'vitest';
 
 test('the decorators can be composed like @Cron, and share an object of options', () => {
   const options = { timeZone: 'UTC', waitForCompletion: true };
   expectTypeOf(LeaderCron('@daily', options)).toExtend<MethodDecorator>();
+  expectTypeOf(LeaderInterval('sync', 1_000, options)).toExtend<MethodDecorator>();
   expectTypeOf(WhileLeader()).toExtend<MethodDecorator>();
 });
 
