@@ -5,6 +5,7 @@ import { type Clock, MemoryStore, RaftError, type RaftWarning } from 'raftbeat';
 import { type EnvOptions, fromEnv } from 'raftbeat/env';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { World } from '../../support/virtual/time.js';
 
 const STORE_IN_USE = new RaftError('STORE_IN_USE', 'the store is locked');
 const PORT_IN_USE = new RaftError('UNREACHABLE', 'cannot listen', { cause: { code: 'EADDRINUSE' } });
@@ -93,11 +94,15 @@ test('outside pm2, a node with a member list fails at once if the store is in us
 
 describe('a single development node', () => {
   test('says that it waits for the old process, and then runs the jobs that were registered', async () => {
-    const worker = await start(STORE_IN_USE, 2);
+    const world = new World();
+    const worker = await start(STORE_IN_USE, 50, { clock: world.host() });
     const job = vi.fn();
     void worker.node.whileLeader(job);
     expect(worker.warnings.at(-1)?.message).toMatch(/^waiting up to 7 s .* file watcher/);
-    expect([await worker.retryAt(100), await worker.retryAt(5_100)]).toEqual(['waiting', 'started']);
+    await world.advance(4_000);
+    expect(worker.outcome).toBe('waiting');
+    await world.advance(20_000);
+    await world.settle(worker.node.stop(), 10_000);
     expect(job).toHaveBeenCalledOnce();
   });
 
