@@ -1,5 +1,5 @@
 /**
- * A NestJS service with a cron job and a poller that run on one instance. Start it once for each address:
+ * A NestJS service with a cron job, an interval and a poller on one instance. Start it once for each address:
  *
  *     export TSX_TSCONFIG_PATH=examples/nestjs/tsconfig.json REPORT_CRON='* * * * * *'
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
@@ -16,6 +16,7 @@ import { dashboard } from 'raftbeat/dashboard';
 import {
   LeaderCron as Cron,
   ELECTOR,
+  LeaderInterval as Interval,
   type LeaderContext,
   RaftbeatModule,
   type ScheduleContext,
@@ -27,6 +28,11 @@ class ReportService {
   @Cron(process.env['REPORT_CRON'] ?? '0 3 * * *', { catchUp: 60 })
   send({ scheduledAt, attempt }: ScheduleContext): void {
     console.log(`report for ${scheduledAt.toISOString()}, attempt ${attempt}`);
+  }
+
+  @Interval(90 * 60_000)
+  sync(): void {
+    console.log('syncing the feeds');
   }
 
   @WhileLeader()

@@ -38,7 +38,9 @@ export class Workspace implements AsyncDisposable {
    * expressions change.
    */
   add({ code, language, kind }: Snippet, name = kind === 'commonjs' ? 'main.cjs' : 'main.mjs'): string {
-    const source = this.withFreePorts(code).replace(/cron: '.*?'/, "cron: '* * * * * *'");
+    const source = this.withFreePorts(code).replace(/cron: '(@every)?.*?'/, (_, every) =>
+      every ? "cron: '@every 1s'" : "cron: '* * * * * *'",
+    );
     this.write(
       name,
       language === 'js' ? source : transformSync(source, { loader: 'ts', target: 'node20' }).code,
