@@ -84,7 +84,7 @@ export interface GroupOptions {
  * const host = new RaftHost({
  *   ip: 'app-1:7001',
  *   members: ['app-1:7001', 'app-2:7001', 'app-3:7001'],
- *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET }),
+ *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET! }),
  *   store: new FileGroupStore('./data/groups'),
  *   preset: 'service',
  * });

@@ -78,7 +78,7 @@ export interface RaftNodeEvents extends RaftEvents {
  * const raft = new RaftNode({
  *   ip: 'app-1:7001',
  *   members: ['app-1:7001', 'app-2:7001', 'app-3:7001'],
- *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET }),
+ *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET! }),
  *   store: new FileStore('./data/raft'),
  *   preset: 'service',
  *   stopOnSignals: true,

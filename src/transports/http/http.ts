@@ -25,7 +25,7 @@ export type { HttpTlsOptions, HttpTransportOptions } from './options.js';
  * import { HttpTransport } from 'raftbeat/http';
  *
  * // Pass this as a node's `transport`. Every node needs the same secret.
- * const transport = new HttpTransport({ secret: process.env.RAFTBEAT_SECRET });
+ * const transport = new HttpTransport({ secret: process.env.RAFTBEAT_SECRET! });
  * ```
  */
 export class HttpTransport extends BaseHttpTransport {

@@ -48,7 +48,7 @@ export interface WebSocketTransportOptions extends HttpTransportOptions {
  * import { WebSocketTransport } from 'raftbeat/websocket';
  *
  * // Pass this as a node's `transport`. Every node needs the same secret.
- * const transport = new WebSocketTransport({ secret: process.env.RAFTBEAT_SECRET });
+ * const transport = new WebSocketTransport({ secret: process.env.RAFTBEAT_SECRET! });
  * ```
  */
 export class WebSocketTransport extends BaseHttpTransport {
