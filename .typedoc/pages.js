@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { Application, Converter, IndexEvent } from 'typedoc';
 
 const README = fileURLToPath(new URL('../README.md', import.meta.url));
+const CHANGELOG = fileURLToPath(new URL('../CHANGELOG.md', import.meta.url));
 /**
  * A search boost for the guides. Without it, TypeDoc ranks API members with similar names, such as
  * `heartbeatMs`, far above the guides.
@@ -22,10 +23,10 @@ export function load(app) {
     });
   });
   app.converter.on(Converter.EVENT_CREATE_DOCUMENT, (_context, page) => {
-    const { name, group } = pages[paths.indexOf(app.files.getReflectionPath(page))];
+    const { name, group, path } = pages[paths.indexOf(app.files.getReflectionPath(page))];
     page.name = name;
     page.frontmatter.category = group;
-    page.relevanceBoost = PAGE_BOOST;
+    if (path !== CHANGELOG) page.relevanceBoost = PAGE_BOOST;
   });
   // A page with a section on a topic should rank above pages that only mention it.
   app.renderer.on(IndexEvent.PREPARE_INDEX, ({ searchResults, searchFields, searchFieldWeights }) => {
@@ -38,7 +39,7 @@ export function load(app) {
   });
 }
 
-/** The README itself comes first. */
+/** The README itself comes first, and the changelog last. */
 function readPages() {
   const [, table] = readFileSync(README, 'utf8').split('\n## Documentation\n');
   const pages = [...table.matchAll(/^\| (.+) \| (.+) \|$/gm)].flatMap(([, group, links]) =>
@@ -48,7 +49,11 @@ function readPages() {
       path: fileURLToPath(new URL(`../${path}`, import.meta.url)),
     })),
   );
-  return [{ ...pages[0], name: 'Introduction', path: README }, ...pages];
+  return [
+    { ...pages[0], name: 'Introduction', path: README },
+    ...pages,
+    { name: 'Changelog', group: 'Reference', path: CHANGELOG },
+  ];
 }
 
 function capitalized(text) {

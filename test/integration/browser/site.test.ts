@@ -7,6 +7,7 @@ import { closeBrowser, openPage } from '../../support/servers/chromium.js';
 const ROOT = new URL('../../../', import.meta.url);
 const SITE = new URL('.docs/', ROOT);
 const PHONE = { width: 390, height: 844 };
+const LAPTOP = { width: 1_300, height: 900 };
 
 beforeAll(() => promisify(execFile)('npm', ['run', 'docs'], { cwd: ROOT }), 600_000);
 afterAll(closeBrowser);
@@ -23,6 +24,42 @@ test('the home page links to the quick start, a working playground, the manual a
     await page.goto(home);
     await page.locator('.col-content').getByRole('link', { name, exact: true }).click();
     await expect.poll(() => page.locator(shown).first().isVisible(), { message: name }).toBe(true);
+  }
+});
+
+test('the home page shows a program and the setups', async () => {
+  const content = (await openPage(new URL('index.html', SITE).href)).locator('.col-content');
+  expect(await content.locator('pre').first().textContent()).toContain('whileLeader');
+  expect(await content.locator('table').first().textContent()).toContain('Kubernetes');
+});
+
+test.each([
+  ['Introduction', 'changelog', 'h2:has-text("0.1.0")'],
+  ['Examples', 'express.ts', 'pre span:text-is("whileLeader")'],
+  ['Examples', 'Kubernetes Deployment', 'pre span:text-is("apiVersion")'],
+])('on the page "%s", the link "%s" opens a formatted page', async (from, name, shown) => {
+  const page = await openPage(new URL(`documents/${from}.html`, SITE).href);
+  await page.locator('.col-content').getByRole('link', { name, exact: true }).click();
+  await expect.poll(() => page.locator(shown).first().isVisible()).toBe(true);
+});
+
+test('only images and the playground are served as raw files', () => {
+  const files = readdirSync(new URL('media/', SITE));
+  expect(files.filter((name) => !/\.(svg|png)$/.test(name))).toEqual(['playground.html']);
+});
+
+test('on a laptop, code blocks hold 90 columns and never scroll sideways', async () => {
+  const page = await openPage(new URL('index.html', SITE).href, LAPTOP);
+  const blocks = page.locator('pre > code');
+  const heightWith = (text: string): Promise<number> =>
+    blocks.first().evaluate((code, textContent) => Object.assign(code, { textContent }).clientHeight, text);
+  expect(await heightWith('x'.repeat(90))).toBe(await heightWith('x'));
+  for (const name of readdirSync(new URL('documents/', SITE))) {
+    await page.goto(new URL(`documents/${name}`, SITE).href);
+    const scrolling = await blocks.evaluateAll(
+      (all) => all.filter((code) => code.scrollWidth > code.clientWidth).length,
+    );
+    expect(scrolling, name).toBe(0);
   }
 });
 
