@@ -1,5 +1,6 @@
 // The imports are dynamic, so that each process loads only what its variant uses.
-import type { Clock, Elector } from 'raftbeat';
+import type { Clock, RaftNode } from 'raftbeat';
+import type { Replica } from 'raftbeat/replicas';
 
 export interface Cluster {
   /** Only the first member can become the leader. */
@@ -7,7 +8,7 @@ export interface Cluster {
   readonly registry: boolean;
 }
 
-export async function startNode(at: number, { members, registry }: Cluster, clock: Clock): Promise<Elector> {
+export async function startNode(at: number, { members, registry }: Cluster, clock: Clock): Promise<RaftNode> {
   const { RaftNode } = await import('raftbeat');
   const { HttpTransport } = await import('raftbeat/http');
   const raft = new RaftNode({
@@ -22,7 +23,7 @@ export async function startNode(at: number, { members, registry }: Cluster, cloc
   return raft;
 }
 
-export async function startReplica(connectionString: string, clock: Clock): Promise<Elector> {
+export async function startReplica(connectionString: string, clock: Clock): Promise<Replica> {
   const { Pool } = await import('pg');
   const { inPostgres, Replica } = await import('raftbeat/replicas');
   const record = inPostgres(new Pool({ connectionString }), `bench-${process.pid}`);

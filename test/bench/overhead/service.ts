@@ -3,7 +3,7 @@ import { executionAsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { type AddressInfo, connect } from 'node:net';
-import type { Elector } from 'raftbeat';
+import type { ScheduleTarget } from 'raftbeat/schedule';
 import { serve } from '../../support/worker.js';
 import { REQUEST } from './client.js';
 import { FreezableClock } from './clock.js';
@@ -16,7 +16,7 @@ export type Work = 'none' | 'job' | 'schedules' | 'afterRun';
 process.nextTick(() => Object.assign(globalThis, { keptTick: executionAsyncResource() }));
 
 const clock = new FreezableClock();
-let raft: Elector | undefined;
+let raft: ScheduleTarget | undefined;
 
 const server = createServer(async (_request, response) => {
   for (let step = 0; step < 20; step++) await step;

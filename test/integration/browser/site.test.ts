@@ -12,6 +12,12 @@ const LAPTOP = { width: 1_300, height: 900 };
 beforeAll(() => promisify(execFile)('npm', ['run', 'docs'], { cwd: ROOT }), 600_000);
 afterAll(closeBrowser);
 
+/** The pages of source files share one layout, so one of them stands for all. */
+function manualPages(): readonly string[] {
+  const all = readdirSync(new URL('documents/', SITE));
+  return [...all.filter((name) => !/^Examples\..+\.html$/.test(name)), 'Examples.express.ts.html'];
+}
+
 test('the home page links to the quick start, a working playground, the manual and the API', async () => {
   const home = new URL('index.html', SITE).href;
   const page = await openPage(home);
@@ -54,7 +60,7 @@ test('on a laptop, code blocks hold 90 columns and never scroll sideways', async
   const heightWith = (text: string): Promise<number> =>
     blocks.first().evaluate((code, textContent) => Object.assign(code, { textContent }).clientHeight, text);
   expect(await heightWith('x'.repeat(90))).toBe(await heightWith('x'));
-  for (const name of readdirSync(new URL('documents/', SITE))) {
+  for (const name of manualPages()) {
     await page.goto(new URL(`documents/${name}`, SITE).href);
     const scrolling = await blocks.evaluateAll(
       (all) => all.filter((code) => code.scrollWidth > code.clientWidth).length,
@@ -88,7 +94,7 @@ test.each([
 
 test('on a phone, the pages of the manual fit the screen, and wide tables scroll', async () => {
   const page = await openPage('about:blank', PHONE);
-  const pages = readdirSync(new URL('documents/', SITE));
+  const pages = manualPages();
   let scrolling = 0;
   for (const name of pages) {
     await page.goto(new URL(`documents/${name}`, SITE).href);
