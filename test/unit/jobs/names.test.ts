@@ -14,7 +14,7 @@ import { startCluster } from '../../support/jobs/suite.js';
 import { settle } from '../../support/promises.js';
 import { World } from '../../support/virtual/time.js';
 
-const ignore = (): void => {};
+const doNothing = (): void => {};
 const poll = (): never => {
   throw new Error('cannot reach https://ann:secret@api/?key=secret now', {
     cause: new Error('ECONNREFUSED'),
@@ -38,21 +38,21 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
     expect(jobsOf(leader)).toBeUndefined();
     for (const { raft } of members) {
       void raft.whileLeader(untilAborted, { name: 'orders' });
-      void raft.whileLeader(ignore);
-      void raft.whileLeader(ignore.bind(null), { name: '' });
+      void raft.whileLeader(doNothing);
+      void raft.whileLeader(doNothing.bind(null), { name: '' });
       void raft.whileLeader(() => {});
     }
     await settle();
     expect(jobsOf(leader)).toEqual([
       'orders: running',
-      'ignore: returned',
-      'ignore #2: returned',
+      'doNothing: returned',
+      'doNothing #2: returned',
       'unnamed: returned',
     ]);
     expect(jobsOf(others[0])).toEqual([
       'orders: waiting',
-      'ignore: waiting',
-      'ignore #2: waiting',
+      'doNothing: waiting',
+      'doNothing #2: waiting',
       'unnamed: waiting',
     ]);
   });
@@ -64,7 +64,7 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
     const { world, leader } = await startCluster(create(1));
     const messages: string[] = [];
     leader.raft.on('error', ({ message }) => void messages.push(message));
-    void leader.raft.whileLeader(poll, { retry }).catch(ignore);
+    void leader.raft.whileLeader(poll, { retry }).catch(doNothing);
     await world.advance(L / 2);
     const message = expect.stringContaining(`the whileLeader job "poll" failed: ${REASON};`);
     expect(leader.service.metrics().health.jobFaults).toMatchObject([{ state, job: 'poll', message }]);
@@ -75,29 +75,29 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
   test("a failure is cleared by a job with the same name, but not by another tenant's", async () => {
     const { world, leader } = await startCluster(create(1));
     const register = (name: string, work: () => void): void =>
-      void leader.raft.whileLeader(() => work(), { name }).catch(ignore);
+      void leader.raft.whileLeader(() => work(), { name }).catch(doNothing);
     register('tenant-1', poll);
     await world.advance(L / 2);
-    register('tenant-2', ignore);
+    register('tenant-2', doNothing);
     expect(jobsOf(leader)).toEqual(['tenant-1: failed', 'tenant-2: waiting']);
-    register('tenant-1', ignore);
+    register('tenant-1', doNothing);
     expect(jobsOf(leader)).toEqual(['tenant-2: waiting', 'tenant-1: waiting']);
   });
 
   test('a cancelled job frees its name at once', async () => {
     const { leader } = await startCluster(create(1));
     const cancel = new AbortController();
-    void leader.raft.whileLeader(ignore, { signal: cancel.signal });
+    void leader.raft.whileLeader(doNothing, { signal: cancel.signal });
     cancel.abort();
-    void leader.raft.whileLeader(ignore);
-    expect(jobsOf(leader)).toEqual(['ignore: waiting']);
+    void leader.raft.whileLeader(doNothing);
+    expect(jobsOf(leader)).toEqual(['doNothing: waiting']);
   });
 });
 
 test('a host lists the first 100 jobs, with their groups', () => {
   const host = new RaftHost({ ip: 'a', clock: new World().host() });
-  for (let at = 0; at < 120; at++) void host.group(`g${Math.floor(at / 3)}`).whileLeader(ignore);
-  expect(host.metrics().jobs?.slice(99)).toEqual([{ name: 'ignore', group: 'g33', state: 'waiting' }]);
+  for (let at = 0; at < 120; at++) void host.group(`g${Math.floor(at / 3)}`).whileLeader(doNothing);
+  expect(host.metrics().jobs?.slice(99)).toEqual([{ name: 'doNothing', group: 'g33', state: 'waiting' }]);
 });
 
 test('the log has no URL password, neither in the stack nor for a job that throws after its abort', async () => {

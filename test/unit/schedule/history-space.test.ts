@@ -63,7 +63,7 @@ test('attempts rank as: the newest failure, the latest attempt, lost runs and an
     { scheduledAtMs: 4, result: 'failed', isSuperseded: true },
     { scheduledAtMs: 4, result: 'succeeded' },
     { scheduledAtMs: 5, result: 'succeeded' },
-  ] as ScheduleAttempt[];
+  ] as Partial<ScheduleAttempt>[] as ScheduleAttempt[];
   expect(rankAttempts(entries).map(({ entry }) => entries.indexOf(entry))).toEqual([4, 7, 3, 1, 6, 5, 2, 0]);
 });
 
