@@ -16,6 +16,8 @@ interface Due {
 interface Suspicion {
   readonly scheduledAtMs: number;
   readonly attempt: number | undefined;
+  /** Whether a leased attempt is running. Its end restarts the wait, because the leader must first read it. */
+  readonly isRunning: boolean;
   readonly term: number;
   readonly since: number;
   isReported: boolean;
@@ -46,7 +48,7 @@ export class OverdueWatch {
    * @returns the wall-clock time at which to check again, unless the state changes
    */
   async check(isBlocked: boolean, refresh: () => Promise<unknown>): Promise<number> {
-    const { clock, failoverMs, reports, runLeaseMs, seen } = this.#schedule;
+    const { clock, failoverMs, reports } = this.#schedule;
     const untilMs = this.#updateSuspicion(isBlocked);
     const suspicion = this.#suspicion;
     if (suspicion?.isReported !== true) reports.onTime();
@@ -54,7 +56,7 @@ export class OverdueWatch {
       return untilMs;
     const reason = await refresh().then(
       () =>
-        isBlocked || (runLeaseMs !== undefined && seen.state.run?.result === 'running')
+        isBlocked || suspicion.isRunning
           ? 'the previous run has not ended'
           : 'the leader lacks this schedule, has another definition of it, or is blocked',
       (cause) => `this node cannot read its state, so the leader may have started it: ${reasonOf(cause)}`,
@@ -71,7 +73,7 @@ export class OverdueWatch {
 
   /** Updates which run is suspected of being overdue, and returns the wall-clock time of the next check. */
   #updateSuspicion(isBlocked: boolean): number {
-    const { clock, failoverMs, seen, leaderTerm } = this.#schedule;
+    const { clock, failoverMs, runLeaseMs, seen, leaderTerm } = this.#schedule;
     const now = clock.wallNow();
     const term = leaderTerm();
     const due = this.#due(seen.state, term, isBlocked);
@@ -83,10 +85,15 @@ export class OverdueWatch {
     if (due === null || term === null) return now + failoverMs;
     const { scheduledAtMs } = due;
     const attempt = seen.state.run?.attempt;
-    const isSame = known?.scheduledAtMs === scheduledAtMs && known.attempt === attempt && known.term === term;
+    const isRunning = runLeaseMs !== undefined && seen.state.run?.result === 'running';
+    const isSame =
+      known?.scheduledAtMs === scheduledAtMs &&
+      known.isRunning === isRunning &&
+      known.attempt === attempt &&
+      known.term === term;
     this.#suspicion = isSame
       ? known
-      : { scheduledAtMs, attempt, term, since: clock.now(), isReported: false };
+      : { scheduledAtMs, attempt, isRunning, term, since: clock.now(), isReported: false };
     const leftMs = this.#suspicion.since + failoverMs - clock.now();
     return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
   }
