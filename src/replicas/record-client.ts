@@ -5,7 +5,8 @@ import type { RecordCallOptions, SharedRecord } from './record.js';
 
 export interface RecordClientOptions {
   readonly clock: Clock;
-  readonly timeoutMs: number;
+  /** A function is evaluated for each call. */
+  readonly timeoutMs: number | (() => number);
   /** The start of a timeout's message. */
   readonly timeoutText: string;
   /** The replica's label or the node's id. */
@@ -59,7 +60,8 @@ export class RecordClient {
 
   async #call<T>(run: (options: RecordCallOptions) => Promise<T>): Promise<T> {
     if (this.#closedBy !== null) throw this.#closedBy;
-    const { clock, timeoutMs, timeoutText, instance } = this.#options;
+    const { clock, timeoutMs: limit, timeoutText, instance } = this.#options;
+    const timeoutMs = typeof limit === 'number' ? limit : limit();
     const call = new AbortController();
     const { signal } = call;
     this.#current = call;

@@ -94,7 +94,7 @@ export function register(
   if (previous?.generation === generation() && !previous.isOver() && previous.signal?.aborted !== true)
     throw new RaftError('BAD_OPTION', `name: a schedule named ${JSON.stringify(name)} is already registered`);
   const shared = sharedOf(host);
-  const openStore = storeOpener(raft, name, options.record);
+  const openStore = storeOpener(raft, name, options);
   checkRunLease(host, options);
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
   const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
@@ -149,7 +149,11 @@ function checkRunLease(host: ScheduleHost, { name, record, runLeaseMs }: Resolve
     });
 }
 
-function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | undefined): () => StateStore {
+function storeOpener(
+  raft: ScheduleTarget,
+  name: string,
+  { record, runLeaseMs }: ResolvedSchedule,
+): () => StateStore {
   const { host, hasRegistry, registry, leaseRecord, instance = 'unknown' } = SCHEDULING.of(raft);
   if (record === undefined) {
     // A registry whose size and exposure are unknown gets no history.
@@ -177,7 +181,7 @@ function storeOpener(raft: ScheduleTarget, name: string, record: SharedRecord | 
   const store =
     records.get(record) ?? new RecordStore(record, clock, timing.leaderTimeoutMs, host.warn, instance);
   records.set(record, store);
-  return () => store.open(name);
+  return () => store.open(name, runLeaseMs);
 }
 
 function sharedOf(host: ScheduleHost): Shared {

@@ -16,6 +16,9 @@ import type { State } from './state.js';
 import type { StateStore } from './store.js';
 
 const CALL_TIMEOUT_MS = 10_000;
+const MIN_CALL_TIMEOUT_MS = 1_000;
+/** A run lease must outlast several calls that hang, for example while the job has filled the pool. */
+const CALLS_PER_RUN_LEASE = 6;
 
 /**
  * A warning is emitted if one shared record stores more schedules than this. Each write replaces the whole
@@ -34,6 +37,7 @@ const MAX_POLL_MS = 60_000;
 /** An open `StateStore`. */
 interface User {
   readonly name: string;
+  readonly runLeaseMs: number;
   listener?: (value: unknown) => void;
 }
 
@@ -85,7 +89,7 @@ export class RecordStore {
     const onNonBoolean = (result: unknown): void => this.#warnOfResult(result);
     this.#client = new RecordClient(record, {
       clock,
-      timeoutMs: CALL_TIMEOUT_MS,
+      timeoutMs: () => this.#callTimeoutMs(),
       timeoutText: 'the record did not respond',
       instance,
       onNonBoolean,
@@ -95,8 +99,8 @@ export class RecordStore {
     this.#warn = warn;
   }
 
-  open(name: string): StateStore {
-    const user: User = { name };
+  open(name: string, runLeaseMs: number = Infinity): StateStore {
+    const user: User = { name, runLeaseMs };
     this.#users.add(user);
     this.#client.reopen();
     if (this.#users.size === 1) this.#poll();
@@ -125,6 +129,13 @@ export class RecordStore {
         this.#client.close(new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped'));
       },
     };
+  }
+
+  /** Calls run one at a time, so the shortest run lease limits the calls of all schedules. */
+  #callTimeoutMs(): number {
+    let ms = CALL_TIMEOUT_MS;
+    for (const { runLeaseMs } of this.#users) ms = Math.min(ms, runLeaseMs / CALLS_PER_RUN_LEASE);
+    return Math.max(MIN_CALL_TIMEOUT_MS, Math.ceil(ms));
   }
 
   /**

@@ -1,4 +1,5 @@
 import type { RaftGroup } from 'raftbeat/host';
+import type { SharedRecord } from 'raftbeat/replicas';
 import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
@@ -34,7 +35,7 @@ async function running(kind: Kind, job = longJob, options: Partial<ScheduleOptio
 
 function cutOff({ record }: Instance) {
   const spies = (['read', 'swap'] as const).map((name) =>
-    vi.spyOn(record as never, name).mockRejectedValue(new Error('ECONNRESET') as never),
+    vi.spyOn(record as SharedRecord, name).mockRejectedValue(new Error('ECONNRESET')),
   );
   return () => spies.map((spy) => spy.mockRestore());
 }
@@ -138,6 +139,13 @@ test('renewals resume promptly after an outage', async () => {
   expect([signal.aborted, service.starts.length]).toEqual([false, 1]);
 });
 
+test('a call that hangs does not use up a short run lease', async () => {
+  const { service, holder, stop, signal } = await running('replicas');
+  vi.spyOn(holder.record as SharedRecord, 'swap').mockReturnValueOnce(new Promise(() => {}));
+  expect([await stop(), signal.aborted, service.starts.length]).toEqual([20, false, 1]);
+  expect(service.messages('RECORD_UNAVAILABLE')).toEqual([expect.stringContaining('within 1334 ms')]);
+});
+
 describe('a result that cannot be stored', () => {
   async function unsaved() {
     const started = await running('replicas', (_, instance) => instance.work(2_000), { maxAttempts: 1 });
@@ -219,6 +227,22 @@ test('only the next run is reported as overdue, also by the leader', async () =>
   expect(service.messages('SCHEDULE_OVERDUE')).toEqual(
     Array(3).fill(expect.stringContaining(`${iso(40)}; the previous run has not ended`)),
   );
+});
+
+test.each([
+  ['starts the next run', false],
+  ['cannot start the next run', true],
+])('the end of a long run restarts the wait for a leader that %s', async (_, staysCutOff) => {
+  const { service, resign } = await running('replicas', (_, instance) => instance.work(40_000));
+  await resign();
+  await service.runTo(44);
+  const heal = cutOff(service.leader);
+  const blame = () => service.messages('SCHEDULE_OVERDUE').filter((text) => text.includes('leader lacks'));
+  await service.runTo(47);
+  expect(blame()).toEqual([]);
+  if (!staysCutOff) heal();
+  await service.runTo(53);
+  expect([blame().length, service.starts.length]).toEqual(staysCutOff ? [2, 1] : [0, 2]);
 });
 
 test.each([
