@@ -41,11 +41,11 @@ export function hiddenVariables(env: Environment): ReadonlyMap<string, HiddenVar
   return hidden;
 }
 
-/** Whether a list leaves a quote or bracket open, or has only one item and then a separator. */
-function isUnfinished(list: string): boolean {
+/** Whether a list leaves a quote or bracket open, or has only one item and then a separator or backslash. */
+export function isUnfinished(list: string): boolean {
   const count = (character: string): number => list.split(character).length - 1;
   const hasOpenQuote = ['"', "'", '`'].some((quote) => count(quote) % 2 === 1);
-  return hasOpenQuote || count('[') > count(']') || /^[^"',;]+[,;][\s\\]*$/.test(list);
+  return hasOpenQuote || count('[') > count(']') || /^[^\s"',;]+\s*[,;\\][\s\\]*$/.test(list);
 }
 
 /** If `value` is the next line of the env file, returns the name of the variable on that line. */

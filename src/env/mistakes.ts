@@ -3,6 +3,7 @@
 // the secret. If it corrected a path, the existing store would be orphaned.
 import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import { type Environment, hiddenVariables, isUnfinished } from './env-file.js';
 
 type Mistake = readonly [pattern: RegExp, cause: string];
 
@@ -52,6 +53,16 @@ export function secretWarnings(name: string, secrets: readonly string[]): readon
       'Rotate it with RAFTBEAT_SECRETS, or correct it on all nodes at once';
     return { code: 'SUSPICIOUS_VALUE', message };
   });
+}
+
+/** Warns about a member list that seems to be only its first line. A template can also leave a trailing comma. */
+export function memberListWarnings(env: Environment): readonly RaftWarning[] {
+  const list = hiddenVariables(env).get('RAFTBEAT_MEMBERS')?.value ?? env['RAFTBEAT_MEMBERS'] ?? '';
+  if (!isUnfinished(list.trim())) return [];
+  const message =
+    'RAFTBEAT_MEMBERS looks incomplete, and is used as written. A node that lists only itself is always the leader. ' +
+    'Keep the list on one line, close its quotes and brackets, and remove any trailing separator';
+  return [{ code: 'SUSPICIOUS_VALUE', message }];
 }
 
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {

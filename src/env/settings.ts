@@ -10,7 +10,7 @@ import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { WithAnyLogger } from '../runtime/reporting/logger.js';
 import { FileStore } from '../stores/file/file.js';
 import { findOwnAddress, withoutScheme } from './address.js';
-import { dataDirectoryWarnings } from './mistakes.js';
+import { dataDirectoryWarnings, memberListWarnings } from './mistakes.js';
 import type { EnvOptions } from './options.js';
 import { type Environment, idOf, parseDuration, parseMembers } from './parse.js';
 import { newTransport, ownTransportWarnings } from './transport.js';
@@ -61,6 +61,7 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
   const warnings = [
     ...(given.transport ? ownTransportWarnings(env) : (created?.warnings ?? [])),
     ...(given.store ? [] : dataDirectoryWarnings(directory)),
+    ...(given.members ? [] : memberListWarnings(env)),
     ...(members === undefined ? [SINGLE_NODE] : []),
   ];
   return { options, warnings };

@@ -58,7 +58,7 @@ export interface RaftWarning {
    * - `STRANGER`: a node that is not in the member list is sending requests, or another elector holds a
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
-   *   unexpanded variable. Or `runLeaseMs` is below two election timeouts.
+   *   unexpanded variable. Or the member list looks incomplete, or `runLeaseMs` is below two election timeouts.
    * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,
    *   probably because it is misspelled.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the

@@ -3,6 +3,7 @@ import { expect, test } from 'vitest';
 import { dataDirectoryWarnings } from '../../../src/env/mistakes.js';
 import { readSettings } from '../../../src/env/settings.js';
 import { ignoredVariables, readVariable } from '../../../src/env/variables.js';
+import { MemoryNetwork } from '../../../src/transports/memory.js';
 
 test.each([
   ['follows an empty value with a trailing space', { DEBUG: 'RAFTBEAT_MEMBERS=a:1,b:1' }, 'a:1,b:1'],
@@ -102,4 +103,25 @@ test.each(['[::1]:1', '["a:1","b:1"]', '"a:1",', 'a:1,b:1,c:1,'])(
       readVariable({ RAFTBEAT_MEMBERS: list }, 'RAFTBEAT_MEMBERS'),
     );
   },
+);
+
+function warningsAbout(list: string, options = {}): readonly string[] {
+  const env = { RAFTBEAT_ADDRESS: '127.0.0.1:1', RAFTBEAT_MEMBERS: list };
+  return readSettings(env, options).warnings.map(({ code, message }) => `${code}: ${message}`);
+}
+
+test.each(['127.0.0.1:1,', '127.0.0.1:1;', '127.0.0.1:1 \\', '"127.0.0.1:1,', '["127.0.0.1:1"'])(
+  'the first line %s of a wrapped member list gets a warning, unless an option overrides it',
+  (list) => {
+    const transport = new MemoryNetwork().transport();
+    expect(warningsAbout(list, { transport })).toEqual([
+      expect.stringContaining('SUSPICIOUS_VALUE: RAFTBEAT_MEMBERS looks incomplete'),
+    ]);
+    expect(warningsAbout(list, { members: ['127.0.0.1:1'] })).toEqual([]);
+  },
+);
+
+test.each(['127.0.0.1:1', '127.0.0.1:1,127.0.0.1:2,', '127.0.0.1:1 127.0.0.1:2,'])(
+  'the member list %s gets no warning',
+  (list) => expect(warningsAbout(list)).toEqual([]),
 );
