@@ -84,6 +84,18 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
     expect(jobsOf(leader)).toEqual(['tenant-2: waiting', 'tenant-1: waiting']);
   });
 
+  test('a named failure is cleared by other code under that name, or by the same code without one', async () => {
+    const { world, leader } = await startCluster(create(1));
+    for (const name of [undefined, 'a', 'b'])
+      void leader.raft.whileLeader(name ? poll : () => poll(), { name }).catch(doNothing);
+    await world.advance(L / 2);
+    void leader.raft.whileLeader(doNothing, { name: 'b' });
+    void leader.raft.whileLeader(poll).catch(doNothing);
+    expect(leader.service.metrics().health.jobFaults).toMatchObject([
+      { message: expect.stringContaining('the whileLeader job failed') },
+    ]);
+  });
+
   test('a cancelled job frees its name at once', async () => {
     const { leader } = await startCluster(create(1));
     const cancel = new AbortController();
@@ -92,6 +104,16 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
     void leader.raft.whileLeader(doNothing);
     expect(jobsOf(leader)).toEqual(['doNothing: waiting']);
   });
+});
+
+test.each([
+  [{ name: 7 as never }, doNothing, '7'],
+  [{ name: 'x'.repeat(1_000) }, doNothing, expect.stringMatching(/^x{50,256}$/)],
+  [{}, doNothing.bind(null).bind(null), 'doNothing'],
+])('a job gets a readable name (case %#)', (options, work, name) => {
+  const host = new RaftHost({ ip: 'a', clock: new World().host() });
+  void host.group('g').whileLeader(work, options);
+  expect(host.metrics().jobs).toMatchObject([{ name }]);
 });
 
 test('a host lists the first 100 jobs, with their groups', () => {

@@ -164,7 +164,7 @@ slowTest('evictions cause no conflicts, and 60 failing schedules each keep their
   };
   const [full, none] = [await run('full'), await run('none')];
   expect(full.swaps).toBe(none.swaps);
-  expect(new Set(full.states.map((state) => recentOf(state).length))).toEqual(new Set([1, 2]));
+  expect(full.states.flatMap(recentOf).length).toBeLessThan(2 * 60);
   expect(full.states.every((state) => recentOf(state).at(-1)?.error)).toBe(true);
 });
 

@@ -11,7 +11,10 @@ describe.each(kindsOr('replicas'))(
     async function overlapping() {
       const service = await elected(kind);
       const calls: { returns(value: unknown): void; throws(error: Error): void }[] = [];
-      service.add(EVERY_MINUTE, () => new Promise((returns, throws) => calls.push({ returns, throws })));
+      service.add(
+        { ...EVERY_MINUTE, history: 'full' },
+        () => new Promise((returns, throws) => calls.push({ returns, throws })),
+      );
       await service.finish(service.leader.control.runNow());
       await service.runTo(6);
       await service.finish<unknown>(service.leader.raft.resign());
