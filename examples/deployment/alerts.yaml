@@ -64,17 +64,28 @@ groups:
         annotations:
           summary: 'A whileLeader job keeps failing despite its retries: see health.jobFaults'
 
+      # Catches a job that takes up to an hour to fail, such as a loop that sleeps before it works.
+      - alert: JobFailsOften
+        expr: |
+          sum(increase(raftbeat_errors_total{job="billing", code="JOB_FAILED"}[70m]))
+            - (sum(increase(raftbeat_schedule_attempts_total{job="billing", outcome="failed"}[70m])) or vector(0))
+            > 0.5
+        for: 3h
+        annotations:
+          summary: 'A whileLeader job has failed repeatedly for three hours: see JOB_FAILED in the logs'
+
       - alert: ScheduleLostRun
         expr: max by (schedule) (raftbeat_schedule_lost_run{job="billing"}) == 1
         annotations:
           summary: 'Schedule {{ $labels.schedule }} gave up on a run or skipped one'
 
       # Fires for a day after a schedule disappears. If every node is down, NoLeader fires instead.
-      # OpenTelemetry reports -1 for a schedule that is gone.
+      # OpenTelemetry reports -1 for a schedule that is gone. Version 0.4 reports only the next run.
       - alert: ScheduleMissing
         expr: |
           max by (schedule) (max_over_time(raftbeat_schedule_lost_run{job="billing"}[1d])) >= 0
           unless max by (schedule) (raftbeat_schedule_lost_run{job="billing"}) >= 0
+          unless max by (schedule) (raftbeat_schedule_next_run_timestamp_seconds{job="billing"}) > 0
           and on () max(raftbeat_running{job="billing"}) == 1
         for: 10m
         annotations:

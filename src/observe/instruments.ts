@@ -267,13 +267,13 @@ function scheduleAttempts({ schedules = [] }: RaftMetrics | HostMetrics): readon
   );
 }
 
-/** Needs both sources: `lostRuns` lacks a loss that could not be stored, and the list of faults may be full. */
+/** `lostRuns` lacks an unstored loss, the list of faults may be full, and a later success clears both. */
 function lostRun(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
   const { jobFaults: faults = [] } = healthOf(metrics);
   const failed = new Set(faults.filter(({ state }) => state === 'failed').map(({ schedule }) => schedule));
-  return (metrics.schedules ?? []).map(({ name, lostRuns }) => ({
+  return (metrics.schedules ?? []).map(({ name, lostRuns, hasRecentLoss = false }) => ({
     labels: { schedule: name },
-    value: Number(lostRuns !== undefined || failed.has(name)),
+    value: Number(lostRuns !== undefined || failed.has(name) || hasRecentLoss),
   }));
 }
 

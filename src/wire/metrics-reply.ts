@@ -234,6 +234,8 @@ export interface ScheduleStatus {
   readonly requestedRunAtMs?: number;
   /** The first and last `scheduledAt` of the failed or skipped runs that `health.jobFaults` lists. */
   readonly lostRuns?: { readonly firstMs: number; readonly lastMs: number };
+  /** Set for five minutes after this process gives up on a run, even if a later run succeeds. */
+  readonly hasRecentLoss?: boolean;
   /** The duration of the last attempt that succeeded, failed or timed out. */
   readonly lastDurationMs?: number;
   /** The outcomes of the attempts in this process, since the schedule was registered. */

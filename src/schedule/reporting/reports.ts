@@ -10,6 +10,9 @@ import type { Loss, Run, Runs, State } from '../state/state.js';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
 
+/** Spans several scrapes, because the next run may succeed, and clear a loss, before the first of them. */
+const RECENT_LOSS_MS = 5 * 60_000;
+
 const ENDINGS: Partial<Record<ScheduleAttempt['result'], string>> = {
   failed: 'failed',
   timedOut: 'timed out',
@@ -42,6 +45,8 @@ export class Reports {
   #localLoss: LocalLoss | null = null;
   /** This node's last failed attempt. The stored history may lack the attempt, or its error. */
   #lastFailure: ScheduleAttempt | null = null;
+  /** The last run that this node gave up on, unless this node has completed it since. */
+  #lastLost: Run | null = null;
   readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
   constructor(name: string, sinks: ReportSinks) {
@@ -52,6 +57,11 @@ export class Reports {
   /** The outcomes of the attempts that ran on this node. */
   get counts(): AttemptCounts {
     return { ...this.#counts };
+  }
+
+  /** See `ScheduleStatus`. */
+  hasRecentLoss(nowMs: number): boolean {
+    return Math.abs(nowMs - (this.#lastLost?.finishedAtMs ?? -Infinity)) < RECENT_LOSS_MS;
   }
 
   /** Returns the problem that `health.jobFaults` shows for this schedule, or null if there is none. */
@@ -91,6 +101,7 @@ export class Reports {
   attemptSucceeded(run: Run): void {
     const { log } = this.#sinks;
     this.#counts.succeeded++;
+    if (run.scheduledAtMs === this.#lastLost?.scheduledAtMs) this.#lastLost = null;
     log?.(
       this.#name,
       this.#message(`completed ${attemptOf(run)} in ${durationOf(run)} ms`),
@@ -142,7 +153,10 @@ export class Reports {
     // may also prevent the failure from being stored.
     const isCleared = (state: State): boolean =>
       state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
-    if (retryAtMs === null) this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
+    if (retryAtMs === null) {
+      this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
+      this.#lastLost = run;
+    }
     this.#emitFailure(run, message, cause);
   }
 

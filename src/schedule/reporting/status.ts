@@ -6,7 +6,7 @@ import { recentOf } from '../state/recent.js';
 import { decodeState, INITIAL, type Run, type State } from '../state/state.js';
 import { durationOf } from './reports.js';
 
-export function statusOf({ name, calendar, seen, reports }: Registration): ScheduleStatus {
+export function statusOf({ name, calendar, clock, seen, reports }: Registration): ScheduleStatus {
   const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = seen.state;
   const lastDurationMs = lastDurationOf(seen.state);
   const next = seen.nextDueMs;
@@ -20,6 +20,7 @@ export function statusOf({ name, calendar, seen, reports }: Registration): Sched
     ...(pausedAtMs !== undefined && { pausedAtMs }),
     ...(requestedRunAtMs !== undefined && { requestedRunAtMs }),
     ...(loss !== undefined && { lostRuns: { firstMs: loss.firstMs, lastMs: loss.lastMs } }),
+    ...(reports.hasRecentLoss(clock.wallNow()) && { hasRecentLoss: true }),
     ...(lastDurationMs !== null && { lastDurationMs }),
     attemptCounts: reports.counts,
   };

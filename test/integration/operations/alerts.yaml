@@ -86,3 +86,15 @@ tests:
         exp_alerts:
           - exp_labels: { schedule: report }
             exp_annotations: { summary: Schedule report is no longer registered on any instance }
+
+  - name: a schedule is not missing after a rollback to a version without the metric of lost runs
+    interval: 1m
+    input_series:
+      - series: 'raftbeat_running{job="billing"}'
+        values: 1x30
+      - series: 'raftbeat_schedule_lost_run{job="billing", schedule="report"}'
+        values: 0x5 stale
+      - series: 'raftbeat_schedule_next_run_timestamp_seconds{job="billing", schedule="report"}'
+        values: 86400x30
+    alert_rule_test:
+      - { eval_time: 30m, alertname: ScheduleMissing, exp_alerts: [] }

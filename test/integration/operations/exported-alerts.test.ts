@@ -49,6 +49,10 @@ class Service {
     void schedule(this.raft, { name, cron: '*/3 * * * *', record: this.record }, job);
   }
 
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.#world.host().setTimer(resolve, ms));
+  }
+
   async run(minutes: number): Promise<void> {
     for (let minute = 0; minute < minutes; minute++) {
       await this.#world.advance(60_000);
@@ -95,7 +99,7 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
     service.schedule('report', ({ attempt }) => attempt === 1 && fail());
     await service.run(2);
     void service.raft.whileLeader(vi.fn().mockImplementationOnce(fail), { retry: true });
-    await service.run(22);
+    await service.run(200);
     expect(service.raft.metrics().errors.JOB_FAILED).toBeGreaterThan(7);
     await service.expectAlerts([]);
   });
@@ -107,8 +111,32 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
     service.schedule('healthy');
     await service.run(4);
     isBroken = false;
-    await service.run(4);
+    await service.run(7);
     await service.expectAlerts(['alertname="ScheduleLostRun",schedule="report"']);
+    await service.expectAlerts([], '1m');
+  });
+
+  test('name a schedule whose next run succeeds right after it lost one', async () => {
+    const service = new Service();
+    const options = { name: 'report', cron: '*/5 * * * *', retryDelaysMs: [60_000, 600_000] };
+    let attempts = 0;
+    void schedule(service.raft, { ...options, record: service.record }, async () => {
+      await service.sleep(1_000);
+      if (++attempts <= 3) await fail();
+    });
+    await service.run(20);
+    await service.expectAlerts(['alertname="ScheduleLostRun",schedule="report"']);
+    await service.expectAlerts([], '1m');
+  });
+
+  test('end as soon as a rerun makes up for the lost run', async () => {
+    const service = new Service();
+    let attempts = 0;
+    service.schedule('report', () => ++attempts <= 3 && fail());
+    while (attempts < 3) await service.run(1);
+    const scheduledAt = new Date(service.raft.metrics().schedules?.[0]?.lostRuns?.lastMs ?? Number.NaN);
+    void controlSchedule(service.raft, 'report').runNow({ scheduledAt });
+    await service.run(2);
     await service.expectAlerts([], '1m');
   });
 
@@ -138,6 +166,21 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
     void service.raft.whileLeader(fail, { retry: true });
     await service.run(20);
     await service.expectAlerts(['alertname="JobKeepsFailing"'], '1m');
+  });
+
+  test.each([6, 60])('report a poller that always fails after %i minutes', async (minutes) => {
+    const service = new Service();
+    void service.raft.whileLeader(() => service.sleep(minutes * 60_000).then(fail), { retry: true });
+    await service.run(minutes + 185);
+    await service.expectAlerts(['alertname="JobFailsOften"'], '1m');
+  });
+
+  test('report a run that is retried without end', async () => {
+    const service = new Service();
+    const options = { name: 'report', cron: '*/3 * * * *', maxAttempts: 1_000 };
+    void schedule(service.raft, { ...options, record: service.record }, fail);
+    await service.run(25);
+    await service.expectAlerts(['alertname="ScheduleOverdue",schedule="report"']);
   });
 
   test('report a failed job beside a lost run', async () => {
