@@ -22,13 +22,13 @@ const REMEDIES: readonly (readonly [errors: readonly unknown[], remedy: string])
   [[1054, 1364], `The table must be defined as: ${CREATE_TABLE}`],
   [[3159, 'HANDSHAKE_NO_SSL_SUPPORT'], 'Make the ssl option match the server'],
   [
-    [
-      1251,
-      'AUTH_SWITCH_PLUGIN_ERROR',
-      'MYSQL_CLEAR_PASSWORD_NOT_ENABLED',
-      'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED',
-    ],
+    [1251, 'AUTH_SWITCH_PLUGIN_ERROR', 'MYSQL_CLEAR_PASSWORD_NOT_ENABLED'],
     'Pass the authentication options that mysql2 needs, as in inMysql({ uri, ssl }, name)',
+  ],
+  // MySQL also asks for the key exchange if the password does not match the one in its cache.
+  [
+    ['PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED'],
+    'A wrong password causes this too. If it is correct, pass one of these options, as in inMysql({ uri, ssl }, name)',
   ],
 ];
 
