@@ -58,7 +58,8 @@ function drawPoller({ key, name, group, state, instance, faults }: Poller): Elem
         .filter((fault) => fault.message === message)
         .map(placeOf)
         .join(', ');
-      return html('p', 'error', places !== instance && html('span', 'quiet', `On ${places}: `), message);
+      const needsPlace = faults.length > 1 || places !== instance;
+      return html('p', 'error', needsPlace && html('span', 'quiet', `On ${places}: `), message);
     }),
   );
 }

@@ -112,6 +112,19 @@ test('lists each poller once, also behind a load balancer', async () => {
   await expectToFit(page, 'failing-poller');
 });
 
+test('names the instance of each error if a poller fails on several', async () => {
+  const service = await elected('replicas');
+  for (const { raft, ip } of service.instances)
+    void raft.whileLeader(() => Promise.reject(new Error(ip)), { name: 'pollOrders' }).catch(() => {});
+  await service.runTo(30);
+  let turn = 0;
+  const { page } = await open((...args) => handlerOf(service.instances[turn++ % 3]!)(...args));
+  await until(page, '#counts', '3 instances');
+  const errors = await texts(page, '#faults .error');
+  expect(errors.length).toBeGreaterThan(1);
+  for (const error of errors) expect(error).toMatch(/^On /);
+});
+
 test('shows a run with a run lease on its instance, which no longer leads', async () => {
   const service = await elected('replicas');
   service.add({ cron: '30 * * * * *', runLeaseMs: 5_000 }, (_, instance) => instance.work(50_000));
