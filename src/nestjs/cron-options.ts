@@ -57,10 +57,12 @@ export function scheduleOptionsOf(
   return isInterval(cron) ? result : { ...result, cron: withDayWildcards(withSundayAsSeven(cron)) };
 }
 
-function intervalOf(ms: unknown): string {
-  if (typeof ms === 'number' && ms > 0 && ms % 1_000 === 0) return formatInterval(ms);
+function intervalOf(given: unknown): string {
+  // `@Interval` also accepts the text of an environment variable, and inexact products such as 4.1 * 60 * 1000.
+  const ms = ['number', 'string'].includes(typeof given) ? Math.round(Number(given)) : Number.NaN;
+  if (ms > 0 && ms % 1_000 === 0) return formatInterval(ms);
   return reject(
-    `@LeaderInterval needs whole seconds as a positive number of milliseconds, such as 5_000, got ${shortText(ms)}. For other delays, write a loop in a @WhileLeader method`,
+    `@LeaderInterval needs whole seconds as a positive number of milliseconds, such as 5_000, got ${shortText(given)}. For other delays, write a loop in a @WhileLeader method`,
   );
 }
 

@@ -24,6 +24,8 @@ test.each([
 test.each([
   ['Reports.send', '@every 1h30m', LeaderInterval(5_400_000)],
   ['sync', '@every 1s', LeaderInterval('sync', 1_000)],
+  ['Reports.send', '@every 4m6s', LeaderInterval(4.1 * 60 * 1_000)],
+  ['sync', '@every 5s', LeaderInterval('sync', '5000' as never)],
   ['sync', '@every 30d', LeaderInterval(30 * 86_400_000, { name: 'sync' })],
   ['Reports.send', '@every 1d 1h 30m', LeaderCron('@every 1d 1h 30m')],
 ])('the schedule %s is registered as %j', async (name, cron, decorator) => {
@@ -32,7 +34,7 @@ test.each([
   expect(app.raft.metrics().schedules).toMatchObject([{ name, cron }]);
 });
 
-test.each([500, 1_500, 0, -1_000, Number.NaN, Infinity, undefined, '5000'])(
+test.each([500, 1_500, 0, -1_000, Number.NaN, Infinity, undefined, 0.1, '5s'])(
   'the interval %s fails the bootstrap',
   async (ms) => {
     await expect(
