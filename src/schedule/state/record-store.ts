@@ -183,7 +183,7 @@ export class RecordStore {
     }
   }
 
-  /** Swaps the record. If the history may have caused a rejection, tries once more with less of it. */
+  /** Swaps the record. If the history may have caused a rejection, tries again with less of it. */
   async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
     // Test with `in` first, because a proxy of a record may treat every property as a method.
     const { maxBytes = Infinity } = 'maxBytes' in this.#record ? this.#record : {};
@@ -196,11 +196,22 @@ export class RecordStore {
       const fallback = fallbackDocument(document, cause, this.#text ?? '', this.#wasSwapRejected);
       this.#wasSwapRejected = true;
       // A mismatch is not a conflict here, because the rejected swap may have taken effect.
-      if (fallback === null || !(await this.#swap(fallback))) throw cause;
+      if (fallback === null || !(await this.#swapFallback(fallback))) throw cause;
       // The fallback may have succeeded only because an outage ended, so offer the full history once more.
       if (errorField(cause, 'code') !== 'TOO_LARGE' && (await this.#swap(document).catch(() => false)))
         this.#wasSwapRejected = false;
       return true;
+    }
+  }
+
+  /** A record that limits both size and encoding reports only one of the two at a time. */
+  async #swapFallback(fallback: Document): Promise<boolean> {
+    try {
+      return await this.#swap(fallback);
+    } catch (cause) {
+      const second = fallbackDocument(fallback, cause, this.#text ?? '', false);
+      if (second === null) throw cause;
+      return this.#swap(second);
     }
   }
 
