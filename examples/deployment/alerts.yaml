@@ -65,11 +65,13 @@ groups:
           summary: 'A whileLeader job keeps failing despite its retries: see health.jobFaults'
 
       # Catches a job that takes up to an hour to fail, such as a loop that sleeps before it works.
+      # It skips failures that JobKeepsFailing has reported, or it could fire long after they end.
       - alert: JobFailsOften
         expr: |
           sum(increase(raftbeat_errors_total{job="billing", code="JOB_FAILED"}[70m]))
             - (sum(increase(raftbeat_schedule_attempts_total{job="billing", outcome="failed"}[70m])) or vector(0))
             > 0.5
+          unless on () max_over_time(ALERTS{alertname="JobKeepsFailing", alertstate="firing"}[70m])
         for: 3h
         annotations:
           summary: 'A whileLeader job has failed repeatedly for three hours: see JOB_FAILED in the logs'

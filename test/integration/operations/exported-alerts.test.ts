@@ -175,6 +175,16 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))('the alert rules
     await service.expectAlerts(['alertname="JobFailsOften"'], '1m');
   });
 
+  test('do not report a poller again an hour after it has recovered', async () => {
+    const service = new Service();
+    let isBroken = true;
+    void service.raft.whileLeader(() => isBroken && fail(), { retry: true });
+    await service.run(120);
+    isBroken = false;
+    await service.run(80);
+    await service.expectAlerts(['alertname="JobKeepsFailing"']);
+  });
+
   test('report a run that is retried without end', async () => {
     const service = new Service();
     const options = { name: 'report', cron: '*/3 * * * *', maxAttempts: 1_000 };
