@@ -14,16 +14,21 @@ export class Backoff {
   /** A rate limit raises this for good, or the page would use up the user's next allowance too. */
   #intervalMs = POLL_MS;
   #failures = 0;
+  /** A proxy's 503 may be an outage or nginx's rate limit, so this wait shrinks with each success. */
+  #recoveryMs = 0;
 
   afterSuccess(): number {
     this.#failures = 0;
-    return this.#intervalMs;
+    const delayMs = Math.max(this.#intervalMs, this.#recoveryMs);
+    this.#recoveryMs = Math.max(0, this.#recoveryMs - POLL_MS);
+    return delayMs;
   }
 
   /** Returns Infinity if only the user can help. Each request without a sign-in may set another cookie. */
-  afterFailure({ kind, retryAfterMs = 0 }: Pick<Failure, 'kind' | 'retryAfterMs'>): number {
+  afterFailure({ kind, status, code, retryAfterMs = 0 }: Failure): number {
     if (kind === 'token' || kind === 'signIn') return Infinity;
     const failures = ++this.#failures;
+    if (status === 503 && code === undefined) this.#recoveryMs = RATE_LIMITED_MS;
     if (kind === 'rateLimit')
       this.#intervalMs = Math.min(Math.max(2 * this.#intervalMs, RATE_LIMITED_MS), MAX_REFUSED_MS);
     const delayMs =

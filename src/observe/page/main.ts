@@ -59,7 +59,7 @@ function render(report: Report, intervalMs: number): void {
   showStatistics(view.report);
   find('data').hidden = false;
   const { instance, isRunning } = view.report;
-  const pace = intervalMs > POLL_MS ? `rate limited, updates every ${long(intervalMs)}` : 'live';
+  const pace = intervalMs > POLL_MS ? `slowed down, updates every ${long(intervalMs)}` : 'live';
   if (isRunning) showConnection('live', pace, '');
   else showConnection('lost', 'stopped', `${instance} is not running, so this state may be outdated.`);
   updatedAtMs = Date.now();

@@ -22,3 +22,16 @@ test.each([
 test('a foreign 403 for an action points to CSRF middleware', () => {
   expect(failureOf('POST', new Response(null, { status: 403 }), null).message).toContain('CSRF');
 });
+
+test('after a proxy’s 503, which may be a rate limit, the page returns to full speed gradually', () => {
+  const backoff = new Backoff();
+  backoff.afterFailure(failureOf('GET', new Response(null, { status: 503 }), null));
+  const waits = Array.from({ length: 30 }, () => backoff.afterSuccess() / 1_000);
+  expect([...waits.slice(0, 3), waits.at(-1)]).toEqual([15, 14, 13, 1]);
+});
+
+test('raftbeat’s own 503 does not slow the page once it is over', () => {
+  const backoff = new Backoff();
+  backoff.afterFailure(failureOf('GET', new Response(null, { status: 503 }), { code: 'TIMEOUT' }));
+  expect(backoff.afterSuccess()).toBe(1_000);
+});
