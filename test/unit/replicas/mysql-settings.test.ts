@@ -65,3 +65,23 @@ test('only equal arguments return the same record', () => {
   expect(inMysql(uri, 'Billing')).not.toBe(record);
   expect(inMysql({ uri, database: 'other' }, 'billing')).not.toBe(record);
 });
+
+test.each([
+  'charset',
+  'charsetNumber',
+  'flags',
+  'namedPlaceholders',
+  'nestTables',
+  'queryFormat',
+  'rowsAsArray',
+])('the option %s does not reach the driver', (name) => {
+  expect(settingsOf({ ...options, [name]: true })).toEqual(options);
+});
+
+test.each([true, false])(
+  'TLS options keep their key, and a rejectUnauthorized of %s',
+  (rejectUnauthorized) => {
+    const ssl = { key: 'PEM', rejectUnauthorized };
+    expect(settingsOf({ ...options, ssl }).ssl).toEqual(ssl);
+  },
+);
