@@ -210,7 +210,7 @@ export class Process {
     for (const ip of core.peers.otherVoters) {
       const round = core.state.round?.number;
       if (round !== undefined)
-        core.receivedVoteReply(ip, { ...core.self.snapshot(), granted: true, round }, NOW);
+        core.receivedVoteReply(ip, { ...core.self.snapshot(), ip, granted: true, round }, NOW);
     }
     this.#voteRequests = this.#drain();
   }
