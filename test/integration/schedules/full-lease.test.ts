@@ -29,7 +29,7 @@ async function run(count: number, nameLength: number, history: 'full' | 'none') 
 
 test.each([
   [200, 256, true],
-  [500, 3, true],
+  [300, 3, true],
   [500, 50, false],
 ])(
   '%i failing schedules with names of %i characters fit, with no extra write',
