@@ -28,16 +28,6 @@ slowTest('every @example type-checks against the built package', async () => {
   for (const { name, code } of EXAMPLES) workspace.write(name, code);
   // An example may use `raft` without creating it.
   workspace.write('globals.d.ts', "declare const raft: import('raftbeat').RaftNode;");
-  const compilerOptions = {
-    lib: ['ES2023', 'ESNext.Disposable'],
-    paths: {},
-    erasableSyntaxOnly: false,
-    experimentalDecorators: true,
-    noPropertyAccessFromIndexSignature: false,
-    noUnusedLocals: false,
-  };
-  const config = { extends: join(ROOT, 'tsconfig.json'), compilerOptions, include: ['*'] };
-  workspace.write('tsconfig.json', JSON.stringify(config));
-  const tsc = workspace.run([join(ROOT, 'node_modules/typescript/bin/tsc')]);
+  const tsc = workspace.typeCheck({ erasableSyntaxOnly: false, experimentalDecorators: true });
   expect(await tsc.ends(), tsc.output).toBe(0);
 });

@@ -17,17 +17,7 @@ slowTest('every program in the documentation type-checks against the built packa
   await using workspace = await Workspace.create();
   for (const { name, code, language, kind } of SNIPPETS)
     workspace.write(`${name}.${kind === 'commonjs' ? 'cjs' : language}`, code);
-  const compilerOptions = {
-    lib: ['ES2023', 'ESNext.Disposable'],
-    paths: {},
-    checkJs: true,
-    noImplicitAny: false,
-    noPropertyAccessFromIndexSignature: false,
-    noUnusedLocals: false,
-  };
-  const config = { extends: join(ROOT, 'tsconfig.json'), compilerOptions, include: ['*'] };
-  workspace.write('tsconfig.json', JSON.stringify(config));
-  const tsc = workspace.run([join(ROOT, 'node_modules/typescript/bin/tsc')]);
+  const tsc = workspace.typeCheck({ checkJs: true, noImplicitAny: false });
   expect(await tsc.ends(), tsc.output).toBe(0);
 });
 

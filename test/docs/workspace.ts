@@ -54,6 +54,20 @@ export class Workspace implements AsyncDisposable {
     return run;
   }
 
+  /** Runs the compiler on every file in the workspace, against the built package. */
+  typeCheck(options: object): Run {
+    const compilerOptions = {
+      lib: ['ES2023', 'ESNext.Disposable'],
+      paths: {},
+      noPropertyAccessFromIndexSignature: false,
+      noUnusedLocals: false,
+      ...options,
+    };
+    const config = { extends: join(ROOT, 'tsconfig.json'), compilerOptions, include: ['*'] };
+    this.write('tsconfig.json', JSON.stringify(config));
+    return this.run([join(ROOT, 'node_modules/typescript/bin/tsc')]);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#runs.map((run) => run[Symbol.asyncDispose]()));
     rmSync(this.#directory, { recursive: true, force: true });
