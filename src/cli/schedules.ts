@@ -40,7 +40,7 @@ export const schedules: Command = {
 With a token or --header, URL is that of a dashboard, such as https://example.com/jobs. Actions then require \`controls: true\`.
 
   --run-now         request an extra run of NAME
-  --run-again TIME  request the run of NAME that was due at TIME, such as 2027-01-10T03:00:00Z; the time zone is required
+  --run-again TIME  request the run of NAME that was due at TIME, such as 2026-01-10T03:00:00Z; the time zone is required
                     With either, another run that waits for a retry gets its remaining attempts first, without their long delays.
   --pause           stop new runs of NAME
   --resume          end the pause of NAME

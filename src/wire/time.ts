@@ -14,7 +14,7 @@ const NAMED_ZONES: ReadonlyMap<string, number> = new Map(
   Object.entries({ Z: 0, UTC: 0, GMT: 0, WET: 0, WEST: 1, BST: 1, CET: 1, CEST: 2, EET: 2, EEST: 3, GST: 4 }),
 );
 
-const EXAMPLES = 'such as 2027-01-10T03:00:00Z or 2027-01-10T04:00:00+01:00';
+const EXAMPLES = 'such as 2026-01-10T03:00:00Z or 2026-01-10T04:00:00+01:00';
 
 /**
  * Parses a time that an operator typed or pasted, and returns it in ms since the epoch. `Date.parse` would
