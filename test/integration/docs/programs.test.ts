@@ -60,7 +60,10 @@ test.skipIf(!(await hasPostgres())).concurrent.for(snippetsOfKind('postgres'))(
 
 test.concurrent.for(snippetsOfKind('service', 'cluster'))(
   '$name runs its job as a single node and shuts down cleanly',
-  (snippet, { expect }) => checkService(expect, snippet),
+  (snippet, { expect }) => {
+    const env = snippet.code.includes('RAFTBEAT_SECRET') ? { RAFTBEAT_SECRET: 'x'.repeat(16) } : {};
+    return checkService(expect, snippet, env);
+  },
 );
 
 test.concurrent.for(snippetsOfKind('vitest'))('$name passes under Vitest', async (snippet, { expect }) => {
