@@ -64,6 +64,7 @@ const settings: DriverSettings = JSON.parse(process.argv[2] ?? '');
 endWithParent();
 const directory = join(settings.records, 'site');
 mkdirSync(directory);
+// A disk fault can arrive while that disk is unmounted. It must then hit this tmpfs, not the machine's own file system.
 await run('mount', '-t', 'tmpfs', 'none', directory);
 const ledger = new Ledger(settings.checksTokens);
 const rounds: Round[] = [];
