@@ -55,3 +55,10 @@ test('votes and acknowledgements count under an alias, but not under the id of a
   expect(core.isLeader(L)).toBe(true);
   expect(errors).toEqual([C, A].map((ip) => expect.stringContaining(`${ip} answered a request for ${B}`)));
 });
+
+test("a peer's state is ignored if another member answered the query", () => {
+  const { core, errors } = start({});
+  core.receivedPeer(B, leaderOf(C, 7), L);
+  expect(core.peers.self.term).toBe(0);
+  expect(errors).toEqual([expect.stringContaining(`BAD_REPLY: ${C} answered a request for ${B}`)]);
+});

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { wireSizeOf } from '../../../../src/core/registry/datums.js';
 import { A, B, C, CoreCluster, H, L } from '../../../support/core/cluster.js';
 import { thrownBy } from '../../../support/core/helpers.js';
 import {
@@ -107,6 +108,16 @@ describe('when the leader groups writes into batches', () => {
     fixture.write(...Array.from({ length: 100 }, (_, at) => ({ key: `${at}`, value: '1' })));
     const counts = fixture.datums.after(1, Number.POSITIVE_INFINITY).map(({ ops }) => ops.length);
     expect(Math.max(...counts)).toBeLessThan(20);
+  });
+
+  test.each([
+    [0, [2]],
+    [1, [1, 1]],
+  ])('two writes that exceed a message by %i characters form batches of %j', (excess, counts) => {
+    const maxMessageSize = 2 * wireSizeOf({ key: 'a', value: '1' }) - excess;
+    const fixture = leader({ registry: { ...LIMITS, maxMessageSize } });
+    fixture.write({ key: 'a', value: '1' }, { key: 'b', value: '1' });
+    expect(fixture.datums.after(1, Number.POSITIVE_INFINITY).map(({ ops }) => ops.length)).toEqual(counts);
   });
 });
 
