@@ -72,6 +72,14 @@ describe.each([...PEER_CLUSTERS, ['Replica', replicas] as const])('%s', (_, crea
     if (retry) expect(messages).toEqual([message]);
   });
 
+  test('a former leader still lists its failed job as retrying', async () => {
+    const { world, leader } = await startCluster(create(2));
+    leader.raft.on('error', doNothing);
+    void leader.raft.whileLeader(poll, { retry: true });
+    await world.advance(3 * L);
+    expect([leader.raft.isLeader(), jobsOf(leader)]).toEqual([false, ['poll: retrying']]);
+  });
+
   test("a failure is cleared by a job with the same name, but not by another tenant's", async () => {
     const { world, leader } = await startCluster(create(1));
     const register = (name: string, work: () => void): void =>
@@ -110,6 +118,7 @@ test.each([
   [{ name: 7 as never }, doNothing, '7'],
   [{ name: 'x'.repeat(1_000) }, doNothing, expect.stringMatching(/^x{50,256}$/)],
   [{}, doNothing.bind(null).bind(null), 'doNothing'],
+  [{}, Object.defineProperty(() => {}, 'name', { value: 'inbound mail' }), 'inbound mail'],
 ])('a job gets a readable name (case %#)', (options, work, name) => {
   const host = new RaftHost({ ip: 'a', clock: new World().host() });
   void host.group('g').whileLeader(work, options);
