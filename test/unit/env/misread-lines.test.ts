@@ -125,3 +125,19 @@ test.each(['127.0.0.1:1', '127.0.0.1:1,127.0.0.1:2,', '127.0.0.1:1 127.0.0.1:2,'
   'the member list %s gets no warning',
   (list) => expect(warningsAbout(list)).toEqual([]),
 );
+
+test.each([
+  ['an indented value', { RAFTBEAT_MEMBERS: ' 127.0.0.1:1,' }],
+  ['a byte order mark', { '\uFEFFRAFTBEAT_MEMBERS': '127.0.0.1:1,' }],
+])('a wrapped member list with %s gets advice', (_, env) => {
+  expect(readSettings({ RAFTBEAT_ADDRESS: '127.0.0.1:1', ...env }, {}).warnings).toContainEqual({
+    code: 'SUSPICIOUS_VALUE',
+    message: expect.stringContaining('Keep the list on one line'),
+  });
+});
+
+test('a swallowed line is not blamed on a byte order mark', () => {
+  expect(ignoredVariables({ DEBUG: 'RAFTBEAT_DATA_DIR=data' })).toMatchObject([
+    { message: expect.stringContaining('Node merged it with the text before it') },
+  ]);
+});

@@ -25,6 +25,8 @@ test.each<[string, unknown, object]>([
   ['options beside a URL', { uri, host: undefined, password: 'token' }, { password: 'token' }],
   ["Prisma's parameters", `${uri}?connection_limit=5&connectTimeout=9`, { connectTimeout: 9 }],
   ['a URL that turns TLS off', `${uri}?ssl-mode=DISABLED`, {}],
+  ['a URL that only prefers TLS', `${uri}?sslmode=prefer`, {}],
+  ['a stream factory', { uri, stream: () => {} }, { stream: expect.any(Function) }],
   ['ssl=true', `${uri}?ssl=true`, { ssl: { rejectUnauthorized: true } }],
   ['a TLS profile', { uri: `${uri}?ssl-mode=REQUIRED`, ssl: 'Amazon RDS' }, { ssl: 'Amazon RDS' }],
   ['a password that Knex hid', Object.defineProperty({ ...options }, 'password', { enumerable: false }), {}],
@@ -35,6 +37,9 @@ test.each<[string, unknown, object]>([
 test.each<[string, unknown, RegExp]>([
   ['an unset variable', undefined, /environment variable/],
   ['a pool', { query() {}, config: options }, /takes no pool/],
+  ['a pool cluster', { getConnection() {} }, /takes no pool/],
+  ['a Prisma client', { $connect() {} }, /takes no pool/],
+  ['a promise', Promise.resolve(options), /takes no pool/],
   ['a function', () => options, /takes no pool/],
   ['another scheme', uri.replace('mysql', 'postgres'), /write it as mysql:/],
   ['a URL in quotes', `"${uri}"`, /write it as mysql:/],
@@ -43,6 +48,9 @@ test.each<[string, unknown, RegExp]>([
   ['a percent sign in the password', 'mysql://app:hunter2%@db/billing', /encodeURIComponent/],
   ['a URL without a database', 'mysql://app:hunter2@db', /needs a database/],
   ["TypeORM's options", { username: 'app', password: 'hunter2' }, /pass username as user/],
+  ['url for uri', { url: uri }, /pass url as uri/],
+  ['hostname for host', { hostname: 'db' }, /pass hostname as host/],
+  ['a list of hosts', { uri, host: ['a', 'b'] }, /host to be a string/],
   ['a password function', { uri, password: () => 'hunter2' }, /password to be a string, got function/],
   ['a single stream', { uri, stream: {} }, /stream to be a function/],
   ["another client's TLS parameter", `${uri}?sslaccept=strict`, /without TLS.*sslaccept/],
@@ -74,6 +82,7 @@ test.each([
   'nestTables',
   'queryFormat',
   'rowsAsArray',
+  'typeCast',
 ])('the option %s does not reach the driver', (name) => {
   expect(settingsOf({ ...options, [name]: true })).toEqual(options);
 });
