@@ -61,3 +61,12 @@ test('a node cannot read the registry without a leader', async () => {
   await service.runTo(9);
   expect(await unreadableOn(survivor)).toEqual({ wasRead: true, reason: 'there is no leader' });
 });
+
+test('a follower says that the leader may lack the schedule, until the leader registers it', async () => {
+  const service = await elected('nodes');
+  const [follower] = service.followers;
+  await service.add({}, undefined, [follower]).runTo(6);
+  expect((await unreadableOn(follower))?.reason).toContain('may lack the schedule');
+  await service.add({}, undefined, [service.leader]).runTo(8);
+  expect(await unreadableOn(follower)).toBeUndefined();
+});

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { Calendar } from '../../../src/schedule/calendar/calendar.js';
+import { formatInterval, parseInterval } from '../../../src/schedule/calendar/interval.js';
 import { fail, HOUR, ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 
 test.each([
@@ -66,4 +67,12 @@ test('an interval has retries, a history and controls', async () => {
   await cluster.runTo(45);
   expect(cluster.ticks()).toEqual([20, 20]);
   expect(cluster.history.map(({ result }) => result)).toEqual(['failed', 'succeeded']);
+});
+
+test.each([
+  ['@every 90m', '@every 1h30m'],
+  ['@every 86401s', '@every 1d1s'],
+  ['@every 876000h', '@every 36500d'],
+])('%j is stored as %j', (cron, stored) => {
+  expect(formatInterval(parseInterval(cron))).toBe(stored);
 });

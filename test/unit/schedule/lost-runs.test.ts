@@ -142,3 +142,11 @@ describe('when another process writes to the same record, the leader', () => {
     expect([cluster.ticks(), cluster.warned('SCHEDULE_CONFLICT')]).toEqual([[10], []]);
   });
 });
+
+test('the metrics show a lost run for five minutes, even if the next run succeeds', async () => {
+  const { cluster } = singleNode({}, ({ scheduledAt }) => scheduledAt.getTime() === wallMs(10) && fail());
+  await cluster.runTo(300);
+  expect([cluster.status?.lostRuns, cluster.status?.hasRecentLoss]).toEqual([undefined, true]);
+  await cluster.runTo(320);
+  expect(cluster.status).not.toHaveProperty('hasRecentLoss');
+});

@@ -164,3 +164,17 @@ test('a node that failed to store the result of a run tries again after being re
   await cluster.runTo(4);
   expect([cluster.ticks(), record.state.run?.result]).toEqual([[0], 'succeeded']);
 });
+
+test('a failed retry is reported once, without waiting for the end of an outage', async () => {
+  const { cluster, record } = singleNode({}, ({ attempt }) => {
+    if (attempt === 2) vi.spyOn(record, 'swap').mockRejectedValue(new Error('ECONNREFUSED'));
+    return attempt < 3 && fail();
+  });
+  const failures = () => cluster.errorCodes.filter((code) => code === 'JOB_FAILED');
+  await cluster.runTo(14);
+  expect(failures()).toHaveLength(2);
+  vi.mocked(record.swap).mockRestore();
+  await cluster.runTo(19);
+  expect(cluster.ticks()).toEqual([10, 10, 10]);
+  expect(failures()).toHaveLength(2);
+});

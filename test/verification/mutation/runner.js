@@ -21,7 +21,7 @@ const TESTS = {
   jobs: /^unit\/(jobs\/.*|schedule\/(attempts|beside-a-poller|late-results|run-lease|stop-in-run))\.test\.ts$/,
   operations: /^unit\/(observe\/dashboard-actions|transports\/schedules-command|wire\/time)\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
-  schedule: /^unit\/schedule\/(?!cost|copies).*\.test\.ts$/,
+  schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/unreadable-state)\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
   replicas: /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/every-elector)\.test\.ts$/,
   env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,

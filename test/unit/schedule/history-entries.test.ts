@@ -1,0 +1,56 @@
+import type { ScheduleAttempt } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
+import { attemptsOf, entryOf, recentOf, withRecent } from '../../../src/schedule/state/recent.js';
+import { INITIAL, type Run } from '../../../src/schedule/state/state.js';
+import { wallMs } from '../../support/schedules/schedule-cluster.js';
+import { storedRun } from '../../support/schedules/stored-state.js';
+
+const RUNNING = { result: 'running', finishedAtMs: null } as const;
+
+const entry = (seconds: number, change?: Partial<Run>) =>
+  entryOf(storedRun(seconds, change), { instance: 'web-1' })!;
+const historyAfter = (run: Run, recent: ScheduleAttempt[]) =>
+  recentOf(withRecent({ ...INITIAL, run, recent }, 'full', null));
+
+describe("after a former leader's late success,", () => {
+  const resultOf = (unfinished: ScheduleAttempt, term: number | null) =>
+    attemptsOf({ ...INITIAL, run: storedRun(20, { attempt: 2, term }), recent: [unfinished] }, term)[0]
+      ?.result;
+
+  test("the current leader's retry is still running", () => {
+    expect(resultOf(entry(20, { ...RUNNING, attempt: 3 }), 7)).toBe('running');
+  });
+
+  test.each([
+    ['an earlier attempt', entry(20, RUNNING), 7],
+    ['an attempt of another run', entry(10, { ...RUNNING, attempt: 3 }), 7],
+    ['a manual run for the same time', entry(20, { ...RUNNING, attempt: 3, isManual: true }), 7],
+    ['a retry whose leader has resigned', entry(20, { ...RUNNING, attempt: 3 }), null],
+  ])('the result of %s is unknown', (_, unfinished, term) => {
+    expect(resultOf(unfinished, term)).toBe('unknown');
+  });
+});
+
+test('giving back a claim removes only its own entry', () => {
+  const pending = storedRun(20, { result: 'pending', attempt: 0 });
+  expect(historyAfter(pending, [entry(10), entry(20, RUNNING)])).toEqual([entry(10)]);
+});
+
+test.each([
+  ['succeeded', wallMs(25)],
+  ['interrupted', null],
+] as const)("another instance's attempt that is stored as %s ends at %s", (result, finishedAtMs) => {
+  const run = storedRun(20, { result, finishedAtMs: wallMs(25) });
+  expect(historyAfter(run, [entry(20, RUNNING)])).toMatchObject([{ result, finishedAtMs }]);
+});
+
+test('a run with many retries keeps its last two attempts beside five lost runs', () => {
+  const lost = [10, 20, 30, 40, 50].map((seconds) => entry(seconds, { result: 'failed' }));
+  const failed = [1, 2, 3].map((attempt) => entry(60, { result: 'failed', attempt }));
+  const retry = { ...RUNNING, attempt: 4 };
+  expect(historyAfter(storedRun(60, retry), [...lost, ...failed, entry(60, retry)])).toEqual([
+    ...lost,
+    failed[2],
+    entry(60, retry),
+  ]);
+});
