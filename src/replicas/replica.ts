@@ -65,10 +65,10 @@ const NO_STORE: RaftStore = {
  *
  * @example
  * ```ts
- * import { Pool } from 'pg';
+ * import pg from 'pg';
  * import { inPostgres, Replica } from 'raftbeat/replicas';
  *
- * const pool = new Pool({ connectionString: process.env.DATABASE_URL });
+ * const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
  * pool.on('error', (error) => console.error(error.message));
  * const raft = new Replica({ record: inPostgres(pool, 'billing'), stopOnSignals: true });
  * await raft.start();
