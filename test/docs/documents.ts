@@ -80,6 +80,16 @@ export function readDocument(path: string): Document {
   return { path, text, snippets };
 }
 
+/** Returns a function that finds the page's program that contains `text`, and optionally replaces that text. */
+export function recipesOf(path: string): (text: string, replacement?: string) => Snippet {
+  const { snippets } = readDocument(path);
+  return (text, replacement = text) => {
+    const snippet = snippets.find(({ code }) => code.includes(text));
+    if (snippet === undefined) throw new Error(`no program in ${path} contains ${text}`);
+    return { ...snippet, code: snippet.code.replace(text, replacement) };
+  };
+}
+
 /** Returns a document's local links and images, with paths relative to the repository root. */
 export function linksOf({
   path,

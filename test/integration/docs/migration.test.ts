@@ -1,15 +1,10 @@
 // Runs the recipes of migration.md in the situations that they are meant for.
 import { beforeAll, describe, test } from 'vitest';
-import { readDocument, type Snippet } from '../../docs/documents.js';
+import { recipesOf } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
-/** Returns the recipe that contains `text`, optionally with a replacement for that text. */
-function recipe(text: string, replacement = text): Snippet {
-  const snippet = readDocument('src/docs/migration.md').snippets.find(({ code }) => code.includes(text));
-  if (snippet === undefined) throw new Error(`no recipe contains ${text}`);
-  return { ...snippet, code: snippet.code.replace(text, replacement) };
-}
+const recipe = recipesOf('src/docs/migration.md');
 
 test('a consumer is stopped if leadership ends while it starts', async ({ expect }) => {
   await using workspace = await Workspace.create();
@@ -34,8 +29,12 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     const file = workspace.add(recipe('isWeb'));
     const web = workspace.run([file], { ...env, ROLE: 'web' });
     const [, time] = await web.says(/requested .*?(\d{4}-\S+Z)/);
+    const secondWeb = workspace.run([file], { ...env, ROLE: 'web' });
+    await secondWeb.says(/already has a manual run/);
     await workspace.run([file], env).says(new RegExp(`report for .*${time}`));
     expect(web.stdout).not.toContain('sending');
+    secondWeb.signal('SIGTERM');
+    expect([0, null], secondWeb.output).toContain(await secondWeb.ends());
   });
 
   test('work at startup is done once, while the old release is the leader', async ({ expect }) => {

@@ -1,0 +1,41 @@
+// Runs the recipe "Change a schedule at run time" on three nodes, on virtual time.
+import { controlSchedule, schedule } from 'raftbeat/schedule';
+import { expect, test, vi } from 'vitest';
+import { ScheduleCluster } from '../support/schedules/schedule-cluster.js';
+import { recipesOf } from './documents.js';
+
+const { code } = recipesOf('src/docs/scheduling.md')('function apply(');
+const functions = code.slice(code.indexOf('const active'), code.indexOf('await raft.waitForLeader'));
+const load = new Function('{ raft, schedule, controlSchedule, console }', `${functions} return apply;`);
+
+test('a paused schedule does not run when the followers remove it before the leader', async () => {
+  const cluster = new ScheduleCluster(['a', 'b', 'c']);
+  const console = { log: vi.fn(), error: vi.fn() };
+  await cluster.runTo(5);
+  const instances = cluster.peers.map(({ node: raft }) => ({
+    raft,
+    apply: load({ raft, schedule, controlSchedule, console }),
+  }));
+  for (const { apply } of instances) apply(new Map([['alice', '@every 10s']]));
+  await cluster.runTo(15);
+  await cluster.finish(controlSchedule(cluster.leader.node, 'alice').pause());
+  await cluster.runTo(25);
+  for (const { raft, apply } of instances) if (!raft.isLeader()) apply(new Map());
+  await cluster.runTo(35);
+  for (const { apply } of instances) apply(new Map());
+  await cluster.runTo(45);
+  expect(console.log).toHaveBeenCalledOnce();
+  expect(console.error).not.toHaveBeenCalled();
+  expect(cluster.leader.node.getDatum('raftbeat/schedules/alice')).toBeNull();
+});
+
+test('an aborted schedule checks its expression, and stores and runs nothing', async () => {
+  const cluster = new ScheduleCluster();
+  await cluster.runTo(5);
+  const check = (cron: string) => cluster.add({ name: 'check', cron, signal: AbortSignal.abort() });
+  await expect(check('61 * * * *')).rejects.toMatchObject({ code: 'BAD_OPTION' });
+  await Promise.all([check('@every 1s'), check('* * * * * *')]);
+  await cluster.runTo(10);
+  expect(cluster.attempts).toEqual([]);
+  expect(cluster.leader.node.getDatum('raftbeat/schedules/check')).toBeNull();
+});

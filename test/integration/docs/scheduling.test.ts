@@ -1,0 +1,55 @@
+// Runs the programs of scheduling.md in the situations that they are meant for.
+import { describe, onTestFinished, test } from 'vitest';
+import { recipesOf } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
+import { until } from '../../support/runs.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+
+const recipe = recipesOf('src/docs/scheduling.md');
+
+test('the admin route starts a manual run, and answers a request too many with an error', async ({
+  expect,
+}) => {
+  await using workspace = await Workspace.create();
+  const { code, ...snippet } = recipe('runNow(');
+  // The manual run never ends, so the second request has to wait.
+  const slow = code.replace(
+    "for', scheduledAt);",
+    '$& if (scheduledAt.getFullYear() === 2025) return new Promise(() => {});',
+  );
+  const run = workspace.run([workspace.add({ ...snippet, code: slow })]);
+  const redo = () => fetch(workspace.withFreePorts('http://127.0.0.1:3000/redo'), { method: 'POST' });
+  await run.says(/sending the report/);
+  expect((await redo()).status).toBe(202);
+  await run.says(/2025-01-15T03:00/);
+  expect([(await redo()).status, (await redo()).status]).toEqual([202, 409]);
+});
+
+describe.runIf(await hasPostgres())('with PostgreSQL', () => {
+  async function emptyDatabase() {
+    const postgres = await startPostgres();
+    onTestFinished(() => postgres.end());
+    return { DATABASE_URL: postgres.url };
+  }
+
+  test.for(['SIGINT', 'SIGTERM'] as const)('a long run finishes after %s', async (signal, { expect }) => {
+    await using workspace = await Workspace.create();
+    const file = workspace.add(recipe('// stands for minutes of work', "console.log('finished');"));
+    const run = workspace.run([file], await emptyDatabase());
+    await run.says(/building the report/);
+    run.signal(signal);
+    await run.ends();
+    expect(run.stdout).toMatch(/finished\n$/);
+  });
+
+  test('three instances of the idempotent job start together', async ({ expect }) => {
+    await using workspace = await Workspace.create();
+    const file = workspace.add(recipe('ON CONFLICT'));
+    const env = await emptyDatabase();
+    const runs = [1, 2, 3].map(() => workspace.run([file], env));
+    const output = () => runs.map((run) => run.output).join('\n');
+    await until(() => output().includes('saved the report'), output);
+    for (const run of runs) run.signal('SIGTERM');
+    for (const run of runs) expect([0, null], run.output).toContain(await run.ends());
+  });
+});
