@@ -183,3 +183,29 @@ test.each([
   await create(logger).start();
   expect(logger.text.match(/deliberately waits 1 s/g) ?? []).toHaveLength(lines);
 });
+
+test('a leader that is removed from the cluster logs that reason', async () => {
+  const logger = recordingLogger();
+  const { cluster, leader } = await registryCluster({ logger });
+  await cluster.settle(leader.node.removePeer(leader.ip));
+  await cluster.advance(L);
+  expect(logger.text).toContain('no longer the leader, because it was removed from the cluster');
+});
+
+test('a leader whose job fails logs that reason', async () => {
+  const logger = recordingLogger();
+  const { cluster, leader } = await registryCluster({ logger });
+  leader.node.whileLeader(() => Promise.reject(new Error('mail server is down'))).catch(() => {});
+  await cluster.advance(L);
+  expect(logger.text).toContain('no longer the leader, because it resigned with a failed or hung job');
+});
+
+test('a single node reports the state LEADER again after a restart', async () => {
+  const { world, members } = nodeCluster(1);
+  for (const { raft, service } of [...members, ...members]) {
+    await service.start();
+    await world.settle(raft.elect(), 5 * L);
+    expect(raft.state).toBe('LEADER');
+    await world.settle(service.stop(), L);
+  }
+});

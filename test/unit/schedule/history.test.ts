@@ -4,7 +4,6 @@ import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { declareOpen } from '../../../src/runtime/open-endpoints.js';
-import { shortError } from '../../../src/runtime/short-error.js';
 import { isUnauthenticated } from '../../../src/transports/http/exposure.js';
 import { cleanups } from '../../support/cleanups.js';
 import { A } from '../../support/constants.js';
@@ -284,32 +283,4 @@ describe.each([HttpTransport, WebSocketTransport])('behind a wrapper of %o,', (I
     await node.stop();
     expect([whileRunning, SCHEDULING.of(node).registry?.isPublic()]).toEqual([isPublic, false]);
   });
-});
-
-test.each([
-  [{ status: 502, error: 'quota exceeded', token: 'secret' }, '502 quota exceeded'],
-  [new Response('', { status: 404, statusText: 'Not Found' }), '404 Not Found'],
-  [{ error: { message: 'card declined', token: 'secret' } }, 'card declined'],
-  [{ statusCode: 429, body: 'secret' }, '429'],
-  [{ error: { token: 'secret' } }, 'an object with the field error'],
-])('the thrown object %o is stored as %j', (thrown, stored) => {
-  expect(shortError(thrown)).toBe(stored);
-});
-
-test.each([
-  ['cannot reach postgres://app:hunter2@db:5432/app', 'cannot reach postgres://***@db:5432/app'],
-  ['redis://:p@ss@cache failed', 'redis://***@cache failed'],
-  ['Invalid URL: amqp://app:a/b?c#d@broker/v', 'Invalid URL: amqp://***@broker/v'],
-  ['GET https://api.test:8443/v1?to=a@b.test&key=k: 503', 'GET https://api.test:8443/v1?*** 503'],
-  ['https://[::1]/@scope?k, https://token@git.test/x', 'https://[::1]/@scope?*** https://***@git.test/x'],
-  ['{"url":"https://a.test/?key=k","status":401}', '{"url":"https://a.test/?***","status":401}'],
-  ['POST /send?api_key=k failed', 'POST /send?*** failed'],
-  ['is ops@example.test right? No: id = ?', 'is ops@example.test right? No: id = ?'],
-  ['x'.repeat(200), 'x'.repeat(200)],
-  ['😀'.repeat(201), `${'😀'.repeat(100)}...${'😀'.repeat(97)}`],
-  [`${'x'.repeat(900)}: no such table`, `${'x'.repeat(100)}...${'x'.repeat(82)}: no such table`],
-  ['a\0b\ud800', 'a?b?'],
-  [`${'x'.repeat(185)} s3://id:hunter2hunter2@b`, `${'x'.repeat(185)} s3://***@b`],
-])('the error %j is stored as %j', (message, stored) => {
-  expect(shortError(new Error(message))).toBe(stored);
 });

@@ -111,6 +111,20 @@ describe.each([
     return expectReport('reply', true, damage, /reply\.id/);
   });
 
+  test('the sender and the receiver both report a damaged heartbeat', async () => {
+    const { cluster, all } = await start([A, B, C]);
+    await cluster.advance(2 * L);
+    const leader = all.find(({ elector }) => elector.isLeader())!;
+    const { ip, clock, transport, warnings } = all.find((other) => other !== leader)!;
+    const damage = eachField((value) => (typeof value === 'number' ? `${value}` : value));
+    cluster.network.attach(ip, clock, (raw) => transport.receive!(damage(raw), 'a proxy'));
+    await cluster.advance(L / 2);
+    expect([...leader.warnings, ...warnings].map(({ message }) => message)).toEqual([
+      expect.stringContaining(`a request to ${ip} arrived malformed`),
+      expect.stringContaining(`a request from ${leader.ip} arrived malformed`),
+    ]);
+  });
+
   /** Elects one of five, whose requests for `missed` then reach `reached`. */
   async function withStaleAddress() {
     const { cluster, all } = await start([A, B, C, 'd:1', 'e:1']);
