@@ -23,7 +23,7 @@ worker.on('error', logError);
 const raft = fromEnv({ logger: console });
 await raft.start();
 // Graceful shutdown: after stop(), whileLeader resolves. The worker then finishes its current job.
-process.once('SIGTERM', () => raft.stop()).once('SIGINT', () => raft.stop());
+process.on('SIGTERM', () => raft.stop()).on('SIGINT', () => raft.stop());
 
 await raft.whileLeader(async ({ signal, fencingToken }) => {
   console.log(`producing with fencing token ${fencingToken}`);

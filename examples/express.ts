@@ -24,11 +24,14 @@ app.get('/', (_request, response) => {
 });
 const server = app.listen(Number(PORT), HOST);
 
+let isStopping = false;
 async function shutDown(): Promise<void> {
+  if (isStopping) return; // a signal can arrive twice
+  isStopping = true;
   await raft.stop(); // Waits for the job and transfers leadership. Exiting earlier would cut the job short.
   server.close(() => process.exit(0));
 }
-process.once('SIGTERM', shutDown).once('SIGINT', shutDown);
+process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 
 await raft.whileLeader(async ({ signal, fencingToken }) => {
   while (!signal.aborted) {

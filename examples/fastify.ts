@@ -25,5 +25,5 @@ app.post('/jobs', (_request, reply) => {
   return reply.code(503).header('retry-after', '1').send({ error: 'not the leader' });
 });
 
-process.once('SIGTERM', () => app.close()).once('SIGINT', () => app.close());
+process.on('SIGTERM', () => app.close()).on('SIGINT', () => app.close());
 await app.listen({ host: HOST, port: Number(PORT) });

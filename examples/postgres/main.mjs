@@ -14,11 +14,14 @@ const app = express();
 app.use('/jobs', dashboard(raft, { token, controls: true }));
 const server = app.listen(process.argv[2] ?? 3000);
 
+let isStopping = false;
 async function shutDown() {
+  if (isStopping) return; // a signal can arrive twice
+  isStopping = true;
   await raft.stop();
   server.close(() => pool.end());
 }
-process.once('SIGTERM', shutDown).once('SIGINT', shutDown);
+process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 
 await runJobs(raft, inPostgres(pool, 'billing-schedules'), {
   poll: async (fencingToken) => console.log('polling with token', fencingToken),
