@@ -30,6 +30,8 @@ async function shutDown(): Promise<void> {
   isStopping = true;
   await raft.stop(); // Waits for the job and transfers leadership. Exiting earlier would cut the job short.
   server.close(() => process.exit(0));
+  // Give requests 5 s. A browser's unused connection would keep the server open.
+  setTimeout(() => server.closeAllConnections(), 5_000).unref();
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 

@@ -20,6 +20,8 @@ async function shutDown() {
   isStopping = true;
   await raft.stop();
   server.close(() => pool.end());
+  // Give requests 5 s. A browser's unused connection would keep the server open.
+  setTimeout(() => server.closeAllConnections(), 5_000).unref();
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 
