@@ -1,11 +1,12 @@
 // Runs the recipe "Change a schedule at run time" on three nodes, on virtual time.
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { expect, test, vi } from 'vitest';
-import { ScheduleCluster } from '../support/schedules/schedule-cluster.js';
+import { delay, ScheduleCluster } from '../support/schedules/schedule-cluster.js';
+import { ScheduleRecord } from '../support/schedules/stored-state.js';
 import { recipesOf } from './documents.js';
 
 const { code } = recipesOf('src/docs/scheduling.md')('function apply(');
-const functions = code.slice(code.indexOf('const active'), code.indexOf('await raft.waitForLeader'));
+const functions = code.slice(code.indexOf('const active'), code.indexOf('apply(new Map'));
 const load = new Function('{ raft, schedule, controlSchedule, console }', `${functions} return apply;`);
 
 test('a paused schedule does not run when the followers remove it before the leader', async () => {
@@ -27,6 +28,24 @@ test('a paused schedule does not run when the followers remove it before the lea
   expect(console.log).toHaveBeenCalledOnce();
   expect(console.error).not.toHaveBeenCalled();
   expect(cluster.leader.node.getDatum('raftbeat/schedules/alice')).toBeNull();
+});
+
+test('a leased run finishes, although its schedule is changed and then removed', async () => {
+  const cluster = new ScheduleCluster();
+  const record = new ScheduleRecord();
+  await cluster.runTo(5);
+  const leased = (_raft: unknown, options: object) =>
+    cluster.add({ ...options, record, runLeaseMs: 10_000 }, (_, peer) => delay(peer, 20_000));
+  const apply = load({ raft: cluster.leader.node, schedule: leased, controlSchedule, console });
+  apply(new Map([['alice', '@every 10s']]));
+  await cluster.runTo(11);
+  apply(new Map([['alice', '@daily']]));
+  await cluster.runTo(12);
+  apply(new Map());
+  await cluster.runTo(29);
+  expect(cluster.attempts.map(({ signal }) => signal.aborted)).toEqual([false]);
+  await cluster.runTo(35);
+  expect(record.value).not.toContain('alice');
 });
 
 test('an aborted schedule checks its expression, and stores and runs nothing', async () => {
