@@ -87,6 +87,7 @@ export interface GroupOptions {
  *   transport: new HttpTransport({ secret: process.env.RAFTBEAT_SECRET! }),
  *   store: new FileGroupStore('./data/groups'),
  *   preset: 'service',
+ *   stopOnSignals: true,
  * });
  * await host.start();
  * await host.group('eu').whileLeader(() => console.log('this host leads eu'));

@@ -62,6 +62,7 @@ export interface ScheduleControl {
  * import { controlSchedule } from 'raftbeat/schedule';
  *
  * const report = controlSchedule(raft, 'report'); // the name given to schedule()
+ * await raft.waitForLeader(); // a registry accepts no writes without a leader
  * await report.pause();
  * await report.resume();
  * await report.runNow();

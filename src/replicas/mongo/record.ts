@@ -33,7 +33,8 @@ const NOT_A_COLLECTION =
  * import { inMongo, Replica } from 'raftbeat/replicas';
  *
  * const db = new MongoClient('mongodb://localhost/app').db();
- * const raft = new Replica({ record: inMongo(db.collection('raftbeat'), 'billing') });
+ * const record = inMongo(db.collection('raftbeat'), 'billing');
+ * const raft = new Replica({ record, stopOnSignals: true });
  * ```
  */
 export function inMongo(collection: MongoCollection, name: string): SharedRecord {

@@ -26,7 +26,8 @@ const recordsByName = new Map<string, { settings: ConnectionOptions; record: Sha
  * import { inMysql } from 'raftbeat/mysql';
  * import { Replica } from 'raftbeat/replicas';
  *
- * const raft = new Replica({ record: inMysql('mysql://app@localhost/app', 'billing') });
+ * const record = inMysql('mysql://app@localhost/app', 'billing');
+ * const raft = new Replica({ record, stopOnSignals: true });
  * ```
  */
 export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord {

@@ -44,7 +44,8 @@ const scopesByPool = new WeakMap<Pool, Map<string | undefined, Scope>>();
  *
  * const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
  * pool.on('error', (error) => console.error(error.message));
- * const raft = new Replica({ record: inPostgres(pool, 'billing') });
+ * const record = inPostgres(pool, 'billing');
+ * const raft = new Replica({ record, stopOnSignals: true });
  * ```
  */
 export function inPostgres(pool: PostgresPool, name: string, options: PostgresOptions = {}): SharedRecord {
