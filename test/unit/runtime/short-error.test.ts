@@ -18,7 +18,7 @@ test.each([
   ['GET https://api.test:8443/v1?to=a@b.test&key=k: 503', 'GET https://api.test:8443/v1?*** 503'],
   ['https://[::1]/@scope?k, https://token@git.test/x', 'https://[::1]/@scope?*** https://***@git.test/x'],
   ['{"url":"https://a.test/?key=k","status":401}', '{"url":"https://a.test/?***","status":401}'],
-  ['POST /send?api_key=k failed', 'POST /send?*** failed'],
+  ['POST /send?api_key=hunter2 failed', 'POST /send?*** failed'],
   ['is ops@example.test right? No: id = ?', 'is ops@example.test right? No: id = ?'],
   ['x'.repeat(200), 'x'.repeat(200)],
   ['😀'.repeat(201), `${'😀'.repeat(100)}...${'😀'.repeat(97)}`],
