@@ -4,12 +4,12 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** The packed releases. Add a tarball for each new release. */
-export const RELEASED = ['0.1.0', '0.2.0', '111a770', 'ae39967', '19cd40e5', 'fc2324ef'] as const;
+export const RELEASED = ['0.1.0', '0.2.0', '111a770', 'ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const;
 /**
  * The releases since 0.2.0. `111a770` is a later build of 0.2.0, `ae39967` and `19cd40e5` are builds of 0.3.0,
- * and `fc2324ef` is 0.4.0.
+ * `fc2324ef` is 0.4.0, and `058a8558` is 0.5.0.
  */
-export const RECENT = ['0.2.0', '111a770', 'ae39967', '19cd40e5', 'fc2324ef'] as const;
+export const RECENT = ['0.2.0', '111a770', 'ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const;
 /**
  * The directory for unpacked releases. It is inside node_modules, so that they can resolve their
  * dependencies.
