@@ -240,6 +240,7 @@ export class Arbiter {
    * warning reports the latest reason.
    */
   #onFailure(error: unknown, isWrite: boolean): void {
+    this.lease.noteOutage();
     const isNew = this.#failure === null && !this.#isStopped;
     this.#failure = { reason: reasonOf(error), isWrite };
     if (isNew) this.#options.warn({ code: 'RECORD_UNAVAILABLE', message: `${this.problem}; retrying` });

@@ -16,6 +16,9 @@ export interface LeaseOptions {
   readonly hasFailedJob: () => boolean;
 }
 
+const RELEASED = 'it released its lease';
+const EXPIRED = 'its lease has expired';
+
 type Change = Pick<LeaseEntry, 'state' | 'term' | 'candidate'>;
 
 /**
@@ -47,6 +50,12 @@ export class RecordLease {
   #sequence = 0;
   /** When the holder's head start after an outage ends. Null if the current value has had none. */
   #headStartEndsAt: number | null = null;
+  /** Whether a call has failed since the last value was read or written. */
+  #isAfterOutage = false;
+  /** Whether `entry` may have been written long before it was read, so that its writer may be dead. */
+  #isOfUnknownAge = false;
+  /** Why the lease before `entry` ended, or null if `entry` continues it. */
+  #previousEnd: string | null = null;
   /** The latest term in which another replica asked to take over from this replica. */
   #requestedTerm: number | null = null;
 
@@ -86,11 +95,17 @@ export class RecordLease {
 
   /**
    * The stored lease if another replica holds it and it has not expired, otherwise null. A lease marked
-   * `candidate` does not count, because the candidate may never learn that its write succeeded.
+   * `candidate` does not count, because the candidate may never learn that its write succeeded. Neither does a
+   * lease that was first read after an outage, until its holder renews it.
    */
   get otherHolder(): LeaseEntry | null {
-    const isLeading = this.entry?.state === 'held' && this.entry.candidate !== true;
+    const isLeading = this.entry?.state === 'held' && this.entry.candidate !== true && !this.#isOfUnknownAge;
     return isLeading && this.ownTerm === null && !this.isExpired ? this.entry : null;
+  }
+
+  /** Why the replica that `otherHolder` last returned no longer holds the lease, for the log. */
+  get lossReason(): string {
+    return this.#previousEnd ?? EXPIRED;
   }
 
   /**
@@ -119,6 +134,11 @@ export class RecordLease {
   giveHolderHeadStart(): void {
     if (this.entry?.state === 'held' && this.ownTerm === null)
       this.#headStartEndsAt ??= this.#options.clock.now() + this.entry.timeoutMs;
+  }
+
+  /** Notes that a call has failed, so that the next value read may be as old as the outage. */
+  noteOutage(): void {
+    this.#isAfterOutage = true;
   }
 
   /** Reads the shared record, and creates it if it is missing. */
@@ -197,9 +217,14 @@ export class RecordLease {
    * began.
    */
   #observe(value: string): void {
+    const isAfterOutage = this.#isAfterOutage;
+    this.#isAfterOutage = false;
     if (value === this.#value) return;
     const entry = decodeEntry(value);
     this.#warnIfRolledBack(entry);
+    this.#previousEnd = this.#endCausedBy(entry, isAfterOutage);
+    // If the previous value has not expired, the outage was short, and the new value is recent.
+    this.#isOfUnknownAge = isAfterOutage && (this.entry === null || this.isExpired);
     this.expiresAt =
       this.#options.clock.now() + (this.#isHandover(entry) ? this.#deferralMs : entry.timeoutMs);
     this.highestTerm = Math.max(this.highestTerm, entry.term);
@@ -207,6 +232,18 @@ export class RecordLease {
     this.#value = value;
     this.#headStartEndsAt = null;
     if (entry.turn === 'requested') this.#requestedTerm = entry.term;
+  }
+
+  /** Says why the current lease ended, if `next` is not a renewal of it. */
+  #endCausedBy(next: LeaseEntry, isAfterOutage: boolean): string | null {
+    const { entry, expiresAt } = this;
+    if (next.state === 'vacant') return 'the shared record was deleted';
+    if (next.writer === entry?.writer && next.term === entry.term)
+      return next.state === 'released' ? RELEASED : null;
+    if (entry === null || isAfterOutage || next.term <= entry.term) return 'another replica holds the lease';
+    // The successor has overwritten the evidence. Replicas poll more than twice per timeout, so a lease that has
+    // expired for one of them has less than half of its timeout left for the others.
+    return expiresAt - this.#options.clock.now() > entry.timeoutMs / 2 ? RELEASED : EXPIRED;
   }
 
   /**

@@ -321,7 +321,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     this.emit('makeLeader', new MakeLeaderEvent(leader, this.#snapshot()));
   }
 
-  #loseLeader(reason = 'its lease was released or has expired'): void {
+  #loseLeader(reason = this.#arbiter?.lease.lossReason ?? 'its lease has ended'): void {
     if (this.#announced === null) return;
     const { leader } = this.#announced;
     this.#announced = null;
