@@ -18,12 +18,22 @@ export interface RecordClientOptions {
   readonly onNonBoolean: (result: unknown) => void;
 }
 
+interface Caller {
+  readonly instance: string;
+  readonly closeSignal: AbortSignal;
+}
+
 /** Keyed by the signal, because a wrapper of a record may copy the options. */
-const callers = new WeakMap<AbortSignal, string>();
+const callers = new WeakMap<AbortSignal, Caller>();
 
 /** Returns the instance that makes a call, so that `MemoryRecord` can isolate it. */
 export function callerOf({ signal }: RecordCallOptions): string | undefined {
-  return callers.get(signal);
+  return callers.get(signal)?.instance;
+}
+
+/** Given a call's signal, returns a signal that is aborted when the `RecordClient` that made the call is closed. */
+export function closeSignalOf(signal: AbortSignal): AbortSignal | undefined {
+  return callers.get(signal)?.closeSignal;
 }
 
 /** Calls a shared record with a deadline, even if the record ignores its signal. Calls must not overlap. */
@@ -31,7 +41,7 @@ export class RecordClient {
   readonly #record: Pick<SharedRecord, 'read' | 'swap'>;
   readonly #options: RecordClientOptions;
   #current: AbortController | null = null;
-  #closedBy: Error | null = null;
+  #closed = new AbortController();
 
   constructor(record: Pick<SharedRecord, 'read' | 'swap'>, options: RecordClientOptions) {
     this.#record = record;
@@ -50,22 +60,22 @@ export class RecordClient {
 
   /** Rejects the current call, and all calls until `reopen`. The default reason is an `AbortError`. */
   close(reason: Error = AbortSignal.abort().reason): void {
-    this.#closedBy = reason;
+    this.#closed.abort(reason);
     this.#current?.abort(reason);
   }
 
   reopen(): void {
-    this.#closedBy = null;
+    if (this.#closed.signal.aborted) this.#closed = new AbortController();
   }
 
   async #call<T>(run: (options: RecordCallOptions) => Promise<T>): Promise<T> {
-    if (this.#closedBy !== null) throw this.#closedBy;
+    this.#closed.signal.throwIfAborted();
     const { clock, timeoutMs: limit, timeoutText, instance } = this.#options;
     const timeoutMs = typeof limit === 'number' ? limit : limit();
     const call = new AbortController();
     const { signal } = call;
     this.#current = call;
-    callers.set(signal, instance);
+    callers.set(signal, { instance, closeSignal: this.#closed.signal });
     const timeOut = (): void => call.abort(new RaftError('TIMEOUT', `${timeoutText} within ${timeoutMs} ms`));
     // Process pending I/O before timing out: if the event loop was blocked, the response may already be
     // waiting in the socket.

@@ -1,8 +1,6 @@
-// Node's built-in modules are loaded on first use, so that `raftbeat/replicas` also loads in runtimes that
-// lack them.
-import type { IncomingMessage } from 'node:http';
-import type { Agent } from 'node:https';
-import { createAgent } from './agent.js';
+import { abortable } from '../abortable.js';
+import type { ConnectionRunner, Connector } from '../connection-owner.js';
+import { Connection } from './connection.js';
 import type { ServiceAccount } from './service-account.js';
 
 /** The location of a Kubernetes Lease, and the settings for reaching its API server. */
@@ -22,21 +20,35 @@ export interface ApiReply {
   readonly retryAfterMs: number;
 }
 
-/**
- * Sends requests for one Lease. It uses HTTP/1.1 and its own agent, so that aborting a request discards a
- * dead connection.
- */
+interface ApiRequest {
+  readonly method: 'GET' | 'PUT';
+  readonly query?: string;
+  readonly body?: string;
+}
+
+export function connectorFor(address: LeaseAddress): Connector<Connection> {
+  const { host, port, account } = address;
+  return {
+    open: async (signal) => Connection.open({ host, port, ca: account.read('ca.crt') }, signal),
+    async probe(connection, signal) {
+      const { status } = await abortable(signal, () => send(connection, address, { method: 'GET' }));
+      if (isUnavailable(status)) throw new Error(`the API server answered ${status}`);
+    },
+  };
+}
+
+/** Sends requests for one Lease. */
 export class LeaseApi {
   readonly #address: LeaseAddress;
-  readonly #agent: Agent;
+  readonly #connection: ConnectionRunner<Connection>;
 
-  constructor(address: LeaseAddress) {
+  constructor(address: LeaseAddress, connection: ConnectionRunner<Connection>) {
     this.#address = address;
-    this.#agent = createAgent(address.host);
+    this.#connection = connection;
   }
 
   get(signal: AbortSignal): Promise<ApiReply> {
-    return this.#send('GET', '', undefined, signal);
+    return this.#send({ method: 'GET' }, signal);
   }
 
   /**
@@ -48,51 +60,48 @@ export class LeaseApi {
     signal: AbortSignal,
     { isDryRun = false }: { readonly isDryRun?: boolean } = {},
   ): Promise<ApiReply> {
-    return this.#send('PUT', isDryRun ? '?dryRun=All' : '', JSON.stringify(lease), signal);
-  }
-
-  close(): void {
-    this.#agent.destroy();
-  }
-
-  async #send(
-    method: string,
-    query: string,
-    body: string | undefined,
-    signal: AbortSignal,
-  ): Promise<ApiReply> {
-    signal.throwIfAborted();
-    const { host, port, account, namespace, name } = this.#address;
-    const options = {
-      protocol: 'https:',
-      host,
-      port,
-      method,
-      path: `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${name}${query}`,
-      headers: {
-        accept: 'application/json',
-        authorization: `Bearer ${account.read('token')}`,
-        'content-type': 'application/json',
-        'user-agent': 'raftbeat',
-      },
-      ca: account.read('ca.crt'),
-      agent: this.#agent,
+    return this.#send(
+      { method: 'PUT', query: isDryRun ? '?dryRun=All' : '', body: JSON.stringify(lease) },
       signal,
-    };
-    // Use `ClientRequest` directly, because packages such as global-agent patch `https.request` to replace
-    // our agent with a proxy agent.
-    const { ClientRequest } = process.getBuiltinModule('node:http');
-    const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      new ClientRequest(options, resolve).on('error', reject).end(body);
-    });
-    const { statusCode: status = 0, socket } = response;
-    // A load balancer picks the API server for each connection, and another server may be healthy.
-    if (status === 429 || status >= 500) response.once('end', () => socket.destroy());
-    let text = '';
-    for await (const chunk of response.setEncoding('utf8')) text += chunk;
-    const retryAfterMs = 1_000 * (Number(response.headers['retry-after']) || 0);
-    return { status, body: parseBody(text), retryAfterMs };
+    );
   }
+
+  async #send(request: ApiRequest, signal: AbortSignal): Promise<ApiReply> {
+    const reply = await this.#connection.run(signal, async (connection) => {
+      if (connection.ca === this.#address.account.read('ca.crt'))
+        return send(connection, this.#address, request);
+      // The CA has been rotated, so verify the server again.
+      connection.close();
+      return null;
+    });
+    return reply ?? this.#send(request, signal);
+  }
+}
+
+async function send(
+  connection: Connection,
+  { account, namespace, name }: LeaseAddress,
+  { method, query = '', body }: ApiRequest,
+): Promise<ApiReply> {
+  const path = `/apis/coordination.k8s.io/v1/namespaces/${namespace}/leases/${name}${query}`;
+  const headers = {
+    accept: 'application/json',
+    authorization: `Bearer ${account.read('token')}`,
+    'content-type': 'application/json',
+    'user-agent': 'raftbeat',
+  };
+  const response = await connection.request({ method, path, headers }, body);
+  const { statusCode: status = 0 } = response;
+  let text = '';
+  for await (const chunk of response.setEncoding('utf8')) text += chunk;
+  // A load balancer picks the API server for each connection, and another server may be healthy.
+  if (isUnavailable(status)) connection.close();
+  const retryAfterMs = 1_000 * (Number(response.headers['retry-after']) || 0);
+  return { status, body: parseBody(text), retryAfterMs };
+}
+
+function isUnavailable(status: number): boolean {
+  return status === 429 || status >= 500;
 }
 
 /**

@@ -1,7 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { ConnectionOwner, type ConnectionRunner } from '../connection-owner.js';
 import type { DedicatedRecord, RecordCallOptions, SharedRecord } from '../record.js';
-import { type ApiReply, type LeaseAddress, LeaseApi } from './api.js';
+import { SelfClosingOwner } from '../self-closing-owner.js';
+import { type ApiReply, connectorFor, type LeaseAddress, LeaseApi } from './api.js';
+import type { Connection } from './connection.js';
 import { errorOf, foreignHolderWarning, isDenied } from './errors.js';
 import { foreignEntry, type Lease, MAX_VALUE_BYTES, newLease, readValue, withValue } from './lease.js';
 
@@ -30,9 +33,12 @@ export class KubernetesRecord implements SharedRecord {
   #lease: Lease;
   #readsPausedUntil = 0;
 
-  constructor(address: LeaseAddress) {
+  constructor(
+    address: LeaseAddress,
+    connection: ConnectionRunner<Connection> = new SelfClosingOwner(connectorFor(address)),
+  ) {
     this.#address = address;
-    this.#api = new LeaseApi(address);
+    this.#api = new LeaseApi(address, connection);
     this.#lease = newLease(address.name);
   }
 
@@ -71,7 +77,8 @@ export class KubernetesRecord implements SharedRecord {
    * permission would go unnoticed until the leader is gone and this replica tries to take over.
    */
   dedicated(warn?: (warning: RaftWarning) => void): DedicatedRecord {
-    const record = new KubernetesRecord(this.#address);
+    const owner = new ConnectionOwner(connectorFor(this.#address), warn);
+    const record = new KubernetesRecord(this.#address, owner);
     let isChecked = false;
     let foreignHolder: string | undefined;
     return {
@@ -86,7 +93,7 @@ export class KubernetesRecord implements SharedRecord {
         return value;
       },
       swap: (expected, next, options) => record.swap(expected, next, options),
-      close: () => record.#api.close(),
+      close: () => owner.close(),
     };
   }
 

@@ -1,77 +1,105 @@
-import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createConnection, type Connection as Driver } from 'mysql2';
 import { RaftError } from '../../core/errors.js';
 import { detached } from '../../runtime/async-context.js';
 import { reasonOf } from '../../runtime/reason.js';
+import { checkCertificateAgainst } from '../../workarounds/mysql-tls.js';
 import { abortable } from '../abortable.js';
-import { hasErrno, NO_SUCH_TABLE } from './errors.js';
-import { CREATE_TABLE } from './sql.js';
+import type { Connector, OwnedConnection } from '../connection-owner.js';
+import { unreference } from '../self-closing-owner.js';
+import {
+  explainHandshake,
+  hasErrno,
+  isFailedHandshake,
+  NO_SUCH_TABLE,
+  TOO_MANY_STATEMENTS,
+} from './errors.js';
+import { CREATE_TABLE, SET_UP_SESSION, withLiterals } from './sql.js';
 
-/** An unused connection is closed after this time, which is before a firewall would drop it silently. */
-const IDLE_MS = 90_000;
+/** Runs on each new connection, and rejects if the connection must not be used. */
+export type ConnectionCheck = (connection: Connection) => Promise<void>;
 
-/** One connection to the server. It keeps the process alive, except between `release()` and `hold()`. */
-export class Connection {
+export function connectorFor(settings: ConnectionOptions, check?: ConnectionCheck): Connector<Connection> {
+  return {
+    async open(signal) {
+      const connection = new Connection(settings);
+      signal.addEventListener('abort', () => connection.destroy(signal.reason));
+      await connection
+        .query(SET_UP_SESSION)
+        .catch((error: unknown) => Promise.reject(explainHandshake(error)));
+      await check?.(connection);
+      return connection;
+    },
+    risksBlock: isFailedHandshake,
+    loginTimeoutMs: () => settings.connectTimeout,
+  };
+}
+
+/** One connection to the server. It does not keep the process alive. */
+export class Connection implements OwnedConnection {
   readonly #driver: Driver;
   /** The `stream` option can supply something other than a socket. */
-  readonly #socket: Duplex & Partial<Pick<Socket, 'ref' | 'unref'>>;
+  readonly #socket: Duplex;
   readonly #closed = new AbortController();
-  #idleTimer: NodeJS.Timeout | undefined;
+  /** False once the server has run out of prepared statements. The next connection tries again. */
+  #canPrepare = true;
 
   /** Starts to log in. The first statement waits for the login, and reports its failure. */
   constructor(settings: ConnectionOptions) {
     try {
-      this.#driver = detached(() => createConnection({ ...settings }));
+      // The owner limits the login. The driver would end a slow one after 10 s.
+      this.#driver = detached(() => createConnection({ ...settings, connectTimeout: 0 }));
     } catch (cause) {
       if (!['TypeError', 'RangeError'].includes(Object(cause).name)) throw cause;
       throw new RaftError('BAD_OPTION', `mysql2 rejected the options of inMysql: ${reasonOf(cause)}`);
     }
     this.#socket = (this.#driver as Driver & { stream: Duplex }).stream;
-    this.#driver.on('error', (error) => this.close(error));
+    this.#driver.on('error', (error) => this.destroy(error));
+    checkCertificateAgainst(this.#socket, settings.host);
+    unreference(this.#socket);
   }
 
   get isClosed(): boolean {
     return this.#closed.signal.aborted;
   }
 
-  query(sql: string): Promise<unknown> {
+  query<Result>(sql: string): Promise<Result> {
     return this.#send((done) => this.#driver.query(sql, done));
   }
 
-  /** Runs a prepared statement, and creates the table if it is missing. Values are sent as UTF-8 bytes. */
+  /** Runs a statement, and creates the table if it is missing. Values are sent as UTF-8 bytes. */
   async execute<Result>(sql: string, ...values: readonly string[]): Promise<Result> {
     const bytes = values.map((value) => Buffer.from(value));
-    const run = (): Promise<Result> => this.#send((done) => this.#driver.execute(sql, bytes, done));
     try {
-      return await run();
+      return await this.#execute(sql, bytes);
     } catch (error) {
       if (!hasErrno(error, NO_SUCH_TABLE)) throw error;
       await this.query(CREATE_TABLE);
-      return run();
+      return this.#execute(sql, bytes);
     }
   }
 
-  hold(): void {
-    clearTimeout(this.#idleTimer);
-    this.#socket.ref?.();
-  }
-
-  release(): void {
-    if (this.isClosed) return;
-    this.#socket.unref?.();
-    this.#idleTimer = setTimeout(() => this.close(), IDLE_MS).unref();
-  }
-
-  /** Closes the connection without waiting for the server. A statement in progress rejects with `reason`. */
-  close(reason?: unknown): void {
-    if (this.isClosed) return;
-    clearTimeout(this.#idleTimer);
-    this.#closed.abort(reason);
+  close(): void {
     // The server logs an aborted connection unless the client announces that it leaves.
-    if (reason === undefined) this.#driver.end(() => {});
+    if (!this.isClosed) this.#driver.end(() => {});
+    this.destroy(new Error('the connection was closed'));
+  }
+
+  destroy(reason: unknown): void {
+    this.#closed.abort(reason);
     // The driver's own destroy() waits for the server to close its side.
     this.#socket.destroy();
+  }
+
+  async #execute<Result>(sql: string, values: Buffer[]): Promise<Result> {
+    try {
+      if (this.#canPrepare) return await this.#send((done) => this.#driver.execute(sql, values, done));
+    } catch (error) {
+      // The limit applies to the whole server, so the application can use it up.
+      if (!hasErrno(error, TOO_MANY_STATEMENTS)) throw error;
+      this.#canPrepare = false;
+    }
+    return this.query(withLiterals(sql, values));
   }
 
   #send<Result>(start: (done: (error: unknown, result: unknown) => void) => void): Promise<Result> {

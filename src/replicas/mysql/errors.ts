@@ -1,18 +1,28 @@
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
+import { MAX_LOGIN_WAIT_MS } from '../login-backoff.js';
 import { CREATE_TABLE } from './sql.js';
 
 export const DUPLICATE_ENTRY = 1062;
 export const NO_SUCH_TABLE = 1146;
+export const TOO_MANY_STATEMENTS = 1461;
 
 /** The value exceeds `max_allowed_packet`, or its column. */
 const TOO_LARGE = [1153, 1406];
 /** MariaDB's notice of a killed connection, and MySQL's notice of an idle one. */
 const DISCONNECTED = [1927, 4031];
+/** A syntax error, Vitess's general error, an unsupported feature, and a missing or forbidden function. */
+const UNSUPPORTED = [1064, 1105, 1235, 1305, 1370];
+
+const BLOCK_RISK = `After max_connect_errors failed handshakes, the server blocks every client on this host. raftbeat therefore waits up to ${MAX_LOGIN_WAIT_MS / 60_000} minutes between attempts, so recovery can take that long`;
 
 /** The remedies for errors that retrying cannot fix, by the server's error number or the driver's code. */
 const REMEDIES: readonly (readonly [errors: readonly unknown[], remedy: string])[] = [
-  [[1045, 1130, 1698], 'Check the user, the password, and the hosts from which that user may connect'],
+  [
+    [1045],
+    'Check the user, the password, and the hosts from which that user may connect. The server may also require TLS, as MariaDB reports with this error; if so, pass the ssl option',
+  ],
+  [[1130, 1698], 'Check the user, the password, and the hosts from which that user may connect'],
   [[1820, 1862, 3118, 4151], 'Ask an administrator to unlock the account or renew its password'],
   [[1044, 1046, 1049, 1102], 'Check that the database exists, and that the user has privileges in it'],
   [
@@ -43,6 +53,23 @@ export function errorOf(cause: unknown): unknown {
   const [, remedy] = REMEDIES.find(([errors]) => errors.includes(errno) || errors.includes(code)) ?? [];
   if (remedy === undefined) return cause;
   return new RaftError('STORE_FAILED', `${problem.replace(/\.$/, '')}. ${remedy}`, { cause });
+}
+
+/** Whether the login ended before TLS was established. The server counts each such login against the host. */
+export function isFailedHandshake(error: unknown): boolean {
+  return ['HANDSHAKE_SSL_ERROR', 'HANDSHAKE_NO_SSL_SUPPORT'].includes(Object(error).code);
+}
+
+/** Adds the remedy to a failed TLS handshake. The result still counts as an outage. */
+export function explainHandshake(cause: unknown): unknown {
+  const { code, fatal } = Object(cause);
+  if (code !== 'HANDSHAKE_SSL_ERROR') return cause;
+  const message = `the TLS handshake with MySQL failed: ${reasonOf(cause)}. Check that the certificate is for this host, and pass a private CA as ssl: { ca }. ${BLOCK_RISK}`;
+  return Object.assign(new Error(message, { cause }), { code, fatal });
+}
+
+export function mayLackFunction(error: unknown): boolean {
+  return UNSUPPORTED.includes(Object(error).errno);
 }
 
 export function hasErrno(error: unknown, errno: number): boolean {

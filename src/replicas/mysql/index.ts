@@ -3,8 +3,11 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ConnectionOptions } from 'mysql2';
 import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { ConnectionOwner } from '../connection-owner.js';
 import type { SharedRecord } from '../record.js';
-import { type ConnectionCheck, Row } from './row.js';
+import { SelfClosingOwner } from '../self-closing-owner.js';
+import { type ConnectionCheck, connectorFor } from './connection.js';
+import { Row } from './row.js';
 import { settingsOf } from './settings.js';
 import { MAX_NAME_BYTES, SELECT_FLUSH_SETTING, UPDATE_NOTHING } from './sql.js';
 
@@ -48,11 +51,12 @@ export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: st
 }
 
 function createRecord(settings: ConnectionOptions, name: string): SharedRecord {
-  const row = new Row(settings, name);
   return {
-    read: (options) => row.read(options),
-    swap: (expected, next, options) => row.swap(expected, next, options),
-    dedicated: (warn) => new Row(settings, name, leaseChecks(warn)),
+    ...new Row(new SelfClosingOwner(connectorFor(settings)), name),
+    dedicated(warn) {
+      const owner = new ConnectionOwner(connectorFor(settings, leaseChecks(warn)), warn);
+      return { ...new Row(owner, name), close: () => owner.close() };
+    },
   };
 }
 

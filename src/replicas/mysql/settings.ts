@@ -2,6 +2,7 @@
 // cause that does, because it contains the password.
 import type { ConnectionOptions } from 'mysql2';
 import { RaftError } from '../../core/errors.js';
+import { isForeignTlsParameter, tlsOf } from './tls.js';
 
 type Settings = Record<string, unknown>;
 
@@ -21,19 +22,23 @@ const IGNORED = [
 ];
 /** Other clients' names for options. The driver would ignore them, and connect elsewhere or as another user. */
 const MISNAMED = { url: 'uri', username: 'user', hostname: 'host', socket: 'socketPath' };
-/** How other clients' URLs ask for TLS, as in `ssl-mode` or `sslaccept`. The driver would connect without it. */
-const FOREIGN_TLS = /^(?:ssl.+|usessl|tls)$/i;
-const TLS_NOT_REQUIRED = /^(?:disabled?|prefer(?:red)?|false)$/i;
 
 /** @throws RaftError `BAD_OPTION` */
 export function settingsOf(urlOrOptions: unknown): ConnectionOptions {
   const { uri, ...given } = optionsOf(urlOrOptions);
-  const settings = uri === undefined ? given : { ...parseUrl(String(uri)), ...given };
+  const inUrl = uri === undefined ? {} : parseUrl(String(uri));
+  const settings = { ...inUrl, ...given };
+  // As in the driver, `ssl: false` does not turn off the TLS that the URL asks for.
+  if (inUrl['ssl']) settings['ssl'] ||= inUrl['ssl'];
   check(settings);
-  if (settings['ssl']) settings['ssl'] = tlsOf(settings['ssl']);
+  const ssl = tlsOf(settings);
+  if (ssl) settings['ssl'] = ssl;
   // No option of the driver has an underscore. It would log Prisma's, such as `pool_timeout`, at each login.
   const isUsed = (key: string): boolean =>
-    !IGNORED.includes(key) && !Object.hasOwn(MISNAMED, key) && !FOREIGN_TLS.test(key) && !key.includes('_');
+    !IGNORED.includes(key) &&
+    !Object.hasOwn(MISNAMED, key) &&
+    !isForeignTlsParameter(key) &&
+    !key.includes('_');
   return Object.fromEntries(Object.entries(settings).filter(([key]) => isUsed(key)));
 }
 
@@ -65,7 +70,10 @@ function parseUrl(text: string): Settings {
     port,
     database: pathname.slice(1),
   };
+  // Prisma's name for `socketPath`. It allows parentheses around the path.
+  const socketPath = searchParams.get('socket')?.replace(/^\((.*)\)$/, '$1');
   return Object.fromEntries([
+    ...(socketPath ? [['socketPath', socketPath]] : []),
     ...[...searchParams].map(([key, value]) => [key, key in parts ? value : parseParameter(value)]),
     ...Object.entries(parts).flatMap(([key, value]) => (value === '' ? [] : [[key, decode(value)]])),
   ]);
@@ -92,25 +100,13 @@ function check(settings: Settings): void {
   for (const [wrong, right] of Object.entries(MISNAMED))
     if (wrong in settings && !(right in settings))
       fail(`takes the options of mysql2; pass ${wrong} as ${right}`);
-  const { database, ssl, stream } = settings;
+  const { database, stream } = settings;
   if (!database) fail(`needs a database; set the database option, or write the URL as ${URL_FORM}`);
   for (const key of ['host', 'user', 'password', 'database'])
     if (key in settings && typeof settings[key] !== 'string')
       fail(`needs ${key} to be a string, got ${typeof settings[key]}`);
   if (stream !== undefined && typeof stream !== 'function')
     fail('needs stream to be a function that returns a new socket, because it opens several connections');
-  for (const [key, value] of Object.entries(settings))
-    if (ssl === undefined && FOREIGN_TLS.test(key) && !TLS_NOT_REQUIRED.test(String(value)))
-      fail(
-        `would connect without TLS, because mysql2 ignores ${key}; pass { uri, ssl: {} }, with ssl.ca if the server has a private CA`,
-      );
-}
-
-/** Copies TLS options, and adds the default that the driver would write into them. Knex also hides `key`. */
-function tlsOf(ssl: unknown): unknown {
-  if (typeof ssl === 'string') return ssl;
-  const options: Settings = Object(ssl);
-  return { ...options, key: options['key'], rejectUnauthorized: options['rejectUnauthorized'] !== false };
 }
 
 function fail(problem: string): never {

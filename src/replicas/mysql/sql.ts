@@ -14,6 +14,9 @@ export const SET_UP_SESSION: string = [
 ].join(', ');
 
 export const SELECT = 'SELECT value FROM raftbeat_records WHERE name = ?';
+/** Returns null in place of a value that has the given digest. */
+export const SELECT_IF_CHANGED =
+  'SELECT IF(SHA2(value, 256) = ?, NULL, value) AS value FROM raftbeat_records WHERE name = ?';
 /** With ON DUPLICATE KEY, two concurrent calls could both succeed. INSERT IGNORE would truncate values. */
 export const INSERT = 'INSERT INTO raftbeat_records (name, value) VALUES (?, ?)';
 /** The compare-and-swap is a single statement, so a process that pauses holds no lock. */
@@ -22,3 +25,9 @@ export const UPDATE = 'UPDATE raftbeat_records SET value = ? WHERE name = ? AND 
 /** No row has an empty name. */
 export const UPDATE_NOTHING = "UPDATE raftbeat_records SET value = value WHERE name = ''";
 export const SELECT_FLUSH_SETTING = 'SELECT @@innodb_flush_log_at_trx_commit AS setting';
+
+/** Fills in the placeholders. A hexadecimal literal needs no escaping, whatever the character set or SQL mode. */
+export function withLiterals(sql: string, values: readonly Buffer[]): string {
+  let next = 0;
+  return sql.replace(/\?/g, () => `X'${values[next++]?.toString('hex')}'`);
+}

@@ -1,6 +1,7 @@
 import { isBuiltIn } from '../../runtime/built-in.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
+import { LOGIN_TIMEOUT_MS, type OwnedConnection } from '../connection-owner.js';
 import {
   type Client,
   checkSupported,
@@ -13,8 +14,6 @@ import {
 import { isStatementError } from './errors.js';
 import { isInTransaction } from './transaction.js';
 
-const LOGIN_TIMEOUT_MS = 30_000;
-
 /** How long the server gets to confirm a graceful close. */
 const CLOSE_TIMEOUT_MS = 1_000;
 
@@ -24,13 +23,8 @@ const CLOSE_TIMEOUT_MS = 1_000;
  */
 const nativeLogins = new CallLimit(1);
 
-/** How long opening a connection may take, including the pool's hooks. */
-export function loginTimeoutMs({ options }: Pool): number {
-  return Math.max(LOGIN_TIMEOUT_MS, Number(options.connectionTimeoutMillis) || 0);
-}
-
 /** A connection that does not belong to the pool, but uses the pool's settings and hooks. */
-export class Connection {
+export class Connection implements OwnedConnection {
   readonly #pool: Pool;
   readonly #client: PooledClient;
   readonly #query: Client['query'];

@@ -65,6 +65,14 @@ export function isContention(error: unknown): boolean {
 }
 
 /**
+ * Whether a statement may have failed because the server lacks a function, defines it differently, or denies
+ * its use. The SQLSTATE classes are: unsupported feature, invalid data, syntax or access, and internal error.
+ */
+export function mayLackFunction(error: unknown): boolean {
+  return /^(0A|22|42|XX)\w{3}$/.test(sqlState(error));
+}
+
+/**
  * Whether the server rejected a statement but kept the session open. Errors whose SQLSTATE starts with 08 or
  * 57P end the session.
  */

@@ -1,8 +1,9 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { ConnectionOwner, type Connector } from '../connection-owner.js';
 import type { DedicatedRecord } from '../record.js';
 import { Connection } from './connection.js';
-import type { Pool } from './driver.js';
-import { LeaseConnection } from './lease-connection.js';
+import type { Pool, Query } from './driver.js';
+import { isContention } from './errors.js';
 import { bounded } from './sql.js';
 import { Table } from './table.js';
 
@@ -54,8 +55,16 @@ export class LeaseRow {
       }
       return connection;
     };
-    const connection = new LeaseConnection(this.#pool, connect, warn);
-    return { ...this.#table.row(this.#name, connection.query), close: () => connection.close() };
+    const connector: Connector<Connection> = {
+      open: connect,
+      probe: (connection, signal) => connection.query('SELECT 1', signal),
+      survives: isContention,
+      loginTimeoutMs: () => this.#pool.options.connectionTimeoutMillis,
+      lifetimeMs: () => Number(this.#pool.options.maxLifetimeSeconds) * 1_000,
+    };
+    const owner = new ConnectionOwner(connector, warn);
+    const query: Query = (text, signal) => owner.run(signal, (connection) => connection.query(text, signal));
+    return { ...this.#table.row(this.#name, query), close: () => owner.close() };
   }
 
   async #connect(signal: AbortSignal): Promise<Connection> {

@@ -22,10 +22,13 @@ export function bounded(statement: string, timeoutMs: number = DEFAULT_TIMEOUT_M
   return [
     `SET LOCAL lock_timeout = ${Math.ceil(LOCK_SHARE * timeoutMs)}`,
     `SET LOCAL statement_timeout = ${Math.ceil(timeoutMs)}`,
-    // With `synchronous_commit = off`, a server crash could undo an acknowledged swap.
-    'SET LOCAL synchronous_commit = on',
     statement,
   ].join('; ');
+}
+
+/** With `synchronous_commit = off`, a server crash could undo an acknowledged write. */
+export function durable(write: string): string {
+  return `SET LOCAL synchronous_commit = on; ${write}`;
 }
 
 /**

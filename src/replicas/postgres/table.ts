@@ -1,15 +1,17 @@
 import { RaftError } from '../../core/errors.js';
 import type { RecordCallOptions, SharedRecord } from '../record.js';
+import { ValueCache } from '../value-cache.js';
 import type { Query, Rows } from './driver.js';
 import {
   isMisconfigured,
   isNotPermitted,
   isRestrictedByPolicy,
+  mayLackFunction,
   SERIALIZATION_FAILURE,
   sqlState,
   UNDEFINED_TABLE,
 } from './errors.js';
-import { bounded, identifier, literal } from './sql.js';
+import { bounded, durable, identifier, literal } from './sql.js';
 
 const NAME = 'raftbeat_records';
 
@@ -29,6 +31,10 @@ const create = (table: string): string =>
 const locate = (preferred: string): string => `SELECT
   (SELECT nspname::text FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace WHERE pg_class.oid = to_regclass('${NAME}')) AS found,
   coalesce((SELECT nspname FROM pg_namespace WHERE nspname = ${literal(preferred)}), current_schema())::text AS fallback`;
+
+/** Selects the value, or null if it has this SHA-256 digest. */
+const unlessDigestIs = (digest: string): string =>
+  `CASE WHEN sha256(convert_to(value, 'UTF8')) = decode('${digest}', 'hex') THEN NULL ELSE value END AS value`;
 
 export type Row = Pick<SharedRecord, 'read' | 'swap'>;
 
@@ -97,30 +103,35 @@ export class Table {
   /** The row `name` as a record. */
   row(name: string, query: Query): Row {
     const key = literal(name);
+    const cache = new ValueCache(mayLackFunction);
     const run = (
       statement: (table: string) => string,
       { signal, timeoutMs }: RecordCallOptions,
-    ): Promise<Rows> =>
-      this.#run(statement, (text) => query(bounded(text, timeoutMs), signal)).catch((cause) =>
-        this.#explain(cause),
-      );
+    ): Promise<Rows> => this.#run(statement, (text) => query(bounded(text, timeoutMs), signal));
+    const explain = (cause: unknown): never => this.#explain(cause);
     return {
-      async read(options) {
-        const [row] = await run((table) => `SELECT value FROM ${table} WHERE name = ${key}`, options);
-        return row?.['value'] ?? null;
-      },
+      read: (options) =>
+        cache
+          .read(async (digest) => {
+            const column = digest === undefined ? 'value' : unlessDigestIs(digest);
+            const [row] = await run((table) => `SELECT ${column} FROM ${table} WHERE name = ${key}`, options);
+            return row && { value: row['value'] ?? null };
+          })
+          .catch(explain),
       async swap(expected, next, options) {
         const swap = (table: string): string =>
           expected === null
             ? `INSERT INTO ${table} (name, value) VALUES (${key}, ${literal(next)}) ON CONFLICT (name) DO NOTHING RETURNING 1`
             : `UPDATE ${table} SET value = ${literal(next)} WHERE name = ${key} AND value = ${literal(expected)} RETURNING 1`;
         try {
-          return (await run(swap, options)).length === 1;
+          const isStored = (await run((table) => durable(swap(table)), options)).length === 1;
+          if (isStored) cache.remember(next);
+          return isStored;
         } catch (error) {
           // At isolation levels stricter than READ COMMITTED, the update that loses a race fails with an
           // error.
           if (sqlState(error) === SERIALIZATION_FAILURE) return false;
-          throw error;
+          return explain(error);
         }
       },
     };
@@ -148,7 +159,7 @@ export class Table {
       ? [{ fallback: this.#schema }]
       : await run(locate(this.#schema ?? ''));
     if (found === null)
-      await run(create(qualified(fallback))).catch((error: unknown) => {
+      await run(durable(create(qualified(fallback)))).catch((error: unknown) => {
         if (!CREATED_CONCURRENTLY.includes(sqlState(error))) throw error;
       });
     this.#schema = found ?? fallback;

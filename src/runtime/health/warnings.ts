@@ -30,7 +30,7 @@ export interface RaftWarning {
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
    * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport`
    *   relies on.
-   * - `RECONNECT_FAILED`: a `Replica` cannot open a new database connection, and keeps using its old one.
+   * - `RECONNECT_FAILED`: a `Replica` cannot open a new connection to its record, and keeps using its old one.
    * - `RECORD_MISPLACED`: the lease of a `Replica` stays in a schema other than the one that the pool's
    *   `verify` hook selects, or a new schedule record may duplicate one in another schema.
    * - `RECORD_MISUSED`: a schedule's record has the name of the replica's lease, or its `swap()` returned an

@@ -267,12 +267,6 @@ describe('inKubernetes', () => {
     expect(await dedicated.swap(null, 'a', call)).toBe(true);
   });
 
-  test('closing a dedicated connection closes the Kubernetes API client', () => {
-    const close = vi.spyOn(LeaseApi.prototype, 'close');
-    fakeServer().open().dedicated!().close();
-    expect(close).toHaveBeenCalledOnce();
-  });
-
   test('read() does not mistake an error reply with `metadata` for a Lease', async () => {
     const server = fakeServer();
     server.get.mockResolvedValue(reply(500, { kind: 'Status', reason: 'NotFound', metadata: {} }));
@@ -284,16 +278,11 @@ describe('inKubernetes', () => {
     ['', 443],
   ])('with KUBERNETES_SERVICE_PORT=%j, sends requests to port %d', async (variable, port) => {
     vi.stubEnv('KUBERNETES_SERVICE_PORT', variable);
-    const http = process.getBuiltinModule('node:http');
-    const request = vi.spyOn(http, 'ClientRequest').mockImplementation(
-      class {
-        constructor() {
-          throw new Error('not sent');
-        }
-      } as never,
-    );
+    const connect = vi.spyOn(process.getBuiltinModule('node:tls'), 'connect').mockImplementation(() => {
+      throw new Error('not sent');
+    });
     await expect(inKubernetes('billing', { directory }).read(call)).rejects.toThrow('not sent');
-    expect(request.mock.lastCall?.[0]).toMatchObject({ host: '127.0.0.1', port });
+    expect(connect.mock.lastCall?.[0]).toMatchObject({ host: '127.0.0.1', port });
   });
 
   test.each(['get', 'put'] as const)(

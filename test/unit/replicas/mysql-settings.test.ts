@@ -30,6 +30,21 @@ test.each<[string, unknown, object]>([
   ['sslmode=disable', `${uri}?sslmode=disable`, {}],
   ['ssl=true', `${uri}?ssl=true`, { ssl: { rejectUnauthorized: true } }],
   ['a TLS profile', { uri: `${uri}?ssl-mode=REQUIRED`, ssl: 'Amazon RDS' }, { ssl: 'Amazon RDS' }],
+  ["Prisma's socket", `${uri}?socket=/run/mysqld/mysqld.sock`, { socketPath: '/run/mysqld/mysqld.sock' }],
+  ["Prisma's socket in parentheses", `${uri}?socket=(/run/db.sock)`, { socketPath: '/run/db.sock' }],
+  ['socketPath beside socket', `${uri}?socket=a&socketPath=b`, { socketPath: 'b' }],
+  ['ssl: false', { uri, ssl: false }, { ssl: false }],
+  [
+    'ssl: false beside a URL with TLS',
+    { uri: `${uri}?ssl={}`, ssl: false },
+    { ssl: { rejectUnauthorized: true } },
+  ],
+  [
+    'ssl beside a URL without TLS',
+    { uri: `${uri}?ssl=false`, ssl: {} },
+    { ssl: { rejectUnauthorized: true } },
+  ],
+  ['TLS switches that are off', `${uri}?requireSSL=false&use_ssl=0&require_ssl=&useSSL=off`, {}],
   ['a password that Knex hid', Object.defineProperty({ ...options }, 'password', { enumerable: false }), {}],
 ])('inMysql reads %s', (_, argument, differences) => {
   expect(settingsOf(argument)).toEqual({ ...options, ...differences });
@@ -60,6 +75,60 @@ test.each<[string, unknown, RegExp]>([
 ])('inMysql rejects %s without showing the password', (_, argument, message) =>
   expectRejected(() => inMysql(argument as string, 'billing'), message),
 );
+
+test.each([
+  'requireSSL=true',
+  'require_ssl=1',
+  'use_ssl=true',
+  'useSSL=true',
+  'tls=true',
+  'ssl-mode=REQUIRED',
+])('inMysql does not connect in plain text if the URL has %s', async (parameter) => {
+  for (const ssl of [undefined, false])
+    await expectRejected(
+      () => settingsOf({ uri: `${uri}?${parameter}`, ssl }),
+      /without TLS.*verifyIdentity/,
+    );
+  expect(settingsOf({ uri: `${uri}?${parameter}`, ssl: {} })).toEqual({
+    ...options,
+    ssl: expect.any(Object),
+  });
+});
+
+test.each([
+  ['ssl-mode=VERIFY_IDENTITY', true, true],
+  ['sslMode=VERIFY_IDENTITY', true, true],
+  ['sslmode=verify-full', true, true],
+  ['sslaccept=strict', true, true],
+  ['ssl_verify_identity=true', true, true],
+  ['ssl-verify-server-cert=1', true, true],
+  ['tls=true', true, true],
+  ['ssl-mode=VERIFY_CA', true, false],
+  ['ssl_verify_cert=true', true, false],
+  ['ssl-mode=REQUIRED', false, false],
+  ['sslaccept=accept_invalid_certs', false, false],
+  ['tls=skip-verify', false, false],
+])(
+  'with %s, the CA is checked: %s, and the name is checked: %s',
+  (parameter, rejectUnauthorized, verifyIdentity) => {
+    const ssl = { ca: 'PEM', rejectUnauthorized: false, verifyIdentity: false };
+    expect(settingsOf({ uri: `${uri}?${parameter}`, ssl }).ssl).toEqual({
+      ca: 'PEM',
+      rejectUnauthorized,
+      verifyIdentity,
+    });
+  },
+);
+
+test('a TLS profile keeps its certificates when the URL asks for a check of the name', () => {
+  const withProfile = (ssl: string) => settingsOf({ uri: `${uri}?sslaccept=strict`, ssl }).ssl;
+  expect(withProfile('Amazon RDS')).toEqual({
+    ca: expect.arrayContaining([expect.stringContaining('BEGIN CERTIFICATE')]),
+    rejectUnauthorized: true,
+    verifyIdentity: true,
+  });
+  expect(withProfile('unknown')).toBe('unknown');
+});
 
 test.each([undefined, '', '名'.repeat(86), options])('inMysql rejects a bad name (%#)', (name) =>
   expectRejected(() => inMysql(uri, name as string), /1 to 255 bytes/),
