@@ -148,9 +148,9 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   records: {
     about:
-      'replicas on a Kubernetes API server, a MongoDB replica set, MariaDB and MySQL, and the Kubernetes manifests',
-    needs: 'Linux, micromamba, mariadb-server-core, mariadb-client-core',
-    minutes: 8,
+      'replicas on Kubernetes, MongoDB, MariaDB and MySQL, connection faults on those and PostgreSQL, and the Kubernetes manifests',
+    needs: 'Linux, micromamba, postgresql, mariadb-server-core, mariadb-client-core',
+    minutes: 12,
     folders: ['integration/records'],
   },
   browser: {

@@ -10,7 +10,6 @@ import { cleanups } from '../../support/cleanups.js';
 import { Run } from '../../support/runs.js';
 import { ALL_VERBS } from '../../support/servers/kubernetes.js';
 import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
-import { FaultyProxy } from '../replicas/proxy.js';
 import { describeOnKubernetes } from './cluster.js';
 import { connected, newReplica } from './suite.js';
 
@@ -83,18 +82,6 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
       const useOldToken = () => cluster().kubectl(`--token=${old} auth whoami`).catch(String);
       await expect.poll(useOldToken, { interval: 1_000 }).toMatch(/Unauthorized|logged in/);
     });
-  });
-
-  test('the leader keeps leadership when its connection hangs', async () => {
-    using proxy = await FaultyProxy.start(cluster().port);
-    const leader = replicaOn(
-      newName(),
-      account().url.replace(`:${cluster().port}`, `:${proxy.port}`),
-      LONG_TIMEOUT,
-    );
-    await expectSameTerm(leader, async () => proxy.silence());
-    expect(leader.warnings).toEqual([expect.stringMatching(/^RECORD_UNAVAILABLE: .*no response/)]);
-    await leader.stop();
   });
 
   test('the leader keeps leadership while the API server replies with HTTP 429 for 2 s', async () => {

@@ -1,4 +1,3 @@
-import { setTimeout as delay } from 'node:timers/promises';
 import { MongoClient } from 'mongodb';
 import { inMongo } from 'raftbeat/replicas';
 import { recordContract } from 'raftbeat/testing';
@@ -10,7 +9,6 @@ import { cleanups } from '../../support/cleanups.js';
 import { freeAddress } from '../../support/ports.js';
 import { command, findMongo, ReplicaSet, startMongod } from '../../support/servers/mongo.js';
 import { Fleet } from '../replicas/fleet.js';
-import { FaultyProxy } from '../replicas/proxy.js';
 import { connected, newReplica, recordSuite } from './suite.js';
 
 const bin = await findMongo();
@@ -76,18 +74,6 @@ describe.skipIf(bin === null)('with the lease stored in a MongoDB replica set,',
     const replica = newReplica(connected(url).open('billing'));
     await replica.start();
     await expect.poll(() => replica.metrics().health.text).toContain('await client.connect()');
-  });
-
-  test('when a connection hangs, the leader closes the connection and stays leader in the same term', async () => {
-    using proxy = await FaultyProxy.start((await set.primary()).port);
-    const own = new MongoClient(`mongodb://127.0.0.1:${proxy.port}/test?directConnection=true&maxPoolSize=1`);
-    const leader = newReplica(inMongo(own.db().collection('raftbeat'), 'silent'), 5_000);
-    const { signal } = await leader.elect();
-    proxy.silence();
-    await delay(5_000);
-    expect(signal.aborted).toBe(false);
-    await leader.stop();
-    await own.close();
   });
 
   test('start() fails if the password is wrong or the user lacks privileges', async () => {

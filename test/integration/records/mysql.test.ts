@@ -1,8 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import { type ConnectionOptions, createConnection } from 'mysql2/promise';
+import { type AuthPlugin, authPlugins, type ConnectionOptions } from 'mysql2';
 import { inMysql } from 'raftbeat/mysql';
 import { schedule } from 'raftbeat/schedule';
 import { recordContract } from 'raftbeat/testing';
@@ -13,8 +12,8 @@ import { Workspace } from '../../docs/workspace.js';
 import { cleanups } from '../../support/cleanups.js';
 import { expectToPass } from '../../support/expect-to-pass.js';
 import { findMariadb, findMysql, type Mysql, startMysql } from '../../support/servers/mysql.js';
-import { FaultyProxy } from '../replicas/proxy.js';
 import { newReplica, recordSuite } from './suite.js';
+import { LARGE, trafficSuite } from './traffic.js';
 
 const TLS = `${ROOT}test/support/fixtures/tls`;
 const ssl = { ca: readFileSync(`${TLS}/ca.crt`, 'utf8') };
@@ -24,11 +23,10 @@ const call = () => ({ signal: new AbortController().signal });
 describe.each([
   { name: 'MariaDB', product: await findMariadb() },
   { name: 'MySQL', product: await findMysql() },
-])('on $name with latin1, no autocommit and no strict mode,', ({ product }) => {
+])('on $name with latin1, no autocommit and no strict mode,', ({ name: productName, product }) => {
   if (product === null) return void test.skip('needs the server');
   let db: Mysql;
   const remove = (name: string) => db.sql('DELETE FROM raftbeat_records WHERE name = ?', [name]);
-  const through = ({ port }: FaultyProxy) => ({ uri: db.url, port });
 
   /** Creates an empty database and a user, both called `name`, and returns the options to connect with. */
   async function account(name: string, privileges = 'CREATE, SELECT, INSERT, UPDATE') {
@@ -72,6 +70,7 @@ describe.each([
   test.each<[string, () => ConnectionOptions]>([
     ['TLS', () => ({ uri: db.url, ssl })],
     ['a socket path', () => ({ socketPath: db.socketPath, user: 'root', database: 'billing' })],
+    ["Prisma's socket", () => ({ uri: `mysql://root@localhost/billing?socket=${db.socketPath}` })],
     [
       'a stream function',
       () => ({ stream: () => connect(db.socketPath), user: 'root', database: 'billing' }),
@@ -137,10 +136,47 @@ describe.each([
     expect(await startFailure(options)).toMatch(/UPDATE command denied/);
   });
 
-  test('an untrusted certificate is rejected with a warning', async () => {
-    const replica = newReplica(inMysql(`${db.url}?ssl=true`, 'untrusted'), 60_000);
-    await replica.start();
-    expect(replica.warnings).toEqual([expect.stringMatching(/^RECORD_UNAVAILABLE.*certificate/)]);
+  test('start() names TLS as a reason for a denied login', async () => {
+    const { uri } = await account('plain');
+    expect(await startFailure({ uri: `${uri}?allowPublicKeyRetrieval=true` })).toMatch(/require TLS/);
+  });
+
+  test('a call uses one plain query while the server has no prepared statements left', async () => {
+    const count = async (name: string) =>
+      Number((await db.sql(`SHOW GLOBAL STATUS LIKE '${name}'`))[0]?.['Value']);
+    await setGlobal('max_prepared_stmt_count', 0);
+    const options = { uri: db.url, connectAttributes: { test: 'unprepared' } };
+    for (const { run } of recordContract({ open: (name) => inMysql(options, name) })) await run();
+    const replica = newReplica(inMysql(options, `it's ? \\ 名`));
+    await replica.elect();
+    await replica.stop();
+    const record = inMysql(options, 'unprepared').dedicated!();
+    cleanups.push(() => record.close());
+    await record.swap(null, LARGE, call());
+    const before = await count('Com_stmt_prepare');
+    expect([await record.read(call()), await count('Com_stmt_prepare')]).toEqual([LARGE, before]);
+  });
+
+  trafficSuite(() => db.url, remove);
+
+  // MariaDB's default method is built into the driver's handshake, and uses no plugin.
+  test.runIf(productName === 'MySQL')('authPlugins supplies a new password for each login', async () => {
+    const options = await account('token');
+    let password = PASSWORD;
+    const plugin: AuthPlugin = (context) => {
+      context.connection.config.password = password;
+      return authPlugins.caching_sha2_password({})(context);
+    };
+    const record = inMysql(
+      { ...options, password: 'expired', authPlugins: { caching_sha2_password: plugin } },
+      'billing',
+    );
+    for (const next of ['second', 'third']) {
+      const connection = record.dedicated!();
+      expect(await connection.read(call()).finally(() => connection.close())).toBeNull();
+      await db.sql('ALTER USER token IDENTIFIED BY ?', [next]);
+      password = next;
+    }
   });
 
   test('a column that is too small rejects a value instead of truncating it', async () => {
@@ -172,27 +208,12 @@ describe.each([
     expect(replica.warnings.filter((text) => /^RECORD_NOT_DURABLE.* is 2,/.test(text))).toHaveLength(1);
   });
 
-  test.each(['idle', 'blocked'])(
-    'a call succeeds after the server closed the connection of a process that was %s',
-    async (state) => {
-      await setGlobal('wait_timeout', 1);
-      const record = inMysql(db.url, state);
-      await record.swap(null, 'a', call());
-      if (state === 'idle') await delay(1_500);
-      else Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
-      expect(await record.swap('a', 'b', call())).toBe(true);
-    },
-  );
-
-  test('a stored swap whose reply is lost rejects, instead of returning false', async () => {
-    using proxy = await FaultyProxy.start(db.server.port);
-    const record = inMysql(through(proxy), 'lost-reply');
+  test('a call succeeds although the server closed the connection while the event loop was blocked', async () => {
+    await setGlobal('wait_timeout', 1);
+    const record = inMysql(db.url, 'blocked');
     await record.swap(null, 'a', call());
-    await record.swap('a', 'b', call());
-    proxy.nextUpdate = 'reset';
-    // The statement is already prepared, so only its value can show the proxy the word that it looks for.
-    await expect(record.swap('b', 'UPDATE', call())).rejects.toMatchObject({ fatal: true });
-    expect(await record.read(call())).toBe('UPDATE');
+    Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1_500);
+    expect(await record.swap('a', 'b', call())).toBe(true);
   });
 
   test.each([false, true])('a process finishes its calls and exits by itself (TLS: %s)', async (isTls) => {
@@ -226,42 +247,5 @@ describe.each([
     const stored = async () =>
       JSON.stringify(JSON.parse((await record.read(call())) ?? '{}').schedules?.[text]);
     await expect.poll(stored).toContain(JSON.stringify(`失败: ${text}`).slice(1));
-  });
-
-  test('the leader keeps leadership when its connection hangs', async () => {
-    using proxy = await FaultyProxy.start(db.server.port);
-    const leader = newReplica(inMysql(through(proxy), 'silent'), 5_000);
-    const { signal } = await leader.elect();
-    proxy.silence();
-    await delay(5_000);
-    expect([signal.aborted, leader.warnings.length]).toEqual([false, 1]);
-    await leader.stop();
-  });
-
-  test('blocked UPDATE statements do not pile up while another session locks the lease row', async () => {
-    const replica = newReplica(inMysql(db.url, 'locked'), 1_000);
-    await replica.elect();
-    const locker = await createConnection(db.url);
-    await locker.query("SELECT * FROM raftbeat_records WHERE name = 'locked' FOR UPDATE");
-    await delay(6_000);
-    const waiting = await db.sql("SELECT id FROM information_schema.processlist WHERE info LIKE 'UPDATE%'");
-    await locker.end();
-    expect(waiting.length).toBeLessThanOrEqual(4);
-    await replica.elect();
-  });
-
-  test('a crash of the server loses no swap, does not fail start(), and ends with a leader', async () => {
-    const [replica, late] = [newReplica(inMysql(db.url, 'crash')), newReplica(inMysql(db.url, 'late'))];
-    const record = inMysql(db.url, 'crash-state');
-    const { fencingToken } = await replica.elect();
-    await record.swap(null, 'a', call());
-    await db.server.end();
-    await late.start();
-    expect(late.warnings[0]).toMatch(/^RECORD_UNAVAILABLE.*ECONNREFUSED/);
-    await expect.poll(() => replica.isLeader()).toBe(false);
-    await db.server.restart();
-    expect((await replica.elect()).fencingToken).toBeGreaterThanOrEqual(fencingToken);
-    await late.elect();
-    expect(await record.read(call())).toBe('a');
   });
 });

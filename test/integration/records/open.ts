@@ -1,6 +1,6 @@
 import { MongoClient } from 'mongodb';
 import pg from 'pg';
-import { inMysql } from 'raftbeat/mysql';
+import * as mysql from 'raftbeat/mysql';
 import type { SharedRecord } from 'raftbeat/replicas';
 import * as current from 'raftbeat/replicas';
 
@@ -14,7 +14,8 @@ export interface Records {
  * Connects to any supported database, or to a Kubernetes API server. A `kubernetes:` URL has the service
  * account's directory as its path. The adapters come from this version, unless a release's are given.
  */
-export function connect(url: string, { inKubernetes, inMongo, inPostgres } = current): Records {
+export function connect(url: string, adapters: typeof current & Partial<typeof mysql> = current): Records {
+  const { inKubernetes, inMongo, inMysql = mysql.inMysql, inPostgres } = adapters;
   if (url.startsWith('kubernetes:')) {
     const { hostname, port, pathname: directory } = new URL(url);
     const open = (name: string): SharedRecord => {

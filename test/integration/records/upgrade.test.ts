@@ -1,24 +1,26 @@
+import * as mysql from 'raftbeat/mysql';
 import * as replicas from 'raftbeat/replicas';
 import * as schedules from 'raftbeat/schedule';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { Previous } from '../../support/previous-release.js';
 import { findMongo, startMongod } from '../../support/servers/mongo.js';
+import { findMariadb, startMysql } from '../../support/servers/mysql.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 import { describeOnKubernetes } from './cluster.js';
 import { connect } from './open.js';
 
-const CURRENT = { ...replicas, ...schedules };
-const RELEASED = { '19cd40e5': await load('19cd40e5'), fc2324ef: await load('fc2324ef') };
-const ORDERS = Object.entries(RELEASED).flatMap(([name, old]): [string, (typeof CURRENT)[]][] => [
-  [`release ${name}`, [old, CURRENT, old, CURRENT]],
-  [`this version, beside ${name},`, [CURRENT, old, CURRENT, old]],
-]);
+const CURRENT = { ...replicas, ...schedules, ...mysql };
+const LATEST = { '058a8558': await load('058a8558') };
+const RELEASED = { '19cd40e5': await load('19cd40e5'), fc2324ef: await load('fc2324ef'), ...LATEST };
 
-async function load(version: '19cd40e5' | 'fc2324ef'): Promise<typeof CURRENT> {
+async function load(version: '19cd40e5' | 'fc2324ef' | '058a8558'): Promise<typeof CURRENT> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {
+    // Earlier releases have no MySQL record.
+    ...(version === '058a8558' ? await previous.import<typeof mysql>('./mysql') : mysql),
     ...(await previous.import<typeof replicas>('./replicas')),
     ...(await previous.import<typeof schedules>('./schedule')),
   };
@@ -48,8 +50,13 @@ async function start(version: typeof CURRENT, url: string, service: string) {
   return { replica, problems, schedule, control: (name: string) => version.controlSchedule(replica, name) };
 }
 
-function upgradeSuite(url: () => string): void {
-  test.each(ORDERS)('both versions take turns holding a lease that %s created', async (_, versions) => {
+function upgradeSuite(url: () => string, releases: Record<string, typeof CURRENT> = RELEASED): void {
+  const orders = Object.entries(releases).flatMap(([name, old]): [string, (typeof CURRENT)[]][] => [
+    [`release ${name}`, [old, CURRENT, old, CURRENT]],
+    [`this version, beside ${name},`, [CURRENT, old, CURRENT, old]],
+  ]);
+
+  test.each(orders)('both versions take turns holding a lease that %s created', async (_, versions) => {
     const service = crypto.randomUUID();
     const tokens: number[] = [];
     let leader: replicas.Replica | undefined;
@@ -64,7 +71,7 @@ function upgradeSuite(url: () => string): void {
     expect(tokens).toEqual([...new Set(tokens)].toSorted((a, b) => a - b));
   });
 
-  test.each(ORDERS)('both versions take turns continuing schedules that %s created', async (_, versions) => {
+  test.each(orders)('both versions take turns continuing schedules that %s created', async (_, versions) => {
     const service = crypto.randomUUID();
     const runs: number[] = [];
     for (const [at, version] of versions.entries()) {
@@ -92,6 +99,28 @@ test('each released version has its own adapters', () => {
 });
 
 describeOnKubernetes('in a Kubernetes Lease,', ({ account }) => upgradeSuite(() => account().url));
+
+describe.skipIf(!(await hasPostgres()))('in a PostgreSQL table,', () => {
+  let url: string;
+  beforeAll(async () => {
+    const server = await startPostgres();
+    url = server.url;
+    return server.end;
+  });
+  upgradeSuite(() => url, LATEST);
+});
+
+const mariadb = await findMariadb();
+
+describe.skipIf(mariadb === null)('in a MariaDB table,', () => {
+  let url: string;
+  beforeAll(async () => {
+    const server = await startMysql(mariadb!);
+    url = server.url;
+    return server.end;
+  });
+  upgradeSuite(() => url, LATEST);
+});
 
 const bin = await findMongo();
 

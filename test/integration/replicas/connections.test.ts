@@ -1,7 +1,6 @@
 import { ifError } from 'node:assert';
 import { execFileSync } from 'node:child_process';
 import { Socket } from 'node:net';
-import { setTimeout as delay } from 'node:timers/promises';
 import pg from 'pg';
 import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
@@ -77,19 +76,6 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
         expect(await record.read(call())).toBeNull();
       },
     );
-
-    test('a connection that stops responding is replaced', async () => {
-      const proxy = await proxyTo(server.port);
-      const pool = poolOn(proxy.port, { idleTimeoutMillis: 0 });
-      await Promise.all([1, 2, 3].map(() => pool.query('SELECT pg_sleep(0.1)')));
-      const record = open(pool, 'row');
-      await record.swap(null, 'a', call());
-      proxy.silence();
-      for (let left = open === dedicated ? 1 : 3; left > 0; left--)
-        await expect(record.read(within(100))).rejects.toThrow();
-      expect(await record.read(call())).toBe('a');
-      expect(pool.totalCount).toBe(pool.idleCount);
-    });
 
     test('after several logins hang, calls succeed again and no connections leak', async () => {
       const proxy = await proxyTo(server.port);
@@ -167,12 +153,6 @@ describe.skipIf(!(await hasPostgres()))('PostgreSQL connections', () => {
     );
     await dedicated(pool, 'row').read(call());
     expect(codes).toEqual(['22012']);
-  });
-
-  test('a replica becomes the leader even if logging in takes longer than the query timeout', async () => {
-    const password = () => delay(1_200, 'right');
-    const replica = newReplica(newPool({ user: 'app', password }), 'lease', 2_000);
-    await expect(replica.elect()).resolves.toHaveProperty('fencingToken');
   });
 
   test("the leader keeps its lease when the pool's `maxLifetimeSeconds` forces a reconnect", async () => {

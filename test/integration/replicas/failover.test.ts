@@ -14,22 +14,6 @@ async function started(server: Promise<Postgres>): Promise<Postgres> {
 const leadersOf = (replicas: readonly WatchedReplica[]) => replicas.filter((replica) => replica.isLeader());
 
 describe.skipIf(!(await hasPostgres()))('with a PostgreSQL standby', () => {
-  test('when the database address moves to the promoted standby, the leader reconnects', async () => {
-    const primary = await started(startPostgres());
-    const address = await proxyTo(primary.port);
-    const first = newReplica(poolOn(address.port, { maxLifetimeSeconds: 1 }), 'lease', TIMEOUT);
-    await first.elect();
-    const standby = await started(primary.standby());
-    await standby.promote();
-    const second = newReplica(poolOn(standby.port), 'lease', TIMEOUT);
-    await second.elect();
-    expect(first.isLeader()).toBe(true);
-
-    address.target = standby.port;
-    await expect.poll(() => first.leader?.ip, { timeout: 5 * TIMEOUT }).toBe(second.label);
-    expect(leadersOf([first, second])).toEqual([second]);
-  });
-
   test('raftbeat replicas report that the standby is read-only, and elect a leader after its promotion', async () => {
     const primary = await started(startPostgres());
     const standby = await started(primary.standby());

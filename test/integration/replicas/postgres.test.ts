@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import { expectToPass } from '../../support/expect-to-pass.js';
 import { hasPgBouncer, startPgBouncer } from '../../support/servers/pgbouncer.js';
 import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
+import { LARGE, trafficSuite } from '../records/traffic.js';
 import { backends, call, dedicated, newReplica, poolOn } from './support.js';
 
 const hasServer = await hasPostgres();
@@ -27,6 +28,24 @@ describe.skipIf(!hasServer)('inPostgres()', () => {
     ['with serializable transactions', (name: string) => inPostgres(newPool(serializable), name)],
   ])('%s', (_, open) => {
     test.each(recordContract({ open }))('$name', ({ run }) => expectToPass(run));
+  });
+
+  trafficSuite(
+    () => postgres.url,
+    (name) => newPool().query('DELETE FROM raftbeat_records WHERE name = $1', [name]),
+  );
+
+  test.each([
+    ['lacks', 'ALTER FUNCTION sha256 RENAME TO hidden'],
+    ['denies', 'REVOKE EXECUTE ON FUNCTION sha256 FROM PUBLIC'],
+  ])('reads keep working on a server that %s sha256()', async (name, change) => {
+    await newPool().query(`CREATE ROLE ${name} LOGIN PASSWORD 'right'`);
+    await newPool().query(`CREATE DATABASE ${name} OWNER ${name}`);
+    await newPool({ database: name }).query(change);
+    const pool = newPool({ database: name, user: name, password: 'right' });
+    await inPostgres(pool, 'row').swap(null, LARGE, call());
+    for (const record of [inPostgres(pool, 'row'), dedicated(pool, 'row')])
+      for (const _ of [1, 2, 3]) expect(await record.read(call())).toBe(LARGE);
   });
 
   test('batches the queries of schedules that store their state in the same row', async () => {

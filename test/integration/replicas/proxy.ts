@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { setTimeout as delay } from 'node:timers/promises';
 
 /**
  * A fault that the proxy applies to a request. `hang` drops the request. `late` delivers the request after
@@ -17,6 +18,12 @@ export class FaultyProxy implements Disposable {
   isPartitioned = false;
   roundTripMs = 0;
   lateMs = 0;
+  /** The number of bytes that the server has sent. */
+  sentBytes = 0;
+  /** How long a new connection waits before it reaches the server. */
+  loginMs = 0;
+  /** The fault to apply to the next request of any kind. It is cleared after one use. */
+  nextRequest: Fault | null = null;
   /** The fault to apply to the next UPDATE statement. It is cleared after one use. */
   nextUpdate: Fault | null = null;
   readonly #server = createServer({ noDelay: true });
@@ -26,9 +33,12 @@ export class FaultyProxy implements Disposable {
   static async start(port: number): Promise<FaultyProxy> {
     const proxy = new FaultyProxy();
     proxy.target = port;
-    proxy.#server.on('connection', (client) =>
-      proxy.#relay(client, connect({ port: proxy.target, host: '127.0.0.1', noDelay: true })),
-    );
+    proxy.#server.on('connection', async (client) => {
+      proxy.#sockets.push(client.on('error', () => {}));
+      if (proxy.loginMs > 0) await delay(proxy.loginMs);
+      if (!client.destroyed)
+        proxy.#relay(client, connect({ port: proxy.target, host: '127.0.0.1', noDelay: true }));
+    });
     await once(proxy.#server.listen(0, '127.0.0.1'), 'listening');
     proxy.port = (proxy.#server.address() as AddressInfo).port;
     proxy.url = `postgres://postgres@127.0.0.1:${proxy.port}/postgres`;
@@ -43,23 +53,33 @@ export class FaultyProxy implements Disposable {
     for (const socket of this.#sockets) this.#silent.add(socket);
   }
 
+  /** Closes the open connections, as a server does with idle ones. */
+  closeConnections(): void {
+    for (const socket of this.#sockets.splice(0)) socket.destroy();
+  }
+
   #relay(client: Socket, server: Socket): void {
     let fault: Fault | null = null;
     const later = (send: () => void): void => {
       if (this.isPartitioned || fault === 'hang' || this.#silent.has(client)) return;
       setTimeout(send, fault === 'late' ? this.lateMs : this.roundTripMs / 2);
     };
-    for (const socket of [client, server]) this.#sockets.push(socket.on('error', () => {}));
+    this.#sockets.push(server.on('error', () => {}));
     client.on('data', (data) => {
-      if (data.includes('UPDATE')) [fault, this.nextUpdate] = [this.nextUpdate, null];
+      if (this.nextRequest !== null) [fault, this.nextRequest] = [this.nextRequest, null];
+      else if (data.includes('UPDATE')) [fault, this.nextUpdate] = [this.nextUpdate, null];
       later(() => server.write(data));
     });
+    server.on('data', ({ length }) => {
+      this.sentBytes += length;
+    });
     server.on('data', (data) => (fault === 'reset' ? client.destroy() : later(() => client.write(data))));
+    server.on('close', () => later(() => client.end()));
     client.on('close', () => later(() => server.end()));
   }
 
   [Symbol.dispose](): void {
     this.#server.close();
-    for (const socket of this.#sockets) socket.destroy();
+    this.closeConnections();
   }
 }

@@ -74,26 +74,6 @@ describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', 
   });
 
   describe.concurrent('during faults and deploys', () => {
-    test('there is no leader during a database outage, and a leader is elected after the database recovers', async ({
-      expect,
-      onTestFinished,
-    }) => {
-      const own = await startPostgres();
-      onTestFinished(() => own.end());
-      await using fleet = new Fleet(own.url, expect);
-      const pids = await fleet.start(2);
-      await fleet.nextLeader();
-      await own.crash();
-      const crashedAt = nowMs();
-      pids.push(...(await fleet.start(1)));
-      await delay(6 * TIMEOUT);
-      expect(fleet.entries('leading').at(-1)?.since).toBeLessThan(crashedAt + TIMEOUT);
-      for (const each of pids)
-        await fleet.find('warning', ({ pid, text = '' }) => pid === each && text.includes('ECONNREFUSED'));
-      await own.recover();
-      await expectFailover(fleet, crashedAt);
-    });
-
     test('the replicas keep or regain a leader when database calls are slow, hang or get no reply', async ({
       expect,
     }) => {

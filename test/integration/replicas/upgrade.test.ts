@@ -6,7 +6,7 @@ import { Previous } from '../../support/previous-release.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
 import { poolOn, schemas, sharedServer } from './support.js';
 
-const VERSIONS = ['ae39967', '19cd40e5', 'fc2324ef'] as const;
+const VERSIONS = ['ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const;
 
 describe.skipIf(!(await hasPostgres())).each(VERSIONS)(
   'replicas of %s and of this version',

@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
-import { cpSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { condaPrograms } from '../conda.js';
@@ -12,6 +12,9 @@ export const findKubernetes = (): Promise<string | null> =>
   condaPrograms('kubernetes', 'kubernetes-server=1.34', 'kubernetes-client=1.34', 'etcd');
 
 export const ALL_VERBS = ['get', 'update', 'create'];
+
+/** The administrator's token, which all clusters of this process accept. */
+const ADMIN_TOKEN = crypto.randomUUID();
 
 /** A service account, with the files that a pod would have. */
 export interface Account {
@@ -82,6 +85,17 @@ export class Kubernetes {
     return { name, directory, url: `kubernetes://127.0.0.1:${this.port}${directory}` };
   }
 
+  /** Returns an account that works on this cluster and on `other`, as it would on a restored control plane. */
+  sharedAccount(other: Kubernetes): Account {
+    const directory = mkdtempSync(join(this.directory, 'account-'));
+    const certificates = [this, other].map((each) =>
+      readFileSync(join(each.directory, 'apiserver.crt'), 'utf8'),
+    );
+    const files = { namespace: 'default', token: ADMIN_TOKEN, 'ca.crt': certificates.join('') };
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(directory, name), text);
+    return { name: 'admin', directory, url: `kubernetes://127.0.0.1:${this.port}${directory}` };
+  }
+
   async grant({ name }: Account, verbs: readonly string[], lease?: string): Promise<void> {
     const only = lease === undefined ? '' : ` --resource-name=${lease}`;
     await this.kubectl(`create role ${name} --verb=${verbs} --resource=leases${only}`);
@@ -100,6 +114,11 @@ export class Kubernetes {
     return () => this.kubectl(`delete secret ${secret}`);
   }
 
+  /** Kills the API server, until {@link restart} is called. */
+  crash(): Promise<void> {
+    return this.#api.end();
+  }
+
   /** Kills the API server, starts it again after `downMs`, and waits until it is ready. */
   async restart(downMs = 0): Promise<void> {
     await this.#api.restart(downMs);
@@ -114,14 +133,10 @@ export class Kubernetes {
 
   async #start(): Promise<void> {
     const { bin, directory } = this;
-    const [key, tokens, token] = [
-      join(directory, 'accounts.key'),
-      join(directory, 'tokens'),
-      crypto.randomUUID(),
-    ];
+    const [key, tokens] = [join(directory, 'accounts.key'), join(directory, 'tokens')];
     const { privateKey } = generateKeyPairSync('rsa', { modulusLength: 2_048 });
     writeFileSync(key, privateKey.export({ type: 'pkcs1', format: 'pem' }));
-    writeFileSync(tokens, `${token},admin,admin,system:masters\n`);
+    writeFileSync(tokens, `${ADMIN_TOKEN},admin,admin,system:masters\n`);
     const peer = `http://${await freeAddress()}`;
     this.#etcd = await Server.start({
       name: join(bin, 'etcd'),
@@ -158,7 +173,7 @@ export class Kubernetes {
       apiVersion: 'v1',
       kind: 'Config',
       clusters: [{ name: 'test', cluster }],
-      users: [{ name: 'admin', user: { token } }],
+      users: [{ name: 'admin', user: { token: ADMIN_TOKEN } }],
       contexts: [{ name: 'test', context: { cluster: 'test', user: 'admin' } }],
       'current-context': 'test',
     };

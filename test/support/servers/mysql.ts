@@ -56,7 +56,8 @@ export async function startMysql(
 ): Promise<Mysql> {
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-mysql-'));
   const socketPath = `${directory}/socket`;
-  const data = [`--datadir=${directory}/data`, `--user=${userInfo().username}`];
+  // A starting server deletes the temporary tables in its `tmpdir`, even those of other servers.
+  const data = [`--datadir=${directory}/data`, `--tmpdir=${directory}`, `--user=${userInfo().username}`];
   await promisify(execFile)(initializer, [...args, ...data]);
   const fixed = ['--no-defaults', ...data, `--socket=${socketPath}`, '--bind-address=127.0.0.1'];
   const server = await Server.start({

@@ -1,0 +1,20 @@
+// Runs a lease and a schedule on the server at the given URL, and stops on SIGTERM without calling exit().
+import { Replica } from 'raftbeat/replicas';
+import { schedule } from 'raftbeat/schedule';
+import { connect } from '../open.js';
+
+const records = connect(process.argv[2] ?? '');
+const name = crypto.randomUUID();
+const raft = new Replica({ record: records.open(name), leaderTimeoutMs: 2_000 });
+const keepAlive = setInterval(() => {}, 1_000);
+process.once('SIGTERM', async () => {
+  await raft.stop();
+  await records.close();
+  clearInterval(keepAlive);
+  console.log('stopped');
+});
+await raft.start();
+void schedule(raft, { name: 'report', cron: '* * * * * *', record: records.open(`${name}-schedules`) }, () =>
+  console.log('running the job'),
+);
+console.log('started');
