@@ -73,6 +73,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     needsRecordServers: true,
     short: ['--seconds', '2'],
   },
+  database: {
+    programs: ['database', 'database/service'],
+    needs: [POSTGRES],
+    needsRecordServers: true,
+    short: ['--minutes', '1'],
+  },
   failover: {
     programs: ['failover', ...MEMBERS],
     needs: [ETCD, POSTGRES, ['redis-server']],

@@ -1,0 +1,130 @@
+// Measures what a quiet service costs its database: network traffic, and WAL or binary log. Each system has its
+// own server. Byte counts do not depend on the machine's load, so all systems run at once.
+import { execFileSync, fork } from 'node:child_process';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
+import pg from 'pg';
+import { condaPrograms } from '../support/conda.js';
+import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
+import { startPostgres } from '../support/servers/postgres.js';
+import { Machine } from './report.js';
+
+interface Database {
+  readonly url: string;
+  /** Returns the number of bytes written to the WAL or the binary log so far. */
+  logBytes(): Promise<number>;
+  end(): Promise<unknown>;
+}
+
+const { values } = parseArgs({
+  options: {
+    // Use whole minutes, because one schedule runs every minute.
+    minutes: { type: 'string', default: '5' },
+    json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-database.json') },
+  },
+});
+const RIVALS = ['pg-boss@12.40.0', 'graphile-worker@0.18.0'];
+const RIVALS_DIRECTORY = fileURLToPath(new URL('rivals', import.meta.url));
+const SERVICE = fileURLToPath(new URL('database/service.mjs', import.meta.url));
+const WARM_UP_MS = 15_000;
+const MINUTES_PER_DAY = 1_440;
+
+// Both rivals need Node 22 or later.
+const programs =
+  Number.parseInt(process.versions.node, 10) >= 22 ? null : await condaPrograms('node-24', 'nodejs=24');
+const execPath = programs === null ? process.execPath : join(programs, 'node');
+const flags = [
+  '--prefix',
+  RIVALS_DIRECTORY,
+  '--ignore-scripts',
+  '--no-audit',
+  '--no-fund',
+  '--loglevel=error',
+];
+execFileSync('npm', ['install', ...flags, ...RIVALS], { stdio: 'inherit' });
+
+const machine = new Machine();
+const rows = await Promise.all([
+  measure('raftbeat', postgres),
+  measure('pg-boss', postgres),
+  measure('graphile-worker', postgres),
+  measure('raftbeat', mysql),
+]);
+console.log('MB a day, for three instances with twelve daily schedules and one that runs every minute:');
+console.table(rows);
+machine.report(values.json, { rows });
+
+async function measure(system: string, start: () => Promise<Database>): Promise<object> {
+  const database = await start();
+  const url = new URL(database.url);
+  const meter = await startMeter(Number(url.port));
+  url.port = String(meter.port);
+  const service = fork(SERVICE, [system, url.href, RIVALS_DIRECTORY], { execPath, execArgv: [] });
+  const exited = once(service, 'exit');
+  try {
+    await Promise.race([once(service, 'message'), exited]);
+    if (service.exitCode !== null) throw new Error(`${system} did not start`);
+    await delay(WARM_UP_MS);
+    const [before, logBefore] = [{ ...meter.bytes }, await database.logBytes()];
+    let runs = 0;
+    service.on('message', () => runs++);
+    await delay(Number(values.minutes) * 60_000);
+    if (runs === 0) throw new Error(`${system} ran nothing`);
+    const perDay = (bytes: number): number =>
+      Math.round((bytes * MINUTES_PER_DAY) / Number(values.minutes) / 1e6);
+    return {
+      system,
+      database: start.name,
+      runs,
+      'sent by the server': perDay(meter.bytes.sent - before.sent),
+      received: perDay(meter.bytes.received - before.received),
+      log: perDay((await database.logBytes()) - logBefore),
+    };
+  } finally {
+    service.kill('SIGKILL');
+    await exited;
+    await database.end();
+  }
+}
+
+/** Starts a TCP proxy that counts bytes from the server's point of view. */
+async function startMeter(target: number) {
+  const bytes = { sent: 0, received: 0 };
+  const proxy = createServer((client) => {
+    const server = connect(target, '127.0.0.1');
+    for (const [from, to, direction] of [
+      [server, client, 'sent'],
+      [client, server, 'received'],
+    ] as const) {
+      from.on('error', () => to.destroy()).pipe(to);
+      from.on('data', ({ length }) => {
+        bytes[direction] += length;
+      });
+    }
+  });
+  await once(proxy.unref().listen(0, '127.0.0.1'), 'listening');
+  return { bytes, port: (proxy.address() as AddressInfo).port };
+}
+
+async function postgres(): Promise<Database> {
+  const { url, end } = await startPostgres('autovacuum=off');
+  const pool = new pg.Pool({ connectionString: url }).on('error', () => {});
+  return {
+    url,
+    logBytes: async () =>
+      Number((await pool.query("SELECT pg_current_wal_lsn() - '0/0' AS bytes")).rows[0].bytes),
+    end: () => pool.end().then(end),
+  };
+}
+
+async function mysql(): Promise<Database> {
+  const { url, sql, end } = await startMysql((await findMysql()) as MysqlProduct);
+  const logBytes = async (): Promise<number> =>
+    (await sql('SHOW BINARY LOGS')).reduce((sum, { File_size }) => sum + Number(File_size), 0);
+  return { url, logBytes, end };
+}

@@ -1,0 +1,64 @@
+// Three instances of a quiet service, with default options. It sends its parent one message when it is ready,
+// and one for each run of the schedule that is due every minute.
+import { createRequire } from 'node:module';
+import { join } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { pathToFileURL } from 'node:url';
+import pg from 'pg';
+import { inMysql } from 'raftbeat/mysql';
+import { inPostgres, Replica } from 'raftbeat/replicas';
+import { controlSchedule, schedule } from 'raftbeat/schedule';
+import { endWithParent } from '../../support/parent.js';
+
+const [system = '', url = '', rivals = ''] = process.argv.slice(2);
+const DAILY = Array.from({ length: 12 }, (_, at) => `housekeeping-${at}`);
+const HALF_A_DAY_AWAY = `0 ${(new Date().getHours() + 12) % 24} * * *`;
+const HISTORY_ENTRIES = 5;
+let isReady = false;
+
+const loadRival = () =>
+  import(pathToFileURL(createRequire(join(rivals, 'package.json')).resolve(system)).href);
+const onRun = async (): Promise<void> => void (isReady && process.send?.('run'));
+
+async function startRaftbeat(instance: number): Promise<void> {
+  const pool = new pg.Pool({ connectionString: url }).on('error', () => {});
+  // Equal options would make the instances share one connection, and what it has read.
+  const options = { uri: url, connectAttributes: { instance } };
+  const open = (name: string) => (url.startsWith('mysql:') ? inMysql(options, name) : inPostgres(pool, name));
+  const raft = new Replica({ record: open('billing') });
+  await raft.start();
+  const record = open('billing-schedules');
+  let finished = 0;
+  for (const name of DAILY) void schedule(raft, { name, cron: HALF_A_DAY_AWAY, record }, () => finished++);
+  void schedule(raft, { name: 'minutely', cron: '* * * * *', record }, onRun);
+  // The history is part of the record, so fill it first.
+  for (let round = 1; instance === 1 && round <= HISTORY_ENTRIES; round++) {
+    await Promise.all([...DAILY, 'minutely'].map((name) => controlSchedule(raft, name).runNow()));
+    do await delay(500);
+    while (finished < round * DAILY.length);
+    await delay(500);
+  }
+}
+
+async function startPgBoss(): Promise<void> {
+  const boss = new (await loadRival()).PgBoss(url).on('error', console.error);
+  await boss.start();
+  // One queue for all schedules is its cheapest setup.
+  await boss.createQueue('jobs');
+  for (const key of DAILY) await boss.schedule('jobs', HALF_A_DAY_AWAY, null, { key });
+  await boss.schedule('jobs', '* * * * *', null, { key: 'minutely' });
+  await boss.work('jobs', onRun);
+}
+
+async function startGraphileWorker(): Promise<void> {
+  const { Logger, run } = await loadRival();
+  const crontab = [...DAILY.map((id) => `${HALF_A_DAY_AWAY} job ?id=${id}`), '* * * * * job'].join('\n');
+  const logger = new Logger(() => () => {});
+  await run({ connectionString: url, crontab, taskList: { job: onRun }, logger, noHandleSignals: true });
+}
+
+endWithParent();
+const start = { 'pg-boss': startPgBoss, 'graphile-worker': startGraphileWorker }[system] ?? startRaftbeat;
+for (const instance of [1, 2, 3]) await start(instance);
+isReady = true;
+process.send?.('ready');
