@@ -42,7 +42,10 @@ export interface Connector<Connection> {
 
 /** Runs calls on a connection that it opens when necessary. */
 export interface ConnectionRunner<Connection> {
-  /** Calls take turns, because aborting one closes the connection. A call keeps the process alive. */
+  /**
+   * Calls take turns, because aborting one closes the connection. A call keeps the process alive.
+   * @param work must reject when its connection is destroyed, and must not watch `signal`
+   */
   run<Result>(signal: AbortSignal, work: (connection: Connection) => Promise<Result>): Promise<Result>;
 }
 
@@ -69,6 +72,10 @@ export class ConnectionOwner<Connection extends OwnedConnection> implements Conn
   readonly #attempts = new Set<Attempt>();
   /** Resolves when the latest call has ended. */
   #idle: Promise<unknown> = Promise.resolve();
+  /** The signal of the last call that had to wait for a login. */
+  #loginSignal: AbortSignal | null = null;
+  /** Whether the latest call was aborted, but its request is still running. */
+  #isFinishing = false;
   #timer: NodeJS.Timeout | undefined;
   #hasWarned = false;
   #isClosed = false;
@@ -112,16 +119,38 @@ export class ConnectionOwner<Connection extends OwnedConnection> implements Conn
     work: (connection: Connection) => Promise<Result>,
   ): Promise<Result> {
     signal.throwIfAborted();
-    if (this.#current?.isClosed !== false) await abortable(signal, () => this.#connect());
+    if (this.#isFinishing) await this.#finishPreviousCall(signal);
+    if (this.#current?.isClosed !== false) {
+      this.#loginSignal = signal;
+      await abortable(signal, () => this.#connect());
+    }
+    signal.throwIfAborted();
     const connection = this.#current as Connection;
-    const result = abortable(signal, () => work(connection)).catch((error: unknown) => {
-      // Drop the connection even after an SQL error: the server may have become a read-only standby, and its
-      // host name may now point to the new primary.
-      if (!this.#connector.survives?.(error)) connection.destroy(error);
+    // A login that ends just before the deadline leaves the request no time. Dropping the new connection for that
+    // would repeat the login forever, so such a request may go on during the next call.
+    const mayOutlive = signal === this.#loginSignal;
+    const result = (mayOutlive ? work(connection) : abortable(signal, () => work(connection))).catch(
+      (error: unknown) => {
+        // Drop the connection even after an SQL error: the server may have become a read-only standby, and its
+        // host name may now point to the new primary.
+        if (!this.#connector.survives?.(error)) connection.destroy(error);
+        throw error;
+      },
+    );
+    this.#idle = result.catch(() => {});
+    try {
+      return await abortable(signal, () => result);
+    } finally {
+      this.#isFinishing = mayOutlive && signal.aborted;
+    }
+  }
+
+  async #finishPreviousCall(signal: AbortSignal): Promise<void> {
+    this.#isFinishing = false;
+    await abortable(signal, () => this.#idle).catch((error: unknown) => {
+      this.#current?.destroy(error);
       throw error;
     });
-    this.#idle = result.catch(() => {});
-    return result;
   }
 
   /**

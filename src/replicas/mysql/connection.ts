@@ -3,6 +3,7 @@ import { type ConnectionOptions, createConnection, type Connection as Driver } f
 import { RaftError } from '../../core/errors.js';
 import { detached } from '../../runtime/async-context.js';
 import { reasonOf } from '../../runtime/reason.js';
+import { withPlainErrors } from '../../workarounds/mysql-auth.js';
 import { checkCertificateAgainst } from '../../workarounds/mysql-tls.js';
 import { abortable } from '../abortable.js';
 import type { Connector, OwnedConnection } from '../connection-owner.js';
@@ -46,9 +47,10 @@ export class Connection implements OwnedConnection {
 
   /** Starts to log in. The first statement waits for the login, and reports its failure. */
   constructor(settings: ConnectionOptions) {
+    const plugins = settings.authPlugins && { authPlugins: withPlainErrors(settings.authPlugins) };
     try {
       // The owner limits the login. The driver would end a slow one after 10 s.
-      this.#driver = detached(() => createConnection({ ...settings, connectTimeout: 0 }));
+      this.#driver = detached(() => createConnection({ ...settings, ...plugins, connectTimeout: 0 }));
     } catch (cause) {
       if (!['TypeError', 'RangeError'].includes(Object(cause).name)) throw cause;
       throw new RaftError('BAD_OPTION', `mysql2 rejected the options of inMysql: ${reasonOf(cause)}`);

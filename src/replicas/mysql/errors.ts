@@ -14,6 +14,13 @@ const DISCONNECTED = [1927, 4031];
 /** A syntax error, Vitess's general error, an unsupported feature, and a missing or forbidden function. */
 const UNSUPPORTED = [1064, 1105, 1235, 1305, 1370];
 
+const BROKEN_OFF = [
+  'HANDSHAKE_SSL_ERROR',
+  'HANDSHAKE_NO_SSL_SUPPORT',
+  'AUTH_SWITCH_PLUGIN_ERROR',
+  'MYSQL_CLEAR_PASSWORD_NOT_ENABLED',
+  'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED',
+];
 const BLOCK_RISK = `After max_connect_errors failed handshakes, the server blocks every client on this host. raftbeat therefore waits up to ${MAX_LOGIN_WAIT_MS / 60_000} minutes between attempts, so recovery can take that long`;
 
 /** The remedies for errors that retrying cannot fix, by the server's error number or the driver's code. */
@@ -33,7 +40,7 @@ const REMEDIES: readonly (readonly [errors: readonly unknown[], remedy: string])
   [[3159, 'HANDSHAKE_NO_SSL_SUPPORT'], 'Make the ssl option match the server'],
   [
     [1251, 'AUTH_SWITCH_PLUGIN_ERROR', 'MYSQL_CLEAR_PASSWORD_NOT_ENABLED'],
-    'Pass the authentication options that mysql2 needs, as in inMysql({ uri, ssl }, name)',
+    'Pass the authentication options that mysql2 needs, as in inMysql({ uri, ssl }, name), and check any function in authPlugins',
   ],
   // MySQL also asks for the key exchange if the password does not match the one in its cache.
   [
@@ -52,12 +59,13 @@ export function errorOf(cause: unknown): unknown {
   if (TOO_LARGE.includes(errno)) return new RaftError('TOO_LARGE', problem, { cause });
   const [, remedy] = REMEDIES.find(([errors]) => errors.includes(errno) || errors.includes(code)) ?? [];
   if (remedy === undefined) return cause;
-  return new RaftError('STORE_FAILED', `${problem.replace(/\.$/, '')}. ${remedy}`, { cause });
+  const risk = isFailedHandshake(cause) ? `. ${BLOCK_RISK}` : '';
+  return new RaftError('STORE_FAILED', `${problem.replace(/\.$/, '')}. ${remedy}${risk}`, { cause });
 }
 
-/** Whether the login ended before TLS was established. The server counts each such login against the host. */
+/** Whether the driver broke the login off. Unlike a wrong password, the server counts that against the host. */
 export function isFailedHandshake(error: unknown): boolean {
-  return ['HANDSHAKE_SSL_ERROR', 'HANDSHAKE_NO_SSL_SUPPORT'].includes(Object(error).code);
+  return BROKEN_OFF.includes(Object(error).code);
 }
 
 /** Adds the remedy to a failed TLS handshake. The result still counts as an outage. */

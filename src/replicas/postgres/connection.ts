@@ -89,10 +89,13 @@ export class Connection implements OwnedConnection {
   }
 
   /** Runs one query. Calls must not overlap. */
-  readonly query = async (text: string, signal: AbortSignal): Promise<Rows> => {
-    const run = async (): Promise<unknown> => this.#query(text);
-    return rowsOf(await abortable(signal, () => abortable(this.#closed.signal, run)));
-  };
+  readonly query = (text: string, signal: AbortSignal): Promise<Rows> =>
+    abortable(signal, () => this.send(text));
+
+  /** Runs one query, which ends only with its reply or with the connection. */
+  async send(text: string): Promise<Rows> {
+    return rowsOf(await abortable(this.#closed.signal, async () => this.#query(text)));
+  }
 
   /**
    * Closes the connection gracefully, so that the server does not log an error. If the server is unreachable,

@@ -63,7 +63,7 @@ export class LeaseRow {
       lifetimeMs: () => Number(this.#pool.options.maxLifetimeSeconds) * 1_000,
     };
     const owner = new ConnectionOwner(connector, warn);
-    const query: Query = (text, signal) => owner.run(signal, (connection) => connection.query(text, signal));
+    const query: Query = (text, signal) => owner.run(signal, (connection) => connection.send(text));
     return { ...this.#table.row(this.#name, query), close: () => owner.close() };
   }
 

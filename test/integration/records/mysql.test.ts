@@ -179,6 +179,15 @@ describe.each([
     }
   });
 
+  test.runIf(productName === 'MySQL')(
+    'a token function that times out fails start(), not the process',
+    async () => {
+      const plugin: AuthPlugin = () => () => Promise.reject(new DOMException('no token', 'TimeoutError'));
+      const options = { ...(await account('late')), authPlugins: { caching_sha2_password: plugin } };
+      expect(await startFailure(options)).toMatch(/no token.*authPlugins/);
+    },
+  );
+
   test('a column that is too small rejects a value instead of truncating it', async () => {
     const record = inMysql(await account('small'), 'billing');
     await db.sql(`USE small; ${CREATE_TABLE.replace('LONGBLOB', 'TINYBLOB')}`);

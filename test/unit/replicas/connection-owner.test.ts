@@ -110,6 +110,38 @@ test('a login that ends after close() leaves nothing open', async () => {
   expect([work.mock.calls, server.countOpen(), vi.getTimerCount()]).toEqual([[], 0, 0]);
 });
 
+describe('with calls of at most 1 s, and a login that takes 0.9 s,', () => {
+  async function outcomesOf(work: (connection: FakeConnection) => Promise<unknown>, count: number) {
+    const server = fakeServer();
+    server.logIn = () => new Promise((resolve) => setTimeout(resolve, 900));
+    const owner = new ConnectionOwner(server.connector);
+    const outcomes: unknown[] = [];
+    while (outcomes.length < count) {
+      const call = new AbortController();
+      const twice = owner.run(call.signal, work).then(() => owner.run(call.signal, work));
+      const outcome = twice.then(() => 'ok', String);
+      await vi.advanceTimersByTimeAsync(1_000);
+      call.abort('timeout');
+      outcomes.push(await outcome);
+      await vi.advanceTimersByTimeAsync(0);
+    }
+    return { outcomes, logins: server.logins };
+  }
+
+  test.each([70, 200])('requests of %d ms succeed from the second call on', async (ms) => {
+    const work = () => new Promise((resolve) => setTimeout(resolve, ms));
+    expect(await outcomesOf(work, 3)).toEqual({ outcomes: ['timeout', 'ok', 'ok'], logins: [0] });
+  });
+
+  test('a new connection that is silent is dropped after the second call', async () => {
+    const work = (connection: FakeConnection) =>
+      new Promise((_, reject) => {
+        connection.destroy = () => reject(Object.assign(connection, { isClosed: true }));
+      });
+    expect((await outcomesOf(work, 5)).logins).toEqual([0, 2, 4]);
+  });
+});
+
 test('calls take turns, and aborting a waiting call leaves the running one alone', async () => {
   const server = fakeServer();
   const owner = new ConnectionOwner(server.connector);

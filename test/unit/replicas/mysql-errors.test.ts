@@ -1,5 +1,17 @@
 import { expect, it } from 'vitest';
-import { errorOf } from '../../../src/replicas/mysql/errors.js';
+import { errorOf, isFailedHandshake } from '../../../src/replicas/mysql/errors.js';
+
+it.each([
+  ['HANDSHAKE_NO_SSL_SUPPORT', true],
+  ['AUTH_SWITCH_PLUGIN_ERROR', true],
+  ['MYSQL_CLEAR_PASSWORD_NOT_ENABLED', true],
+  ['PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED', true],
+  ['ER_ACCESS_DENIED_ERROR', false],
+  ['ECONNREFUSED', false],
+])('after %s, logins back off and the message says so: %s', (code, backsOff) => {
+  const cause = Object.assign(new Error('no'), { code });
+  expect([isFailedHandshake(cause), /5 minutes/.test(String(errorOf(cause)))]).toEqual([backsOff, backsOff]);
+});
 
 it('names a wrong password as a reason why the login needs a public key', () => {
   const cause = Object.assign(new Error('needs a key'), { code: 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED' });

@@ -44,7 +44,13 @@ test.each<[string, unknown, object]>([
     { uri: `${uri}?ssl=false`, ssl: {} },
     { ssl: { rejectUnauthorized: true } },
   ],
-  ['TLS switches that are off', `${uri}?requireSSL=false&use_ssl=0&require_ssl=&useSSL=off`, {}],
+  ['TLS switches that are off', `${uri}?requireSSL=false&use_ssl=0&useSSL=off`, {}],
+  [
+    'ssl: false beside a certificate path',
+    { uri: `${uri}?ssl-mode=DISABLED&ssl-ca=/ca`, ssl: false },
+    { ssl: false },
+  ],
+  ['sslmode=allow', { uri: `${uri}?sslmode=allow`, ssl: false }, { ssl: false }],
   ['a password that Knex hid', Object.defineProperty({ ...options }, 'password', { enumerable: false }), {}],
 ])('inMysql reads %s', (_, argument, differences) => {
   expect(settingsOf(argument)).toEqual({ ...options, ...differences });
@@ -83,6 +89,9 @@ test.each([
   'useSSL=true',
   'tls=true',
   'ssl-mode=REQUIRED',
+  'ssl-mode=VERIFY_CA',
+  'sslaccept=strict',
+  'ssl-verify-server-cert',
 ])('inMysql does not connect in plain text if the URL has %s', async (parameter) => {
   for (const ssl of [undefined, false])
     await expectRejected(

@@ -46,9 +46,11 @@ describe.each([
 
   test('closes a connection whose query has timed out', async () => {
     const pool = newPool();
+    const record = open(pool);
+    await record.read(call);
     pool.answer = never;
-    await timeOut(open(pool));
-    expect([pool.clients.length, pool.open]).toEqual([1, []]);
+    await timeOut(record);
+    expect(pool.open).toEqual([]);
   });
 });
 
