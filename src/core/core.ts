@@ -334,6 +334,7 @@ export class RaftCore {
     const target = this.peers.spelled(to);
     runInput(this, now, () => {
       if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
+      this.noteFailure(target);
       if (request.type === 'peer') this.peers.fetchFailed(target);
       else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
       this.registry?.interim.onFailure(target, error.code, this.state.now);
@@ -342,6 +343,14 @@ export class RaftCore {
       if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
         admission.admitReply(this, target, { term: error.term });
     });
+  }
+
+  /**
+   * @internal Keeps this leader from preferring `ip` as its successor, until `ip` acknowledges another
+   *   heartbeat. This call queues no outputs.
+   */
+  noteFailure(ip: string): void {
+    if (this.peers.isProtocolLeader) this.state.lease.failed(ip);
   }
 
   /** Reports that `state` and `data` are on disk. */
@@ -492,7 +501,8 @@ export class RaftCore {
   }
 
   /**
-   * Steps down and transfers leadership to the node `to`. The default target is the most up-to-date voter.
+   * Steps down and transfers leadership to the node `to`. The default target is the voter with the highest
+   * priority among those that are responsive and up to date.
    *
    * @returns the target's node id
    * @throws RaftError in the same cases as `successor`. After an error, this node has not stepped down
@@ -518,6 +528,11 @@ export class RaftCore {
    */
   liveSuccessors(): readonly string[] {
     return leader.liveSuccessors(this);
+  }
+
+  /** @internal Returns those of `candidates` that are ready to take over and have the highest priority. */
+  preferredSuccessors(candidates: readonly string[]): readonly string[] {
+    return leader.preferredSuccessors(this, candidates);
   }
 
   /**

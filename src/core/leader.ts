@@ -211,23 +211,42 @@ export function successor(core: Core, to?: string): string {
 export function liveSuccessors(core: Core): readonly string[] {
   const { lease } = core.state;
   const since = lease.majoritySentAt - core.timing.leaderTimeoutMs / 2;
-  return rankSuccessors(core)
-    .map(({ ip }) => ip)
-    .filter((ip) => lease.sentAt(ip) > since);
+  return rankSuccessors(core).filter((ip) => lease.sentAt(ip) > since);
 }
 
 /**
- * Returns the target of a leadership transfer: the node `to` if given, and otherwise the most up-to-date
- * voter. Returns undefined if no voter is eligible.
+ * Returns those of `candidates` that have the highest priority among the ones that are ready to take over
+ * (section 3, transfer). Priority alone is not enough: a transfer to a node that has just stopped, or that
+ * lacks a batch, leaves the cluster without a leader for an election timeout.
  */
-function bestTarget(core: Core, to?: string): string | undefined {
-  const upToDate = rankSuccessors(core);
-  return to === undefined ? upToDate[0]?.ip : upToDate.find(({ ip }) => ip === to)?.ip;
+export function preferredSuccessors(core: Core, candidates: readonly string[]): readonly string[] {
+  const { peers, registry, timing } = core;
+  const { lease } = core.state;
+  const freshest = Math.max(...peers.otherVoters.map((ip) => lease.sentAt(ip)));
+  const ready = candidates.filter(
+    (ip) =>
+      (registry === null || (!registry.isLearner(ip) && registry.match(ip) >= registry.datums.last.seq)) &&
+      freshest - lease.sentAt(ip) < MAX_LAG_HEARTBEATS * timing.heartbeatMs &&
+      !lease.isFailing(ip),
+  );
+  const priorityOf = (ip: string): number => peers.member(ip)?.priority ?? 0;
+  const highest = Math.max(...ready.map(priorityOf));
+  return ready.filter((ip) => priorityOf(ip) === highest);
 }
 
-function rankSuccessors(core: Core): readonly { readonly ip: string }[] {
+/**
+ * Returns the target of a leadership transfer: the node `to` if given, otherwise a preferred successor, and
+ * otherwise the most up-to-date voter. Returns undefined if no voter is eligible.
+ */
+function bestTarget(core: Core, to?: string): string | undefined {
+  const ranked = rankSuccessors(core);
+  if (to !== undefined) return ranked.find((ip) => ip === to);
+  return preferredSuccessors(core, ranked)[0] ?? ranked[0];
+}
+
+function rankSuccessors(core: Core): readonly string[] {
   const able = core.peers.voters.filter(({ ip, priority }) => ip !== core.self.ip && priority > 0);
-  return able.toSorted((a, b) => freshness(core, b.ip, a.ip));
+  return able.map(({ ip }) => ip).sort((a, b) => freshness(core, b, a));
 }
 
 /**
@@ -243,5 +262,8 @@ function freshness(core: Core, a: string, b: string): number {
 
 /** After a commit, the next heartbeat is sent within `heartbeatMs / COMMIT_BEAT_DIVISOR`. */
 const COMMIT_BEAT_DIVISOR = 10;
+
+/** A preferred successor may be one heartbeat behind. The extra half allows for a timer that fired late. */
+const MAX_LAG_HEARTBEATS = 1.5;
 
 const NO_KEYS: readonly DatumKey[] = [];

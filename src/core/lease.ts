@@ -29,6 +29,8 @@ export interface LeaseState {
    * sent before that time do not count.
    */
   lostAt: number[];
+  /** The members to which a request has failed since their latest acknowledgement. */
+  failing: readonly string[];
   electedAt: number;
   majoritySentAt: number;
   end: number;
@@ -53,6 +55,7 @@ export class Lease {
     requiredAcks: 0,
     sentAt: NEVER,
     lostAt: NEVER,
+    failing: NOBODY,
     electedAt: -Infinity,
     majoritySentAt: -Infinity,
     end: -Infinity,
@@ -80,6 +83,7 @@ export class Lease {
     this.state.isOver = false;
     this.state.sentAt = others.map(() => -Infinity);
     this.state.lostAt = this.state.sentAt.slice();
+    this.state.failing = NOBODY;
     this.#setMembers(others, voters, requiredAcks);
   }
 
@@ -120,7 +124,17 @@ export class Lease {
     if (at < 0 || sentAt > this.timeOf(now)) return;
     if (sentAt <= (this.state.sentAt[at] as number) || sentAt <= (this.state.lostAt[at] as number)) return;
     this.state.sentAt[at] = sentAt;
+    if (this.isFailing(ip)) this.state.failing = this.state.failing.filter((other) => other !== ip);
     this.#count();
+  }
+
+  /** Records a failed request to `ip`. This affects the choice of a successor, but not the lease. */
+  failed(ip: string): void {
+    if (!this.isFailing(ip)) this.state.failing = [...this.state.failing, ip];
+  }
+
+  isFailing(ip: string): boolean {
+    return this.state.failing.includes(ip);
   }
 
   /**
@@ -220,3 +234,4 @@ export class Lease {
 }
 
 const NEVER: number[] = [];
+const NOBODY: readonly string[] = [];

@@ -86,7 +86,7 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
   }
 
   /**
-   * Transfers leadership to `to`, or by default to the voter that acknowledged the latest heartbeat. The
+   * Transfers leadership to `to`, or by default to the responsive voter with the highest priority. The
    * jobs' signals are aborted at once, and the transfer begins when the jobs have ended, or after
    * `handoverMs`.
    *

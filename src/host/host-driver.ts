@@ -10,6 +10,7 @@ import { suspendAwareNow } from '../runtime/clock.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { notRunning, toRaftError } from '../runtime/errors.js';
 import { redactJobErrors } from '../runtime/health/health.js';
+import { idsOf } from '../runtime/health/member-status.js';
 import { MessageChecker } from '../runtime/health/message-checker.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -153,7 +154,7 @@ export class HostDriver implements RunningHost {
   async leave(group: string): Promise<StoredState | null> {
     const groupDriver = this.groupDrivers.get(group);
     if (groupDriver === undefined) return null;
-    groupDriver.deliver(resignTo());
+    groupDriver.deliver(resignTo([]));
     // Wait for pending saves before closing the group, for two reasons. The group's queued inputs cannot run
     // until the saves finish. Also, if the group is opened again later, it starts from the saved state.
     do await groupDriver.post(nothing).catch(nothing);
@@ -178,8 +179,7 @@ export class HostDriver implements RunningHost {
       const now = groupDrivers.slice(from, from + MAX_AT_ONCE);
       for (const [at, groupDriver] of now.entries()) {
         const healthy = able.filter((host) => !host.hasJobFault(groupDriver.name));
-        const successors = healthy.length > 0 ? healthy : able;
-        groupDriver.deliver(resignTo(successors[at % successors.length]?.ip));
+        groupDriver.deliver(resignTo(idsOf(healthy.length > 0 ? healthy : able), at));
       }
       await this.#drainOutboxes();
     }
@@ -481,9 +481,15 @@ const tick: Input<void> = (core, now) => core.tick(now);
 
 function nothing(): void {}
 
-function resignTo(to?: string): Input<void> {
+/**
+ * Resigns in favor of one of `candidates`. Successive values of `turn` spread the groups over the hosts that
+ * are equally preferred. Without candidates, the core chooses.
+ */
+function resignTo(candidates: readonly string[], turn = 0): Input<void> {
   return (core, now) => {
-    core.resign(now, to);
+    const preferred = core.preferredSuccessors(candidates);
+    const successors = preferred.length > 0 ? preferred : candidates;
+    core.resign(now, successors[turn % successors.length]);
   };
 }
 

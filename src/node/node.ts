@@ -246,8 +246,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   }
 
   /**
-   * Transfers leadership to `to`, or by default to the voter with the newest data. The jobs' signals are
-   * aborted immediately, and the transfer begins when the jobs have ended, or after `handoverMs`.
+   * Transfers leadership to `to`, or by default to the voter with the highest priority among those that are
+   * responsive and up to date. The jobs' signals are aborted immediately, and the transfer begins when the
+   * jobs have ended, or after `handoverMs`.
    *
    * If a job calls this method, the handover does not wait for that job, even if the job does not await the
    * call. The call should therefore be the job's last step.

@@ -88,8 +88,9 @@ export class CoalescedHeartbeats {
       // extension, the group would step down.
       if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
-        if (follower.sequence <= syncedSequence || follower.unconfirmed.has(groupDriver)) continue;
-        core.receivedBeatReply(follower.ip, follower.replyFor(core.peers.self.term), follower.repliedAt);
+        if (follower.sequence > syncedSequence && !follower.unconfirmed.has(groupDriver))
+          core.receivedBeatReply(follower.ip, follower.replyFor(core.peers.self.term), follower.repliedAt);
+        if (follower.failures > 0) core.noteFailure(follower.ip);
       }
     }
     groupDriver.syncedSequence = this.#sequence;
