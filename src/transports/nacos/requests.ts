@@ -64,7 +64,8 @@ const READERS: Readonly<Record<string, Read>> = {
   'DELETE datum': async (incoming) => ({
     type: 'nacosRemove',
     key: fullyDecoded(required('key', incoming)),
-    forwarded: incoming.isForwarded,
+    // A Nacos follower marks the delete that it forwards with `nofix=1`, and not with a `key` header.
+    forwarded: incoming.isForwarded || incoming.query.get('nofix') === '1',
   }),
 };
 
@@ -126,8 +127,9 @@ export async function writeRequest(base: string, request: RaftRequest): Promise<
     case 'nacosRemove': {
       const { key, forwarded = false } = request;
       const twice = urlEncode(urlEncode(key));
-      const path = `${base}/datum?encoding=UTF-8&key=${twice}&nofix=1&`;
-      return write('DELETE', path, NO_BODY, forwarded ? { [FORWARDED_HEADER]: '1' } : {});
+      const path = `${base}/datum?encoding=UTF-8&key=${twice}`;
+      if (!forwarded) return write('DELETE', path);
+      return write('DELETE', `${path}&nofix=1&`, NO_BODY, { [FORWARDED_HEADER]: '1' });
     }
     default:
       throw new RaftError('UNSUPPORTED', `Nacos does not support ${request.type} requests`);

@@ -43,7 +43,11 @@ function expectedRequest({ method, path, queryDecoded, bodyDecoded, beatDecoded 
     case 'POST datum':
       return { type: 'nacosPublish', forwarded: false, ...bodyDecoded };
     case 'DELETE datum':
-      return { type: 'nacosRemove', forwarded: false, key: urlDecode(queryDecoded?.['key'] ?? '') };
+      return {
+        type: 'nacosRemove',
+        forwarded: queryDecoded?.['nofix'] === '1',
+        key: urlDecode(queryDecoded?.['key'] ?? ''),
+      };
     case 'POST datum/commit':
       return { type: 'nacosCommit', ...bodyDecoded };
     case 'DELETE datum/commit': {
@@ -233,8 +237,8 @@ function decodeLikeNacos({ method, path, body }: HttpOutgoing): unknown {
     case 'POST datum':
       return { type: 'nacosPublish', forwarded: false, ...JSON.parse(body.toString()) };
     case 'DELETE datum':
-      expect(query).toMatch(/^encoding=UTF-8&key=[\w%.-]+&nofix=1&$/);
-      return { type: 'nacosRemove', forwarded: false, key: urlDecode(params.get('key') ?? '') };
+      expect(query).toMatch(/^encoding=UTF-8&key=[\w%.-]+(&nofix=1&)?$/);
+      return { type: 'nacosRemove', forwarded: params.has('nofix'), key: urlDecode(params.get('key') ?? '') };
     default:
       expect(query).toBe('');
       return { type: end };
@@ -315,6 +319,12 @@ describe('a request to Nacos', () => {
     const publish = await writeRequest(BASE, { type: 'nacosPublish', key: 'k', value: {}, forwarded: true });
     const remove = await writeRequest(BASE, { type: 'nacosRemove', key: 'k', forwarded: true });
     for (const { headers } of [publish, remove]) expect(headers['raftbeat-forwarded']).toBe('1');
+  });
+
+  test('has `nofix=1` on a delete only if the delete is forwarded', async () => {
+    const remove = { type: 'nacosRemove', key: 'k' } as const;
+    expect((await writeRequest(BASE, remove)).path).toBe(`${BASE}/datum?encoding=UTF-8&key=k`);
+    expect((await writeRequest(BASE, { ...remove, forwarded: true })).path).toMatch(/&key=k&nofix=1&$/);
   });
 
   test('has the `key` header on a publish only if the publish is forwarded', async () => {

@@ -77,7 +77,7 @@ describe('a cluster over NacosTransport', () => {
     }
     expect(nodes.every(({ term }) => term > 200)).toBe(true);
 
-    const removal = `${BASE}/datum?key=${encodeURIComponent(encodeURIComponent(META))}&encoding=UTF-8&nofix=1&`;
+    const removal = `${BASE}/datum?key=${encodeURIComponent(encodeURIComponent(META))}&encoding=UTF-8`;
     expect(await send(follower, 'DELETE', removal)).toMatchObject({ status: 200, text: 'ok' });
     for (const ip of members) await clock.until(async () => (await datum(ip, META)).text === '[null]');
   });
@@ -257,6 +257,7 @@ describe('when a follower receives a forwarded Nacos write', () => {
     expect(await send(ip, 'POST', `${BASE}/datum`, proxied)).toMatchObject({ status: 500, text: stopped });
     const removal = `${BASE}/datum?key=${encodeURIComponent(META)}`;
     expect(await send(ip, 'DELETE', removal, { headers })).toMatchObject({ status: 500, text: stopped });
+    expect(await send(ip, 'DELETE', `${removal}&nofix=1&`)).toMatchObject({ status: 500, text: stopped });
   });
 });
 
