@@ -47,7 +47,7 @@ import { NO_REVISION, type Revision } from './revision.js';
 import type { SharedLease } from './shared-lease.js';
 import { type CoreState, type Elections, newCoreState } from './state.js';
 import { acceptSteady, isSteady } from './steady-heartbeat.js';
-import { restoreTerm } from './term.js';
+import { restoreTerm, withNumericTerm } from './term.js';
 import { resolveTiming, type Timing } from './timing.js';
 import { applyMembers, votes } from './voting-rights.js';
 
@@ -285,8 +285,9 @@ export class RaftCore {
    * Handles a vote or pre-vote reply. The vote is attributed to `from`, even if the reply names an unlisted
    * id. Like any reply, it is ignored if it names another member (D6).
    */
-  receivedVoteReply(from: string, reply: VoteReply, now: number): void {
+  receivedVoteReply(from: string, given: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
+    const reply = withNumericTerm(given);
     runInput(this, now, () => {
       if (admission.isMisrouted(this, sender, reply)) return;
       if (admission.admitReply(this, sender, reply)) candidate.onVoteReply(this, sender, reply);
@@ -294,8 +295,9 @@ export class RaftCore {
   }
 
   /** Handles a heartbeat acknowledgement, which extends the lease. */
-  receivedBeatReply(from: string, reply: BeatReply, now: number): void {
+  receivedBeatReply(from: string, given: BeatReply, now: number): void {
     const sender = this.peers.spelled(from);
+    const reply = withNumericTerm(given);
     runInput(this, now, () => {
       if (admission.isMisrouted(this, sender, reply)) return;
       if (admission.admitReply(this, sender, reply)) leader.onHeartbeatReply(this, sender, reply);
@@ -317,8 +319,9 @@ export class RaftCore {
    * Handles the reply to a `fetchPeer` output. The core queries former leaders after a leader change (D14),
    * and queries all voters while this node recovers from an empty store or founds a cluster.
    */
-  receivedPeer(from: string, reply: PeerReply, now: number): void {
+  receivedPeer(from: string, given: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
+    const reply = withNumericTerm(given);
     runInput(this, now, () => {
       if (admission.isMisrouted(this, sender, reply)) return this.peers.fetchFailed(sender);
       if (admission.admitReply(this, sender, reply)) this.peers.receivedPeer(sender, reply);
@@ -341,7 +344,7 @@ export class RaftCore {
       // Ignore the term of a peer that does not know this node. That peer may belong to another cluster,
       // whose terms are unrelated.
       if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
-        admission.admitReply(this, target, { term: error.term });
+        admission.admitReply(this, target, { term: Number(error.term) });
     });
   }
 

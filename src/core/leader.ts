@@ -54,7 +54,7 @@ export function sendData(core: Core, isBeat: boolean): void {
 /** Extends the lease, commits what a quorum now holds, and continues replication and membership changes. */
 export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): void {
   core.peers.update(reportedBy(from, reply));
-  if (!core.peers.isProtocolLeader || reply.requestTerm !== core.self.term) return;
+  if (!core.peers.isProtocolLeader || Number(reply.requestTerm) !== core.self.term) return;
   const { sentAt, data } = reply;
   const counts = replyCounts(core, from, reply);
   if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);

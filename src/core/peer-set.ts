@@ -7,7 +7,7 @@ import { OutputBuffer } from './output-buffer.js';
 import { type PeerSnapshot, type PeerState, RaftPeer, reportedBy } from './peer.js';
 import { type Dues, PeerTable } from './peer-table.js';
 import { RULES, type Rules, type RulesName } from './rules.js';
-import { castVote, clearVote, enterTerm, raiseTerm } from './term.js';
+import { castVote, clearVote, enterTerm, raiseTerm, withNumericTerm } from './term.js';
 
 /** Options of `RaftPeerSet`. */
 export interface RaftPeerSetOptions {
@@ -275,11 +275,11 @@ export class RaftPeerSet extends OutputBuffer {
     return this.#table.idOf(ip) ?? (isSameNodeId(ip, this.self.ip) ? this.self.ip : ip);
   }
 
-  /** @internal Returns `message` with its sender's id normalized. */
+  /** @internal Returns `message` with its sender's id and term normalized. */
   normalized<Message extends { readonly peer: PeerSnapshot }>(message: Message): Message {
-    const { peer } = message;
+    const peer = withNumericTerm(message.peer);
     const ip = this.spelled(peer.ip);
-    return ip === peer.ip ? message : { ...message, peer: { ...peer, ip } };
+    return ip === peer.ip && peer === message.peer ? message : { ...message, peer: { ...peer, ip } };
   }
 
   /**

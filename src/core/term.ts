@@ -44,3 +44,11 @@ export function clearVote(peer: RaftPeer): void {
 export function raiseTerm(self: RaftPeer, term: number): void {
   self.term = Math.max(self.term, term);
 }
+
+/**
+ * Returns `fields` with its term as a number. A caller's own decoder may yield a string or a bigint, and the
+ * term after "5" would then be "51".
+ */
+export function withNumericTerm<Fields extends { readonly term: number }>(fields: Fields): Fields {
+  return typeof fields.term === 'number' ? fields : { ...fields, term: Number(fields.term) };
+}

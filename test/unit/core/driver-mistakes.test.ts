@@ -1,5 +1,5 @@
-import { RaftCore, RaftPeerSet } from 'raftbeat';
-import { expect, test } from 'vitest';
+import { RaftCore, RaftError, RaftPeerSet } from 'raftbeat';
+import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/core/cluster.js';
 import { candidate, leaderOf } from '../../support/core/helpers.js';
 
@@ -25,6 +25,35 @@ test.each([
 test.each(['7', 7n])('a stored term of %o is followed by term 8', (term) => {
   const { core } = start({ stored: { term, voteFor: B, learner: null } });
   expect(core.receivedTransfer({ peer: leaderOf(B, 7) }, L).term).toBe(8);
+});
+
+describe.each(['5', 5n] as unknown as number[])('a term of %o is read as 5', (term) => {
+  const peer = leaderOf(B, term);
+  const failure = new RaftError('OUT_OF_DATE', 'the term is old', { term });
+
+  test.each<[string, (core: RaftCore) => unknown]>([
+    ['a heartbeat', (core) => core.receivedBeat({ peer, datums: [] }, L)],
+    ['a vote request', (core) => core.receivedVote({ peer: candidate(B, term) }, L)],
+    ['a vote reply', (core) => core.receivedVoteReply(B, { ...peer, granted: false }, L)],
+    ['a heartbeat reply', (core) => core.receivedBeatReply(B, { ...peer, requestTerm: 0 }, L)],
+    ["a peer's state", (core) => core.receivedPeer(B, peer, L)],
+    ['a rejection', (core) => core.requestFailed(B, { type: 'peer' }, failure, L)],
+  ])('in %s', (_message, deliver) => {
+    const { core } = start({});
+    deliver(core);
+    expect(core.peers.self.term).toBe(5);
+    expect(core.receivedTransfer({ peer }, L).term).toBe(6);
+  });
+
+  test('in the replies that elect a leader', () => {
+    const { core } = start({ stored: { term: 4, voteFor: null } });
+    core.receivedTransfer({ peer: leaderOf(B, 4) }, L);
+    for (const output of core.takeOutputs()) if (output.type === 'save') core.saved(output.state, L);
+    const reply = { ...peer, state: 'FOLLOWER', voteFor: A } as const;
+    core.receivedVoteReply(B, { ...reply, granted: true }, L);
+    core.receivedBeatReply(B, { ...reply, requestTerm: term, sentAt: L }, L);
+    expect(core.isLeader(L)).toBe(true);
+  });
 });
 
 test('a timing option at the top level is reported once, unless the core uses that value anyway', () => {
