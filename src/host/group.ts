@@ -8,6 +8,7 @@ import { SCHEDULING, type Scheduling } from '../runtime/jobs/schedule-host.js';
 import type { LeaderView } from '../runtime/leader-view.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import type { InstanceView } from '../runtime/operations/report.js';
+import { signalOf } from '../runtime/options/wait-options.js';
 import type { GroupDriver } from './group-driver.js';
 
 /** The object behind a `RaftGroup`; see `HostedGroup`. */
@@ -73,7 +74,8 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
     return this.#backend.view.leaseLeftMs;
   }
 
-  async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
+  async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
+    const signal = signalOf('waitForLeader', options);
     return this.leader ?? this.#backend.runner.nextLeader(signal);
   }
 
@@ -81,7 +83,8 @@ export class RaftGroup extends Emitter<RaftEvents> implements Elector {
     return this.#backend.runner.whileLeader(job, options);
   }
 
-  async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
+  async elect(options: WaitOptions = {}): Promise<LeaderContext> {
+    const signal = signalOf('elect', options);
     return this.#backend.runner.elect(signal);
   }
 

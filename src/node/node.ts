@@ -31,6 +31,7 @@ import { withSchedulesCommand } from '../runtime/operations/command.js';
 import { createOperations, OPERATIONS } from '../runtime/operations/operations.js';
 import { viewOf } from '../runtime/operations/report.js';
 import { isCrash, type StopArgument } from '../runtime/options/stop-options.js';
+import { signalOf } from '../runtime/options/wait-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import { isHandled } from '../runtime/reporting/listeners.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
@@ -236,11 +237,13 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     return this.stop();
   }
 
-  async waitForLeader({ signal }: WaitOptions = {}): Promise<PeerSnapshot> {
+  async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
+    const signal = signalOf('waitForLeader', options);
     return this.leader ?? this.#jobs.nextLeader(signal);
   }
 
-  async elect({ signal }: WaitOptions = {}): Promise<LeaderContext> {
+  async elect(options: WaitOptions = {}): Promise<LeaderContext> {
+    const signal = signalOf('elect', options);
     await this.start();
     return this.#jobs.elect(signal);
   }
@@ -291,7 +294,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * (linearizable).
    *
    * @returns null if there is no such key
-   * @throws RaftError `NO_LEADER`, `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED`, `TIMEOUT`, `UNREACHABLE`
+   * @throws RaftError `NO_LEADER`, `NOT_LEADER`, `NOT_RUNNING`, `UNSUPPORTED`, `TIMEOUT`, `UNREACHABLE`; on a
+   *   follower, `BAD_REQUEST` or `TOO_LARGE` for a key that cannot be forwarded
    */
   async readDatum(key: string): Promise<Datum | null> {
     return this.#counters.reads.track(this.#requireRegistry().read(key));

@@ -24,6 +24,7 @@ import { createOperations, OPERATIONS } from '../runtime/operations/operations.j
 import { viewOf } from '../runtime/operations/report.js';
 import { resolveRuntimeOptions } from '../runtime/options/options.js';
 import type { StopArgument } from '../runtime/options/stop-options.js';
+import { signalOf } from '../runtime/options/wait-options.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import { isHandled } from '../runtime/reporting/listeners.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
@@ -199,11 +200,12 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
   }
 
   async waitForLeader(options: WaitOptions = {}): Promise<PeerSnapshot> {
+    const signal = signalOf('waitForLeader', options);
     // Wait on the inner node first, because the node's `waitForLeader` keeps waiting across a restart. That
     // call can resolve before any replica is the leader, so check again afterwards.
     if (this.leader === null) await this.#node.waitForLeader(options);
     if (this.#arbiter === null) throw notRunning('node');
-    return this.leader ?? this.#leaderWaiters.next(options.signal);
+    return this.leader ?? this.#leaderWaiters.next(signal);
   }
 
   elect(options?: WaitOptions): Promise<LeaderContext> {

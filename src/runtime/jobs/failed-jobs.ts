@@ -1,7 +1,7 @@
 import type { JobFault } from '../../wire/metrics-reply.js';
 import { HiddenGetter } from '../hidden-getter.js';
 import { shortError } from '../short-error.js';
-import type { JobName } from './job-name.js';
+import type { JobName, JobNames } from './job-name.js';
 import type { JobFunction } from './types.js';
 
 export interface FailedJob {
@@ -21,10 +21,16 @@ export interface FailedJob {
  * registers the job again or aborts the job's signal.
  */
 export class FailedJobs {
+  readonly #names: JobNames;
   #jobs: FailedJob[] = [];
 
+  /** @param names a job keeps its name for as long as it is reported as failed */
+  constructor(names: JobNames) {
+    this.#names = names;
+  }
+
   get all(): readonly FailedJob[] {
-    this.#jobs = this.#jobs.filter(({ signal }) => signal?.aborted !== true);
+    this.#forget(({ signal }) => signal?.aborted === true);
     return this.#jobs;
   }
 
@@ -32,6 +38,7 @@ export class FailedJobs {
     const message = `${name.subject} failed: ${shortError(cause)}; call whileLeader again with the same function, use retry: true, or restart the process`;
     const fault: JobFault = { state: 'failed', message, job: name.text };
     this.#jobs.push({ work, name, signal, cause, fault, mayBeReplaced: false });
+    this.#names.reserve(name);
   }
 
   /** Whether a job has failed and the application has registered no other work since. */
@@ -50,7 +57,7 @@ export class FailedJobs {
       candidates.find((failed) => failed.work === work) ??
       candidates.find((failed) => isSameCode(failed.work, work));
     if (same === undefined) this.onOtherWork();
-    else this.#jobs = this.#jobs.filter((failed) => failed !== same);
+    else this.#forget((failed) => failed === same);
   }
 
   /**
@@ -62,7 +69,12 @@ export class FailedJobs {
   }
 
   clear(): void {
-    this.#jobs = [];
+    this.#forget(() => true);
+  }
+
+  #forget(isOver: (failed: FailedJob) => boolean): void {
+    for (const { name } of this.#jobs.filter(isOver)) this.#names.release(name);
+    this.#jobs = this.#jobs.filter((failed) => !isOver(failed));
   }
 }
 

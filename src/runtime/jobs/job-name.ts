@@ -3,33 +3,67 @@ import type { JobFunction } from './types.js';
 const MAX_LENGTH = 256;
 const UNNAMED = 'unnamed';
 
-/**
- * The name of a `whileLeader` job. Jobs that share a name are numbered in the order of their registration, so
- * instances that run the same code agree on the names.
- */
+/** The name of a `whileLeader` job. */
 export class JobName {
   /** The name in metrics and on the dashboard. */
   readonly text: string;
   /** The `name` option, if it was set. */
   readonly given: string | undefined;
-  readonly #base: string;
-  readonly #number: number;
+  readonly base: string;
+  /** Distinguishes the jobs that have the same `base`. The first has the number 1. */
+  readonly number: number;
 
-  /** @param taken the names of the owner's other jobs */
-  constructor(work: JobFunction, given: string | undefined, taken: readonly JobName[]) {
+  constructor(given: string | undefined, base: string, number: number) {
     this.given = given;
-    const base = given ?? nameOf(work?.name)?.replace(/^(bound )+/, '');
-    this.#base = base || UNNAMED;
-    const isTaken: boolean[] = [];
-    for (const other of taken) if (other.#base === this.#base) isTaken[other.#number] = true;
-    this.#number = 1;
-    while (isTaken[this.#number]) this.#number++;
-    this.text = this.#number === 1 ? this.#base : `${this.#base} #${this.#number}`;
+    this.base = base;
+    this.number = number;
+    this.text = number === 1 ? base : `${base} #${number}`;
   }
 
   /** How a message refers to the job. */
   get subject(): string {
     return this.text === UNNAMED ? 'the whileLeader job' : `the whileLeader job ${JSON.stringify(this.text)}`;
+  }
+}
+
+interface Numbers {
+  readonly taken: Set<number>;
+  /** Every lower number is taken. Searching from 1 would make registering many jobs take quadratic time. */
+  searchFrom: number;
+}
+
+/**
+ * The names that the open and the failed jobs of one node or group have. Jobs that share a name are numbered in
+ * the order of their registration, so instances that run the same code agree on the names.
+ */
+export class JobNames {
+  readonly #numbers = new Map<string, Numbers>();
+
+  /** Reserves the name with the lowest free number. */
+  take(work: JobFunction, given: string | undefined): JobName {
+    const base = (given ?? nameOf(work?.name)?.replace(/^(bound )+/, '')) || UNNAMED;
+    const numbers = this.#numbersOf(base);
+    while (numbers.taken.has(numbers.searchFrom)) numbers.searchFrom++;
+    const name = new JobName(given, base, numbers.searchFrom);
+    this.reserve(name);
+    return name;
+  }
+
+  reserve({ base, number }: JobName): void {
+    this.#numbersOf(base).taken.add(number);
+  }
+
+  release({ base, number }: JobName): void {
+    const numbers = this.#numbersOf(base);
+    numbers.taken.delete(number);
+    numbers.searchFrom = Math.min(numbers.searchFrom, number);
+    if (numbers.taken.size === 0) this.#numbers.delete(base);
+  }
+
+  #numbersOf(base: string): Numbers {
+    const numbers = this.#numbers.get(base) ?? { taken: new Set(), searchFrom: 1 };
+    this.#numbers.set(base, numbers);
+    return numbers;
   }
 }
 

@@ -37,6 +37,7 @@ import type { PeerSnapshot } from '../../core/peer.js';
 import type { JobFault, JobStatus } from '../../wire/metrics-reply.js';
 import { detached } from '../async-context.js';
 import { notRunning } from '../errors.js';
+import { checkUnknownOptions } from '../options/unknown-options.js';
 import { Waiters } from '../waiters.js';
 import { FailedJobs } from './failed-jobs.js';
 import type { FailureStreak } from './failure-streak.js';
@@ -44,7 +45,7 @@ import { Handover } from './handover.js';
 import { IdleWarnings } from './idle-warnings.js';
 import { Job } from './job.js';
 import { JobFailover } from './job-failover.js';
-import { JobName, nameOf } from './job-name.js';
+import { type JobName, JobNames, nameOf } from './job-name.js';
 import { Leadership } from './lease-signal.js';
 import { RunningJobs } from './running-jobs.js';
 import type {
@@ -92,7 +93,8 @@ export class JobRunner {
   readonly #options: JobRunnerOptions;
   readonly #running: RunningJobs;
   readonly #failover: JobFailover;
-  readonly #failed = new FailedJobs();
+  readonly #names = new JobNames();
+  readonly #failed = new FailedJobs(this.#names);
   readonly #calls = new Set<Call>();
   /**
    * The tasks that are `whileLeader` jobs. This separate set lets the runner check the jobs without iterating
@@ -347,13 +349,15 @@ export class JobRunner {
 
   /** See `RaftNode.whileLeader`. */
   whileLeader(work: JobFunction, options: JobOptions = {}): Promise<void> {
-    return this.#call(options.signal, (hooks) => {
-      const given = nameOf(options.name);
+    const { signal, name: asked, retry: _retry, ...unknown } = options;
+    checkUnknownOptions('whileLeader', unknown);
+    return this.#call(signal, (hooks) => {
+      const given = nameOf(asked);
       this.#failed.onRegistered(work, given);
-      const taken = [...this.#failed.all, ...this.#openJobs()].map((job) => job.name);
-      const name = new JobName(work, given, taken);
+      const name = this.#names.take(work, given);
       return new Job(work, name, options, {
         ...hooks,
+        onClose: () => this.#names.release(name),
         onFault: () => this.#onFault(),
         onRetry: (afterMs, isFirst) => this.#failover.turns.onFailure(afterMs, isFirst),
         onFailure: (cause) => this.#onFailure(work, name, options, cause),

@@ -55,6 +55,8 @@ export interface JobHooks extends TaskHooks {
    * resolves.
    */
   onFailure(cause: unknown): Promise<void>;
+  /** Called once, when the job is closed. */
+  onClose(): void;
   emitError(error: RaftError): void;
   readonly warn: JobOwner['warn'];
 }
@@ -122,6 +124,7 @@ export class Job implements Task {
 
   /** Makes `run` return as soon as the job function has ended. */
   close(): void {
+    if (!this.#isClosed) this.#hooks.onClose();
     this.#isClosed = true;
     this.update();
     this.#cancelTimer();

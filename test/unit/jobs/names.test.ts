@@ -3,6 +3,7 @@ import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test, vi } from 'vitest';
+import { Job } from '../../../src/runtime/jobs/job.js';
 import { L } from '../../support/constants.js';
 import {
   type CreateCluster,
@@ -143,4 +144,37 @@ test('the log has no URL password, neither in the stack nor for a job that throw
   expect(logger.error.mock.calls).toMatchObject([
     [{ stack: expect.stringContaining('https://***@api/?***') }, expect.stringContaining(REASON)],
   ]);
+});
+
+test('a job takes the lowest number that no open or failed job has', async () => {
+  const { world, leader } = await startCluster(replicas(1));
+  const register = (work: () => void = doNothing): AbortController => {
+    const cancel = new AbortController();
+    void leader.raft.whileLeader(work, { signal: cancel.signal }).catch(doNothing);
+    return cancel;
+  };
+  const namesake = (): (() => void) => Object.defineProperty(() => {}, 'name', { value: 'poll' });
+  const [failed, second] = [register(poll), register(namesake()), register(namesake())];
+  await world.advance(L / 2);
+  second?.abort();
+  register(namesake());
+  register(namesake());
+  const names = () => jobsOf(leader)?.map((job) => job.split(':')[0]);
+  expect(names()).toEqual(['poll', 'poll #3', 'poll #2', 'poll #4']);
+  failed?.abort();
+  register(namesake());
+  expect(names()).toEqual(['poll #3', 'poll #2', 'poll #4', 'poll']);
+});
+
+test('registering a job takes no more steps beside 1,000 others than beside 10', () => {
+  const stepsBeside = (count: number): number => {
+    const raft = new RaftNode({ ip: 'a' });
+    for (let at = 0; at < count; at++) void raft.whileLeader(doNothing);
+    const spies = [vi.spyOn(Job.prototype, 'isClosed', 'get'), vi.spyOn(Set.prototype, 'has')];
+    void raft.whileLeader(doNothing);
+    const steps = spies.reduce((sum, spy) => sum + spy.mock.calls.length, 0);
+    for (const spy of spies) spy.mockRestore();
+    return steps;
+  };
+  expect(stepsBeside(1_000)).toBe(stepsBeside(10));
 });

@@ -1,8 +1,10 @@
-import { afterEach, expect, onTestFinished, test, vi } from 'vitest';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Discovery } from '../../../src/discovery/discovery.js';
 import { checkFound } from '../../../src/discovery/find.js';
 import { RaftHost } from '../../../src/host/host.js';
 import { RaftNode } from '../../../src/node/node.js';
+import { Replica } from '../../../src/replicas/replica.js';
+import { MemoryRecord } from '../../../src/testing/memory-record.js';
 import { BroadcastTransport } from '../../../src/transports/broadcast.js';
 import { ClusterTransport } from '../../../src/transports/cluster.js';
 import { HttpTransport } from '../../../src/transports/http/http.js';
@@ -11,6 +13,7 @@ import { NacosTransport } from '../../../src/transports/nacos/nacos.js';
 import { NatsTransport } from '../../../src/transports/nats.js';
 import { RedisTransport } from '../../../src/transports/redis.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
+import { World } from '../../support/virtual/time.js';
 
 const SECRET = 'a secret of some length';
 
@@ -124,4 +127,30 @@ test.each<[string, string, (node: RaftNode) => unknown]>([
   await node.start();
   await node.waitForLeader();
   await expect((async () => call(node))()).rejects.toThrow(what);
+});
+
+describe.each(['node', 'group', 'replica'] as const)('on a %s that knows its leader,', (kind) => {
+  test.each(['waitForLeader', 'elect', 'whileLeader'] as const)(
+    '%s reports an unknown option, and no known one',
+    async (method) => {
+      const world = new World();
+      const clock = world.host();
+      const service = {
+        node: () => new RaftNode({ ip: 'a', clock }),
+        group: () => new RaftHost({ ip: 'a', clock }),
+        replica: () => new Replica({ record: new MemoryRecord(), leaderTimeoutMs: 1_000, clock }),
+      }[kind]();
+      const raft = service instanceof RaftHost ? service.group('g') : service;
+      await service.start();
+      await world.settle(raft.elect(), 5_000);
+      const warnings = processWarnings();
+      // A process reports each unknown field only once.
+      const options = { signal: new AbortController().signal, [`${kind}TimeoutMs`]: 300 };
+      if (method === 'whileLeader')
+        void raft.whileLeader(() => {}, { ...options, name: 'poll', retry: true });
+      else await raft[method](options);
+      expect(warnings()).toEqual([`${method}: ignoring unknown field "${kind}TimeoutMs"`]);
+      await world.settle(service.stop(), 5_000);
+    },
+  );
 });
