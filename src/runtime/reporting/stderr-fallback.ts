@@ -19,11 +19,15 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
   'NACOS_RULES',
 ]);
 
-/**
- * The maximum number of messages printed for each code. With one overall limit, many job failures could
- * suppress the message about a failed store.
- */
+// Each code has its own limits, and so has each job. With one overall limit, a job whose errors contain ids
+// could suppress the message about another job, or about a failed store.
+const MAX_JOBS_PER_CODE = 100;
+const MAX_PRINTED_PER_JOB = 10;
+/** The limit on the messages of one code that concern no job. */
 const MAX_PRINTED_PER_CODE = 100;
+
+/** Matches the words by which a message refers to a job or a schedule. */
+const JOB = /the whileLeader job(?: "(?:[^"\\]|\\.)*")?|schedule "(?:[^"\\]|\\.)*"/;
 
 /** The codes whose cause is in one group's own code. Other problems usually affect all groups alike. */
 const JOB_CODES: ReadonlySet<string> = new Set<RaftErrorCode>(['JOB_FAILED', 'LISTENER_FAILED']);
@@ -41,7 +45,8 @@ function causeOf(message: string): string {
 /** Prints errors and warnings that have no listener. Each cause is printed only one time. */
 export class StderrFallback {
   readonly #ip: string;
-  readonly #printed = new Map<string, Set<string>>();
+  /** The printed causes, by code and then by job. */
+  readonly #printed = new Map<string, Map<string, Set<string>>>();
 
   constructor(ip: string) {
     this.#ip = ip;
@@ -54,13 +59,22 @@ export class StderrFallback {
   print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning, group?: string): void {
     if (event === 'warning' && NOT_PRINTED.has(code)) return;
     const where = group === undefined ? '' : `in group ${JSON.stringify(group)}, `;
-    const cause = (JOB_CODES.has(code) ? where : '') + causeOf(message);
-    const printed = this.#printed.get(code) ?? new Set();
-    if (printed.has(cause) || printed.size >= MAX_PRINTED_PER_CODE) return;
-    this.#printed.set(code, printed.add(cause));
+    const job = (JOB_CODES.has(code) ? where : '') + (JOB.exec(message)?.[0] ?? '');
+    if (!this.#admit(code, job, causeOf(message))) return;
     const advice = ADVICE[code];
     const text = advice === undefined ? message : `${message}. What to do: ${advice}`;
     // biome-ignore lint/suspicious/noConsole: there is no logger or listener to report to
     console.error(`raftbeat ${this.#ip}: ${code}: ${where}${text} (listen for '${event}' to handle it)`);
+  }
+
+  /** Records a cause, unless it is known or a limit has been reached. `job` is empty if it concerns no job. */
+  #admit(code: string, job: string, cause: string): boolean {
+    const jobs = this.#printed.get(code) ?? new Map<string, Set<string>>();
+    const causes = jobs.get(job) ?? new Set();
+    if (causes.has(cause) || causes.size >= (job === '' ? MAX_PRINTED_PER_CODE : MAX_PRINTED_PER_JOB))
+      return false;
+    if (causes.size === 0 && jobs.size >= MAX_JOBS_PER_CODE) return false;
+    this.#printed.set(code, jobs.set(job, causes.add(cause)));
+    return true;
   }
 }

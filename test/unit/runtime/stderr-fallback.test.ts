@@ -28,6 +28,32 @@ test.each([
   expect(lines).toHaveLength(count);
 });
 
+test.each([
+  ['schedule "orders"', 'schedule "backup"'],
+  ['schedule "a \\"b\\" c"', 'schedule "a \\"b\\" d"'],
+  ['the whileLeader job "orders"', 'the whileLeader job "backup"'],
+  ['the whileLeader job', 'the whileLeader job "backup"'],
+])('errors with ids from %s do not silence %s', (noisy, quiet) => {
+  const lines = captureStderr();
+  const raft = new RaftNode({ ip: 'a' });
+  const fail = (job: string, reason: string) =>
+    raft.emit('error', new RaftError('JOB_FAILED', `${job} failed: ${reason}`));
+  for (let id = 0; id < 150; id++) fail(noisy, `"order-${id}" has no address`);
+  fail(quiet, 'the disk is full');
+  expect(lines.slice(9)).toEqual([
+    expect.stringContaining('order-9'),
+    expect.stringContaining('disk is full'),
+  ]);
+});
+
+test('at most 100 jobs are printed for one code, and those can still report another cause', () => {
+  const lines = captureStderr();
+  const raft = new RaftNode({ ip: 'a' });
+  for (let id = 0; id < 150; id++) raft.emit('error', new RaftError('JOB_FAILED', `schedule "${id}" failed`));
+  raft.emit('error', new RaftError('JOB_FAILED', 'schedule "0" timed out'));
+  expect(lines.slice(99)).toEqual([expect.stringContaining('"99"'), expect.stringContaining('timed out')]);
+});
+
 test('the same job failure is printed once for each group', () => {
   const lines = captureStderr();
   const host = new RaftHost({ ip: 'a' });
