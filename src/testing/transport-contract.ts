@@ -4,11 +4,14 @@ import { isBuiltIn } from '../runtime/built-in.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import type { RaftReply, StateReply } from '../wire/replies.js';
 import { type ContractCase, check, show } from './contract.js';
+import { EXCHANGES } from './sample-messages.js';
 
 /** The time limit for steps that should complete immediately. */
 const TIMEOUT_MS = 30_000;
 /** The deadline of a request that is expected to be lost, in ms. */
 const DEADLINE_MS = 100;
+/** Nodes never send these requests, so a transport may answer them with an error reply of its own. */
+const OPERATOR_REQUESTS: ReadonlySet<string> = new Set(['resign', 'members', 'metrics']);
 
 /** A set of transports under test. */
 export interface TransportNetwork {
@@ -92,6 +95,24 @@ const RULES: Rules = {
     const reply = await a.ask(b, request);
     checkSame(b.received, [request], 'the request');
     checkSame(reply, EDGE_CASE_REPLY, 'the reply');
+  },
+  'carries every field of every message, including unknown fields': async ([a, b]) => {
+    for (const { request, reply } of EXCHANGES) {
+      let arrived: unknown;
+      b.receive = async (received) => {
+        // A duplicate of an earlier request may still arrive.
+        if (Object(received).type === request.type) arrived = received;
+        return reply;
+      };
+      const answer = await a.ask(b, request);
+      if (arrived === undefined && isRefusal(answer) && OPERATOR_REQUESTS.has(request.type)) continue;
+      checkFields(arrived, request, `the ${request.type} request`);
+      checkFields(answer, reply, `the reply to a ${request.type} request`);
+      if (request.type !== 'beat' || a.transport.broadcast === undefined) continue;
+      arrived = undefined;
+      checkFields(await a.broadcast(b, request), reply, 'the reply to a broadcast');
+      checkFields(arrived, request, 'the broadcast');
+    }
   },
   'keeps empty arrays, which every heartbeat contains': async ([a, b]) => {
     const request: RaftRequest = { type: 'beat', peer: snapshot(a.ip), datums: [] };
@@ -340,6 +361,16 @@ class Peer {
     return within(this.send(to, request), `the reply from ${to.ip}`);
   }
 
+  /** Like {@link ask}, but uses the transport's `broadcast` method. */
+  broadcast(to: Peer, request: RaftRequest): Promise<unknown> {
+    const done = new AbortController();
+    const reply = new Promise((resolve) => {
+      const answered = (from: string, answer: unknown): void => void (from === to.ip && resolve(answer));
+      this.transport.broadcast?.([to.ip], request, { signal: done.signal, answered });
+    });
+    return within(reply, 'the reply to a broadcast').finally(() => done.abort());
+  }
+
   /**
    * Calls {@link ask} and retries on failure, because a request to a restarted peer may hit a stale
    * connection.
@@ -397,6 +428,14 @@ async function checkRejects(promise: Promise<unknown>, what: string): Promise<vo
 /** Compares JSON values deeply. */
 function checkSame(actual: unknown, expected: unknown, what: string): void {
   check(isSame(actual, expected), `${what}: expected ${show(expected)}, got ${show(actual)}`);
+}
+
+/** Like `checkSame`, but names the first field that differs, because the messages are long. */
+function checkFields(actual: unknown, expected: unknown, what: string, path: readonly string[] = []): void {
+  if (typeof actual === 'object' && actual !== null && typeof expected === 'object' && expected !== null)
+    for (const name of Object.keys({ ...expected, ...actual }))
+      checkFields(Reflect.get(actual, name), Reflect.get(expected, name), what, [...path, name]);
+  checkSame(actual, expected, path.length === 0 ? what : `the field ${path.join('.')} of ${what}`);
 }
 
 function isSame(a: unknown, b: unknown): boolean {

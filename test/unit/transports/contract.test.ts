@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../../src/runtime/transport.js';
+import { EXCHANGES } from '../../../src/testing/sample-messages.js';
 import { type TransportHarness, transportContract } from '../../../src/testing/transport-contract.js';
 import { BroadcastTransport } from '../../../src/transports/broadcast.js';
 import { ClusterTransport } from '../../../src/transports/cluster.js';
@@ -8,6 +9,7 @@ import { HttpTransport } from '../../../src/transports/http/http.js';
 import { MemoryNetwork, type MemoryTransport } from '../../../src/transports/memory.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import { testContract } from '../../support/contract-tests.js';
+import { sweepOr } from '../../support/sweeps.js';
 import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 
 type Make = (network: MemoryNetwork, made: readonly Transport[]) => Transport;
@@ -362,6 +364,7 @@ const SECOND = 'rejects a second start() and keeps the original receiver';
 const STOP_REJECTS = 'stop() rejects requests in flight';
 const GONE_TOLD = 'aborts the signal of a held request only when the sender disconnects';
 const ALL = 'broadcast(), if implemented, reaches each peer once and attributes each reply';
+const EVERY_FIELD = 'carries every field of every message, including unknown fields';
 const NO_WAIT = 'stop() does not wait for pending replies';
 
 /** Each faulty transport, and the contract cases that it must fail. A transport may fail other cases too. */
@@ -373,6 +376,24 @@ const BROKEN: readonly (readonly [what: string, make: Make, rules: readonly stri
   ['delivers to the wrong peer', (network) => new Misdelivers(network), [REACHES]],
   ['drops null fields from the request', lossy(dropsNulls, 'request'), [UNCHANGED]],
   ['drops null fields from the reply', lossy(dropsNulls, 'reply'), [REACHES, UNCHANGED]],
+  [
+    'drops the transfer flag',
+    lossy((key, value) => (key === 'transfer' ? undefined : value), 'request'),
+    [EVERY_FIELD],
+  ],
+  [
+    'drops a field only from broadcasts',
+    (network) =>
+      new (class extends Wrapped {
+        broadcast(to: readonly string[], request: RaftRequest, { signal, answered }: BroadcastOptions): void {
+          for (const ip of to)
+            void this.request(ip, without(request, ['sentAt']), { signal }).then((reply) =>
+              answered(ip, reply),
+            );
+        }
+      })(network),
+    [EVERY_FIELD],
+  ],
   ['drops empty arrays from the request', lossy(dropsEmptyArrays, 'request'), [EMPTY_ARRAYS]],
   ['drops empty arrays from the reply', lossy(dropsEmptyArrays, 'reply'), [EMPTY_ARRAYS]],
   ['loses the term of an error reply', lossy(dropsTerm, 'reply'), [UNCHANGED, REFUSAL]],
@@ -459,6 +480,55 @@ describe('By default, the transport contract', () => {
     expect(await brokenRules(make, false)).not.toEqual([]);
   });
 });
+
+/** Returns the path of every field in `value`, at any depth. */
+function fieldsOf(value: unknown): readonly (readonly string[])[] {
+  if (typeof value !== 'object' || value === null) return [];
+  return Object.entries(value).flatMap(([name, inner]) => [
+    ...(Array.isArray(value) ? [] : [[name]]),
+    ...fieldsOf(inner).map((path) => [name, ...path]),
+  ]);
+}
+
+function without<T>(message: T, path: readonly string[]): T {
+  const copy = JSON.parse(JSON.stringify(message));
+  delete path.slice(0, -1).reduce((inner, name) => inner?.[name], copy)?.[path.at(-1) ?? ''];
+  return copy;
+}
+
+describe.each(['request', 'reply'] as const)(
+  'The transport contract names any one field that a %s loses:',
+  (side) => {
+    const types = [...new Set(EXCHANGES.map(({ request }) => request.type))];
+
+    test.each(sweepOr(types, ['vote']))('%s', async (type) => {
+      const samples = EXCHANGES.filter(({ request }) => request.type === type);
+      for (const path of new Set(
+        samples.flatMap((sample) => fieldsOf(sample[side]).map((names) => names.join('.'))),
+      )) {
+        const drop = <T>(at: typeof side, { type: sent }: RaftRequest, message: T): T =>
+          at === side && sent === type ? without(message, path.split('.')) : message;
+        class Drops extends Wrapped {
+          override async request(
+            to: string,
+            request: RaftRequest,
+            options: RequestOptions,
+          ): Promise<unknown> {
+            return drop(
+              'reply',
+              request,
+              await super.request(to, drop('request', request, request), options),
+            );
+          }
+        }
+        const cases = transportContract(overMemory((network) => new Drops(network)));
+        // A request without its type is not recognized at all.
+        const named = side === 'request' && path === 'type' ? `the ${type} request` : `the field ${path} of`;
+        await expect(cases.find(({ name }) => name === EVERY_FIELD)?.run()).rejects.toThrow(named);
+      }
+    });
+  },
+);
 
 describe('The test suite for the transport contract', () => {
   test('has at least one faulty transport for every contract case', () => {
