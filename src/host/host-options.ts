@@ -2,8 +2,8 @@ import { checkOption } from '../core/errors.js';
 import { Membership } from '../core/membership.js';
 import { resolveTiming } from '../core/timing.js';
 import {
+  checkMethods,
   checkOptionNames,
-  hasMethods,
   type ResolvedRuntimeOptions,
   type RuntimeOptions,
   resolveRuntimeOptions,
@@ -46,7 +46,7 @@ export function resolveHostOptions(options: WithAnyLogger<RaftHostOptions>): Res
   const preset: string | undefined = options.preset;
   checkOption('preset', preset !== 'nacos', 'lan, service or wan (Nacos does not support groups)', preset);
   checkOption('balance', typeof balance === 'boolean', 'true or false', balance);
-  checkOption('store', hasMethods(store, 'open', 'save', 'close'), 'a GroupStore, with open, save and close');
+  checkMethods('store', store, 'a GroupStore', ['open', 'save', 'close']);
   const shared = resolveRuntimeOptions(options);
   // Elections are slower when thousands run at once. Wait longer before retrying or letting the next
   // candidate start, so that a slow election can finish.

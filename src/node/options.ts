@@ -3,6 +3,7 @@ import { Membership } from '../core/membership.js';
 import { REGISTRY_LIMITS, type RegistryLimits } from '../core/registry/limits.js';
 import { RULES, type RulesName } from '../core/rules.js';
 import {
+  checkMethods,
   checkOptionNames,
   hasMethods,
   type PresetName,
@@ -110,7 +111,7 @@ export function resolveOptions(options: WithAnyLogger<RaftNodeOptions>): Resolve
     releaseOnDisconnect = false,
   } = options;
   checkOption('rules', Object.hasOwn(RULES, rules), `one of ${Object.keys(RULES).join(', ')}`, rules);
-  checkOption('store', hasMethods(store, 'open', 'save', 'close'), 'a RaftStore', store);
+  checkMethods('store', store, 'a RaftStore', ['open', 'save', 'close']);
   if (nacosDatums !== null) {
     const isStore = hasMethods(nacosDatums, 'open', 'write', 'remove', 'close');
     const expected = "a NacosDatumStore together with rules: 'nacos'";

@@ -146,7 +146,7 @@ export function resolveRuntimeOptions(
   checkOption('bootstrap', typeof bootstrap === 'boolean', 'true or false', bootstrap);
   checkOption('rejoin', rejoin === 'majority' || rejoin === 'strict', `'majority' or 'strict'`, rejoin);
   checkOption('random', typeof random === 'function', 'a function', random);
-  checkOption('clock', hasMethods(clock, 'now', 'wallNow', 'setTimer', 'afterMail'), 'a Clock', clock);
+  checkMethods('clock', clock, 'a Clock', ['now', 'wallNow', 'setTimer', 'afterMail']);
   const logger = resolveLogger(options.logger);
   const isDuration = Number.isFinite(handoverMs) && handoverMs >= 0 && handoverMs <= MAX_MS;
   checkOption('handoverMs', isDuration, `a number of milliseconds from 0 to ${MAX_MS}`, handoverMs);
@@ -231,7 +231,7 @@ function resolveTransport(transport: Transport | undefined, { ips }: Membership,
     if (ips.length === 1) return NO_TRANSPORT;
     throw new RaftError('BAD_OPTION', 'transport is required when there is more than one member');
   }
-  checkOption('transport', hasMethods(transport, 'start', 'request', 'stop'), 'a Transport', transport);
+  checkMethods('transport', transport, 'a Transport', ['start', 'request', 'stop']);
   for (const ip of ips) if (ip !== own) transport.checkPeer?.(ip);
   return transport;
 }
@@ -244,6 +244,22 @@ const NO_TRANSPORT: Transport = {
   },
   stop: async () => {},
 };
+
+/** @throws RaftError `BAD_OPTION` naming the methods that the option `name` lacks */
+export function checkMethods(
+  name: string,
+  value: unknown,
+  expected: string,
+  methods: readonly string[],
+): void {
+  const missing = methods.filter((method) => !hasMethods(value, method)).map((method) => `${method}()`);
+  if (missing.length === 0) return;
+  checkOption(name, typeof value === 'object' && value !== null, expected, value);
+  throw new RaftError(
+    'BAD_OPTION',
+    `${name}: expected ${expected}, got an object without ${missing.join(', ')}`,
+  );
+}
 
 export function hasMethods(value: unknown, ...names: readonly string[]): boolean {
   const holder = value as Readonly<Record<string, unknown>> | null | undefined;

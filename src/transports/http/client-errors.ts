@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { tryParseJson } from '../../wire/parse-json.js';
-import { mediaType } from './wire.js';
+import { answeringId, mediaType } from './wire.js';
 
 /** The statuses with which a proxy reports that its backend is down. */
 const GATEWAY_ERRORS: ReadonlySet<unknown> = new Set([502, 503, 504]);
@@ -28,6 +28,19 @@ export function foreignReply(to: string, response: IncomingMessage): RaftError {
     return unreachable(to, new Error(`a proxy or server in front of it returned status ${statusCode}`));
   const details = `status ${statusCode}, content-type '${mediaType(response)}'`;
   return new RaftError('BAD_REPLY', `the server at ${to} is not a raftbeat node: ${details}`, { ip: to });
+}
+
+/** Creates the error for a request that reached the node `other`, whose id may be unknown. */
+export function differentNode(to: string, other: string | undefined): RaftError {
+  const remedy =
+    'Each node must have the id under which the others list it, so correct that id or the address';
+  const message = `a different node is listening at the address of ${to}${other ? `: its id is ${other}` : ''}. ${remedy}`;
+  return new RaftError('BAD_REPLY', message, { ip: to });
+}
+
+/** Returns the id of the node that rejected a request for another node with `body`. */
+export function rejectingNode(body: Buffer): string | undefined {
+  return answeringId(Object(tryParseJson(body.toString())).message);
 }
 
 /**

@@ -7,7 +7,14 @@ import { aborted, stopped } from '../shared/rpc-channel.js';
 import { PeerAgent, type PeerRequestOptions } from './agent.js';
 import { AUTH_HEADER, type Signature } from './auth.js';
 import { BodyReader } from './bodies.js';
-import { foreignReply, unreachable, unreadableReply, unsignedReply } from './client-errors.js';
+import {
+  differentNode,
+  foreignReply,
+  rejectingNode,
+  unreachable,
+  unreadableReply,
+  unsignedReply,
+} from './client-errors.js';
 import type { HttpSettings } from './options.js';
 import { type Permit, RequestLimiter } from './request-limiter.js';
 import { CONTENT_TYPE, encodeHeader, MISDIRECTED, mediaType, parseEndpoint, TO_HEADER } from './wire.js';
@@ -181,8 +188,7 @@ export class HttpClient extends RawHttpClient<HttpClientOptions> {
     const answer = await this.send(to, { method: 'POST', path, headers, body, closeOnAbort }, signal);
     if (mediaType(answer.message) !== CONTENT_TYPE) throw foreignReply(to, answer.message);
     if (signature !== null) this.#verify(to, answer, signature);
-    if (answer.status === MISDIRECTED)
-      throw new RaftError('BAD_REPLY', `a different node is listening at the address of ${to}`, { ip: to });
+    if (answer.status === MISDIRECTED) throw differentNode(to, rejectingNode(answer.body));
     return parse(to, answer.body);
   }
 

@@ -13,6 +13,7 @@ import {
   METHODS,
   MISDIRECTED,
   mediaType,
+  misdirectedText,
   TO_HEADER,
 } from './wire.js';
 
@@ -126,7 +127,7 @@ export class HttpHandler extends BaseHandler {
     const body = await this.bodies.read(req);
     if (auth !== null) this.#verify(auth, res, type, body);
     if (this.#recipientOf(req) === null) {
-      const message = `request is addressed to ${req.headers[TO_HEADER]}, but this node is ${local}`;
+      const message = misdirectedText(req.headers[TO_HEADER], local);
       return jsonResponse({ code: 'UNKNOWN_PEER', message }, MISDIRECTED);
     }
     if (mediaType(req) !== CONTENT_TYPE)

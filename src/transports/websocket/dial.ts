@@ -4,7 +4,8 @@ import { RaftError, textOf } from '../../core/errors.js';
 import { WebSocket, WebSocketServer } from '../../workarounds/esbuild/ws.js';
 import { overConnection } from '../../workarounds/ws-connection.js';
 import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.js';
-import { foreignReply, unreachable } from '../http/client-errors.js';
+import { BodyReader } from '../http/bodies.js';
+import { differentNode, foreignReply, rejectingNode, unreachable } from '../http/client-errors.js';
 import type { HttpSettings } from '../http/options.js';
 import { CONTENT_TYPE, mediaType, parseEndpoint } from '../http/wire.js';
 import { connect, HANDSHAKE_MS } from '../shared/connect.js';
@@ -18,6 +19,8 @@ export interface LinkingOptions extends Pick<HttpSettings, 'address' | 'tls'> {
   /** The maximum message size, in bytes. */
   readonly maxPayload: number;
 }
+
+const MAX_REJECTION_BYTES = 4_096;
 
 const UNUSABLE_WS =
   'this implementation of ws cannot use an existing connection; use the ws package on Node.js, or HttpTransport';
@@ -63,7 +66,7 @@ export async function dial<T>(
       clearTimeout(late);
     };
     socket.on('error', (cause) => fail(unreachable(to, cause)));
-    socket.once('unexpected-response', (_request, answer) => fail(refused(to, answer)));
+    socket.once('unexpected-response', (_request, answer) => void refused(to, answer).then(fail));
     socket.once('close', settled);
     socket.once('upgrade', (answer) => {
       try {
@@ -103,7 +106,8 @@ export function accept(
   }
 }
 
-function refused(to: string, response: IncomingMessage): RaftError {
+/** The handshake's deadline ends the wait for the body of `response`. */
+async function refused(to: string, response: IncomingMessage): Promise<RaftError> {
   if (mediaType(response) !== CONTENT_TYPE) return foreignReply(to, response);
   const { statusCode } = response;
   if (statusCode === 401)
@@ -112,6 +116,8 @@ function refused(to: string, response: IncomingMessage): RaftError {
     });
   if (statusCode === 503)
     return new RaftError('UNREACHABLE', `${to} is not running or has too many connections`, { ip: to });
+  const other = await new BodyReader(MAX_REJECTION_BYTES).read(response).then(rejectingNode, () => undefined);
+  if (other !== undefined) return differentNode(to, other);
   return new RaftError(
     'BAD_REPLY',
     `the server at ${to} rejected the WebSocket handshake with status ${statusCode}; check ` +

@@ -2,7 +2,8 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import { isSameNodeId } from '../../core/node-id.js';
 import { AUTH_HEADER, type HttpAuth } from '../http/auth.js';
-import { decodeHeader, encodeHeader, TO_HEADER } from '../http/wire.js';
+import { differentNode } from '../http/client-errors.js';
+import { decodeHeader, encodeHeader, misdirectedText, TO_HEADER } from '../http/wire.js';
 import type { LinkPeer } from './link.js';
 import { MessageSigner } from './message-signer.js';
 
@@ -69,8 +70,7 @@ export class Handshake {
     if (peer === null || to === null)
       throw new RaftError('BAD_REQUEST', 'handshake is missing the sender or recipient header');
     const { ip } = this.#local;
-    if (!isSameNodeId(to, ip))
-      throw new RaftError('UNKNOWN_PEER', `request is addressed to ${to}, but this node is ${ip}`, { ip });
+    if (!isSameNodeId(to, ip)) throw new RaftError('UNKNOWN_PEER', misdirectedText(to, ip), { ip });
     const headers = identityHeaders(this.#local);
     if (this.#auth === null) return { peer, signer: null, headers };
     const given = String(request.headers[AUTH_HEADER] ?? '');
@@ -92,10 +92,11 @@ export class Handshake {
 
   #verifyResponse(to: string, { headers }: IncomingMessage, digest: string | null): PeerIdentity {
     const peer = readIdentity(headers);
-    if (peer === null || !isSameNodeId(peer.ip, to))
+    if (peer === null)
       throw new RaftError('BAD_REPLY', `the server at ${to} did not identify itself as that node`, {
         ip: to,
       });
+    if (!isSameNodeId(peer.ip, to)) throw differentNode(to, peer.ip);
     if (this.#auth === null || digest === null) return { peer, signer: null };
     const given = String(headers[AUTH_HEADER] ?? '');
     if (!this.#auth.verifyReply(digest, ACCEPTED_STATUS, bytesOf(peer), given))

@@ -558,3 +558,15 @@ test.each([
     leaderTimeoutMs,
   });
 });
+
+test.each([
+  [
+    { transport: { start() {}, request() {} } },
+    'transport: expected a Transport, got an object without stop()',
+  ],
+  [{ transport: { stop() {} } }, 'transport: expected a Transport, got an object without start(), request()'],
+  [{ transport: 'http' }, 'transport: expected a Transport, got "http"'],
+  [{ store: { open() {}, close() {} } }, 'store: expected a RaftStore, got an object without save()'],
+])('the error for %j says what is missing', (options, message) => {
+  expect(() => new RaftNode({ ip: 'a', ...(options as object) })).toThrow(message);
+});

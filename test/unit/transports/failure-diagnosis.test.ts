@@ -33,6 +33,17 @@ describe.each(HTTP_BASED)('When a request fails, %s', (_, Transport) => {
     expect((await rejection(ask(transport, elsewhere.ip))).code).toBe('BAD_REPLY');
   });
 
+  test('names the node that answered at the address of another, and the remedy', async () => {
+    const other = await start();
+    const { transport } = await start({ listen: false, address: () => other.ip });
+    expect(await rejection(ask(transport, 'expected:1'))).toMatchObject({
+      code: 'BAD_REPLY',
+      message: expect.stringMatching(
+        `address of expected:1: its id is ${other.ip}\\. .*correct that id or the address`,
+      ),
+    });
+  });
+
   test("reports the error for each IP address of the peer's host", async () => {
     const { transport } = await start();
     const failures = ['ECONNREFUSED', 'ENETUNREACH'].map((code) => new Error(code));
