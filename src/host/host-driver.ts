@@ -195,6 +195,7 @@ export class HostDriver implements RunningHost {
       const request = decodeRequest(raw);
       type = request.type;
       this.monitor.checkSender(request, raw);
+      this.messages.checkRequest(request);
       const reply = await this.#answer(request);
       this.#counters.rpcStats.received(type, false);
       return reply;
@@ -270,9 +271,9 @@ export class HostDriver implements RunningHost {
   }
 
   #answerOne(group: string, request: GroupRequest): GroupReply | Promise<GroupReply> {
-    if (request.type === 'peer' && request.id !== undefined) this.monitor.onPeerRequest(request.id);
     const groupDriver = this.groupDrivers.get(group);
     if (groupDriver !== undefined) return groupDriver.submit(inputOf(request)).catch(errorReply);
+    this.monitor.onUnknownGroup(group);
     return { code: 'UNKNOWN_GROUP', message: `group ${group} is not open on this host` };
   }
 

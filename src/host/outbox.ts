@@ -201,6 +201,7 @@ export class Outbox {
 
   #send(entries: readonly QueuedRequest[], leftMs: number): void {
     const requests = entries.map(({ groupDriver, request }) => ({ group: groupDriver.name, request }));
+    const message = { type: 'groups', requests } as const;
     const recent = this.#recent;
     recent.messages++;
     const onSettled = (error?: RaftError): void => {
@@ -220,7 +221,7 @@ export class Outbox {
     const onReply = (raw: unknown): void => {
       let replies: readonly unknown[];
       try {
-        replies = this.#host.messages.readReply(this.#to, 'groups', raw, () =>
+        replies = this.#host.messages.readReply(this.#to, message, raw, () =>
           decodeGroupReplies(raw, entries.length),
         );
       } catch (error) {
@@ -234,14 +235,14 @@ export class Outbox {
       this.#host.onReplies();
     };
     if (leftMs <= 0) onFailure(TOO_MANY);
-    else this.#host.requests.begin([this.#to], { type: 'groups', requests }, onReply, onFailure, leftMs);
+    else this.#host.requests.begin([this.#to], message, onReply, onFailure, leftMs);
   }
 
   #deliver(entry: QueuedRequest, reply: unknown): void {
     const { groupDriver, request, isAwaited, onSettled } = entry;
     let input: Input<void>;
     try {
-      input = this.#host.messages.readReply(this.#to, request.type, reply, () =>
+      input = this.#host.messages.readReply(this.#to, request, reply, () =>
         inputOf(this.#to, request, reply),
       );
     } catch (error) {

@@ -50,6 +50,8 @@ export interface Watch {
   readonly metrics: () => RaftMetrics;
   /** Called with each request whose sender is not a member. */
   readonly isUnknown?: (raw: unknown, request: RaftRequest) => void;
+  /** Called with each request that has been decoded. */
+  readonly decoded?: (request: RaftRequest) => void;
   /** Called with each request that cannot be decoded, and with its sender according to the transport. */
   readonly undecodable?: (raw: unknown, from: string | undefined, error: unknown) => void;
   /** The remaining startup wait. */
@@ -105,6 +107,7 @@ export class RaftController {
     let request: RaftRequest | undefined;
     try {
       request = decodeRequest(raw);
+      this.#watch?.decoded?.(request);
       const reply = await this.#answer(request, gone);
       this.#watch?.received(request.type, false);
       if ('senderRole' in reply && reply.senderRole === 'unlisted') this.#watch?.isUnknown?.(raw, request);

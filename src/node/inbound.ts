@@ -46,6 +46,7 @@ function createWatch({ driver, monitor, counters, warnings, jobs, metrics }: Inb
     isUnknown: (raw, request) => {
       if (core.registry?.soleFounder.supersededBy === undefined) monitor.checkSender(request, raw);
     },
+    decoded: (request) => driver.messages?.checkRequest(request),
     undecodable: (raw, from, error) => driver.messages?.onUndecodable(raw, from, error),
     asked: (id, sender) => {
       monitor.onPeerRequest(id);

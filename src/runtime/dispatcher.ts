@@ -137,8 +137,7 @@ export class Dispatcher {
       let input: Input<unknown>;
       try {
         const decode = (): Input<void> => inputOf(from, request, reply);
-        input =
-          this.#checker === null ? decode() : this.#checker.readReply(from, request.type, reply, decode);
+        input = this.#checker === null ? decode() : this.#checker.readReply(from, request, reply, decode);
       } catch (cause) {
         onFailure(cause, from);
         return;

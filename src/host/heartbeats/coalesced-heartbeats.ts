@@ -33,6 +33,8 @@ const MANY_CHANGES = 50;
  */
 const DOWN_AFTER_FAILURES = 3;
 
+type BeatsRequest = { readonly type: 'beats' } & Beats;
+
 /**
  * Exchanges heartbeats between hosts (see "Groups" in protocol.md). One message covers all groups that its
  * sender leads, and one reply acknowledges them all, so idle groups cost nothing. A group's core does not see
@@ -290,7 +292,14 @@ export class CoalescedHeartbeats {
     );
     // Change the `process` field after each reset of the `led` list. The receiver then discards its copy of
     // the list, as if this host had restarted.
-    const beats: Beats = { ip, process: this.#process + listResets, leaderTimeoutMs, sentAt, ...changes };
+    const beats: BeatsRequest = {
+      type: 'beats',
+      ip,
+      process: this.#process + listResets,
+      leaderTimeoutMs,
+      sentAt,
+      ...changes,
+    };
     follower.inFlight = beats;
     const onFailure = (): void => {
       if (follower.inFlight === beats) follower.inFlight = null;
@@ -303,15 +312,15 @@ export class CoalescedHeartbeats {
       else if (follower.listResets === listResets)
         this.#onReply(follower, beats, reply, beats.version < newest);
     };
-    requests.begin([follower.ip], { type: 'beats', ...beats }, onReply, onFailure);
+    requests.begin([follower.ip], beats, onReply, onFailure);
   }
 
   /** Decodes a reply. Returns null if it is invalid, comes from another host or answers another heartbeat. */
-  #readReply(from: string, { sentAt }: Beats, raw: unknown): BeatsReply | null {
+  #readReply(from: string, beats: BeatsRequest, raw: unknown): BeatsReply | null {
     try {
-      return this.#host.messages.readReply(from, 'beats', raw, () => {
+      return this.#host.messages.readReply(from, beats, raw, () => {
         const reply = decodeBeatsReply(raw);
-        checkEcho('sentAt', sentAt, reply.sentAt);
+        checkEcho('sentAt', beats.sentAt, reply.sentAt);
         return reply;
       });
     } catch {

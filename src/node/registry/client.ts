@@ -6,7 +6,7 @@ import type { MemberChange } from '../../core/registry/members.js';
 import type { WriteReply } from '../../core/registry/messages.js';
 import type { Revision } from '../../core/revision.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
-import { decodeReadReply, isUserKey, USER_KEY } from '../../wire/data.js';
+import { decodeReadReply, isUserKey, MAX_KEY_LENGTH, USER_KEY } from '../../wire/data.js';
 import { decodePeerReply } from '../../wire/decode.js';
 import { MESSAGE_FRAME_BYTES } from '../../wire/limits.js';
 import { isShort, tryParseJson } from '../../wire/parse-json.js';
@@ -154,8 +154,12 @@ export class RegistryClient {
     );
   }
 
+  /** Rejects a key that the leader could not receive or decode. */
   #checkForwardedKey(key: string): void {
-    this.#checkBytes('key needs', key, KEY_FRAME_BYTES);
+    if (typeof key === 'string') this.#checkBytes('key needs', key, KEY_FRAME_BYTES);
+    if (typeof key === 'string' && key.length <= MAX_KEY_LENGTH) return;
+    const message = `key must be a string of at most ${MAX_KEY_LENGTH} characters, got ${shortText(key)}`;
+    throw new RaftError('BAD_REQUEST', message);
   }
 
   /**

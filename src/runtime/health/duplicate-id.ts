@@ -1,5 +1,6 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
+import { isSameNodeId } from '../../core/node-id.js';
 import { notRunning } from '../errors.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
 import { RpcClient } from '../rpc-client.js';
@@ -21,6 +22,7 @@ export class DuplicateIdDetector {
   readonly #onFound: (error: RaftError) => void;
   readonly #rpc: RpcClient;
   readonly #id: number;
+  readonly #group: string;
   readonly #probe: RaftRequest;
   #isChecking = false;
   #isDone = false;
@@ -38,9 +40,10 @@ export class DuplicateIdDetector {
     this.#id = Math.floor(random() * 2 ** 48);
     const request = { type: 'peer', id: this.#id } as const;
     // On a host, wrap the probe in a batch, because a host accepts `peer` requests only inside a batch. The
-    // group `raftbeat:probe` does not need to exist: a host replies to the batch even if the group is
-    // unknown.
-    this.#probe = isHost ? { type: 'groups', requests: [{ group: 'raftbeat:probe', request }] } : request;
+    // group does not need to exist: a host replies to the batch even if the group is unknown. The group's name
+    // identifies the probe, because that reply would not reveal that the transport has shortened `id`.
+    this.#group = `raftbeat:probe:${this.#id}`;
+    this.#probe = isHost ? { type: 'groups', requests: [{ group: this.#group, request }] } : request;
   }
 
   /**
@@ -52,6 +55,11 @@ export class DuplicateIdDetector {
     if (id === this.#id) this.#hasProbeArrived = true;
   }
 
+  /** Like `onPeerRequest`, for a host. Must be called for each request to a group that is not open. */
+  onUnknownGroup(group: string): void {
+    if (group === this.#group) this.#hasProbeArrived = true;
+  }
+
   /** Sends a probe, unless one is in flight or a duplicate was already reported. */
   async check(): Promise<void> {
     if (this.#isChecking || this.#isDone) return;
@@ -60,13 +68,21 @@ export class DuplicateIdDetector {
     this.#hasProbeArrived = false;
     const reply = await this.#rpc.ask(ip, this.#probe).catch(() => null);
     this.#isChecking = false;
-    // An error reply proves nothing: it may come from a proxy.
-    const isFromPeer = typeof reply === 'object' && reply !== null && ('ip' in reply || 'replies' in reply);
-    if (this.#hasProbeArrived || this.#isDone || !isFromPeer) return;
+    if (this.#hasProbeArrived || this.#isDone || !this.#answersProbe(reply)) return;
     this.#isDone = true;
     this.#onFound(
       new RaftError('DUPLICATE_PEER', `duplicate node id: another process is running as ${ip}`, { ip }),
     );
+  }
+
+  /**
+   * Whether a process with this node's id received the probe intact. An error reply proves nothing, because it
+   * may come from a proxy. The values matter, because a transport may fill absent fields with defaults.
+   */
+  #answersProbe(reply: unknown): boolean {
+    const { ip, id = this.#id, replies } = Object(reply);
+    if (this.#probe.type === 'groups') return Array.isArray(replies) && replies.length > 0;
+    return typeof ip === 'string' && isSameNodeId(ip, this.#ip) && id === this.#id;
   }
 
   stop(): void {

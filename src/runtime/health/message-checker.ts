@@ -4,6 +4,7 @@ import { isSameNodeId } from '../../core/node-id.js';
 import { otherSender, wrongSenderError } from '../../core/reply-sender.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
 import type { RpcStats } from '../reporting/rpc-stats.js';
+import { lostFromExchange, lostFromRequest } from './lost-fields.js';
 import type { RaftWarning } from './warnings.js';
 
 const REPEAT_WARNING_MS = 600_000;
@@ -20,6 +21,7 @@ export interface MessageOwner {
   readonly warn: (warning: RaftWarning) => void;
 }
 
+type Failure = Pick<RaftError, 'code' | 'message'>;
 type CheckerOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'clock' | 'timing'>;
 
 /**
@@ -37,11 +39,13 @@ export class MessageChecker {
   }
 
   /**
-   * Returns the result of `decode`, which decodes the reply `raw` from the peer `from`.
+   * Returns the result of `decode`, which decodes the reply `raw` from the peer `from`. A reply that shows
+   * the loss of an optional field is reported but still used, because the cluster may work without that field.
    *
    * @throws RaftError `BAD_REPLY` if the reply names another member (D6), or the error of `decode`
    */
-  readReply<T>(from: string, type: RaftRequest['type'], raw: unknown, decode: () => T): T {
+  readReply<T>(from: string, request: RaftRequest, raw: unknown, decode: () => T): T {
+    const { type } = request;
     const other = otherSender(from, (raw as Named)?.ip, this.#owner.members());
     if (other !== undefined) {
       const error = wrongSenderError(from, other);
@@ -50,7 +54,9 @@ export class MessageChecker {
     }
     try {
       const decoded = decode();
-      this.#owner.rpcStats.validReply(from, type);
+      const lost = lostFromExchange(request, raw);
+      if (lost === null) this.#owner.rpcStats.validReply(from, type);
+      else this.#reportMalformed(from, type, 'message to or from', { code: 'BAD_REPLY', message: lost });
       return decoded;
     } catch (cause) {
       const error = cause as RaftError;
@@ -58,6 +64,14 @@ export class MessageChecker {
       if (error.code === 'BAD_REQUEST') this.#reportMalformed(from, type, 'request to', error);
       throw error;
     }
+  }
+
+  /** Reports a decoded inbound request that has lost an optional field. */
+  checkRequest(request: RaftRequest): void {
+    if (request.type === 'groups') for (const inner of request.requests) this.checkRequest(inner.request);
+    const lost = lostFromRequest(request);
+    if (lost !== null && 'peer' in request)
+      this.#reportRequest(request.peer.ip, { code: 'BAD_REQUEST', message: lost });
   }
 
   /**
@@ -68,18 +82,22 @@ export class MessageChecker {
   onUndecodable(raw: unknown, from: unknown, error: unknown): void {
     if (!(error instanceof RaftError) || error.code !== 'BAD_REQUEST') return;
     const { type, peer, ip } = (raw ?? {}) as { type?: unknown; peer?: Named; ip?: unknown };
-    const named = (type === 'beats' ? ip : peer?.ip) ?? from;
+    // Older releases forward any key that the application passes to `readDatum`.
+    if (type !== 'read') this.#reportRequest((type === 'beats' ? ip : peer?.ip) ?? from, error);
+  }
+
+  #reportRequest(named: unknown, error: Failure): void {
     if (typeof named !== 'string' || isSameNodeId(named, this.#options.ip)) return;
     const sender = this.#owner.members().find((member) => isSameNodeId(member, named));
     if (sender !== undefined) this.#reportMalformed(sender, null, 'request from', error);
   }
 
-  #reportMalformed(ip: string, type: RaftRequest['type'] | null, what: string, error: RaftError): void {
+  #reportMalformed(ip: string, type: RaftRequest['type'] | null, what: string, error: Failure): void {
     const message = `a ${what} ${ip} arrived malformed (${error.message}). ${ADVICE}`;
     this.#report(ip, type, { code: error.code, message });
   }
 
-  #report(ip: string, type: RaftRequest['type'] | null, failure: Pick<RaftError, 'code' | 'message'>): void {
+  #report(ip: string, type: RaftRequest['type'] | null, failure: Failure): void {
     const { clock, timing } = this.#options;
     const now = clock.now();
     this.#owner.rpcStats.badMessage(ip, type, failure, now, REPORTED_TIMEOUTS * timing.leaderTimeoutMs);

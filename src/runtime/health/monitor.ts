@@ -126,6 +126,10 @@ export class HealthMonitor {
     this.#duplicateId.onPeerRequest(id);
   }
 
+  onUnknownGroup(group: string): void {
+    this.#duplicateId.onUnknownGroup(group);
+  }
+
   /**
    * Warns if requests keep coming from a sender that is not a member. `raw` is `request` before decoding.
    */

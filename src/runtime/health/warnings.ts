@@ -2,7 +2,8 @@
 export interface RaftWarning {
   /**
    * - `AUTHORIZE_FAILED`: a dashboard's `authorize` function threw or timed out, so a request was denied.
-   * - `BAD_MESSAGE`: a message to or from a member arrived malformed, or the wrong member answered a request.
+   * - `BAD_MESSAGE`: a message to or from a member arrived malformed or without a field, or the wrong member
+   *   answered a request.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
    *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.

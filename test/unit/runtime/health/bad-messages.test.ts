@@ -1,10 +1,12 @@
 import type { RaftNode, RaftWarning } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { A, B, C, L } from '../../../support/constants.js';
+import { lostFromExchange, lostFromRequest } from '../../../../src/runtime/health/lost-fields.js';
+import { A, B, C, H, L } from '../../../support/constants.js';
+import { candidate, leaderOf } from '../../../support/core/helpers.js';
 import { sweepOr } from '../../../support/sweeps.js';
 import { HostCluster } from '../../../support/virtual/host-cluster.js';
 import { LOSE } from '../../../support/virtual/network.js';
-import { NodeCluster, smallNumbers } from '../../../support/virtual/node-cluster.js';
+import { NodeCluster, registryCluster, smallNumbers } from '../../../support/virtual/node-cluster.js';
 
 type Damage = (message: unknown) => unknown;
 
@@ -47,7 +49,7 @@ function createNodes(members: readonly string[], isNew: boolean) {
 }
 
 function createHosts(members: readonly string[], isNew: boolean) {
-  const cluster = new HostCluster(members, { groups: 1, empty: isNew });
+  const cluster = new HostCluster(members, { groups: 1, empty: isNew, random: smallNumbers() });
   const processes = cluster.sites.map((site) => ({
     ...site,
     elector: site.raft.group('g0'),
@@ -60,15 +62,21 @@ describe.each([
   ['nodes', createNodes],
   ['hosts', createHosts],
 ])('%s', (_kind, create) => {
-  async function start(members: readonly string[], isNew = false) {
+  /** @param schema changes every request and reply, from the start */
+  async function start(members: readonly string[], isNew = false, schema?: Damage) {
     const { cluster, processes } = create(members, isNew);
     const all = processes.map((process) => {
+      if (schema !== undefined) {
+        const request = process.transport.request.bind(process.transport);
+        process.transport.request = (to, sent, options) =>
+          request(to, schema(sent) as never, options).then(schema);
+      }
       const warnings: RaftWarning[] = [];
       (process.raft as RaftNode).on('warning', (warning) => warnings.push(warning));
       return { ...process, warnings, health: () => process.raft.metrics().health };
     });
-    await cluster.start();
     cluster.network.onLeaving = () => {};
+    await cluster.start();
     return { cluster, all };
   }
 
@@ -109,6 +117,62 @@ describe.each([
   test('a schema that lacks an optional field is explained', () => {
     const damage = eachField((value, name) => (name === 'id' ? undefined : value));
     return expectReport('reply', true, damage, /reply\.id/);
+  });
+
+  const without = (...fields: readonly string[]): Damage =>
+    eachField((value, name) => (fields.includes(name) ? undefined : value));
+
+  test.each(['sentAt', 'leaderTimeoutMs', 'preVote', 'round', 'revision'])(
+    'a schema without %s is reported by that name',
+    async (field) => {
+      const { cluster, all } = await start([A, B, C], false, without(field));
+      await cluster.advance(3 * L);
+      const reports = all.flatMap(({ warnings }) => warnings).filter(({ code }) => code === 'BAD_MESSAGE');
+      expect(reports.length).toBeGreaterThan(0);
+      for (const { message } of reports) expect(message).toMatch(new RegExp(`malformed \\(.*\\b${field}\\b`));
+    },
+  );
+
+  test.each([
+    ['lacks both preVote and round', without('preVote', 'round')],
+    [
+      'fills in round',
+      eachField((value) => (Object(value).granted ? { round: 0, ...Object(value) } : value)),
+    ],
+  ])('a schema that %s is reported', async (_what, schema) => {
+    const { cluster, all } = await start([A, B, C], false, schema);
+    await cluster.advance(3 * L);
+    expect(all.flatMap(({ warnings }) => warnings)).toContainEqual({
+      code: 'BAD_MESSAGE',
+      message: expect.stringContaining('preVote or round'),
+    });
+  });
+
+  test.each([
+    ['without transfer is reported', without('transfer'), [expect.stringContaining('request.transfer')]],
+    ['with every field is not reported', without(), []],
+  ])('at the first handover, a schema %s', async (_what, schema, expected) => {
+    const { cluster, all } = await start([A, B, C], false, schema);
+    await cluster.advance(2 * L);
+    const messages = () => all.flatMap(({ warnings }) => warnings.map(({ message }) => message));
+    expect(messages()).toEqual([]);
+    void all.find(({ elector }) => elector.isLeader())?.elector.resign();
+    await cluster.advance(H);
+    expect(messages()).toEqual(expected);
+  });
+
+  test.each<[string, Damage]>([
+    [
+      'shortens ids to 16 bits',
+      eachField((value, name) => (name === 'id' ? Number(value) % 2 ** 16 : value)),
+    ],
+    ['drops ids', without('id')],
+    ['fills in defaults', (message) => ({ ip: '', sender: '', replies: [], ...Object(message) })],
+    ['rejects requests, with defaults', () => ({ code: 'BUSY', message: '', ip: '', replies: [] })],
+  ])('a schema that %s does not look like a duplicate node id', async (_what, schema) => {
+    const { cluster, all } = await start([A, B, C], false, schema);
+    await cluster.advance(2 * L);
+    expect(all.flatMap(({ raft }) => Object.keys(raft.metrics().errors))).toEqual([]);
   });
 
   test('the sender and the receiver both report a damaged heartbeat', async () => {
@@ -175,4 +239,31 @@ describe.each([
     await cluster.advance(10 * L);
     expect(all.map(({ warnings }) => warnings.map(({ code }) => code))).toEqual([['STOP_DELAYED'], []]);
   });
+});
+
+test('a leader that denies its vote to the successor of an earlier transfer is not reported', () => {
+  const request = { type: 'vote', peer: candidate(B, 2), transfer: true } as const;
+  expect(lostFromExchange(request, { ...leaderOf(A, 3), granted: false, promiseMs: L })).toBeNull();
+});
+
+test('a heartbeat in the Nacos format is not reported', () => {
+  const request = { type: 'beat', peer: leaderOf(A, 1), datums: [] } as const;
+  expect([lostFromRequest(request), lostFromExchange(request, candidate(B, 1))]).toEqual([null, null]);
+});
+
+test.each([
+  ['too long', 'x'.repeat(1_025)],
+  ['a number', 7],
+  ['undefined', undefined],
+])('a key that is %s fails readDatum on a follower, and the transport is not blamed', async (_what, key) => {
+  const { cluster, leader, followers } = await registryCluster();
+  const [{ node, ip }] = followers;
+  await expect(cluster.settle(node.readDatum(key as string))).rejects.toMatchObject({
+    code: 'BAD_REQUEST',
+    message: expect.stringMatching(/^key must be a string of at most 1024 characters, got /),
+  });
+  expect(await cluster.settle(node.readDatum('x'.repeat(1_024)))).toBeNull();
+  // An older release forwards the key.
+  expect(await leader.transport.receive?.({ type: 'read', key }, ip)).toMatchObject({ code: 'BAD_REQUEST' });
+  expect(cluster.peers.flatMap(({ events }) => events)).not.toContain('warning BAD_MESSAGE');
 });

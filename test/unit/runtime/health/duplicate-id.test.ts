@@ -41,6 +41,7 @@ test.each<
   ],
   ['reports a duplicate if only a probe from another process arrives', () => [7], OTHER, true],
   ['reports nothing if the reply to a probe is an error', () => [], { code: 'BUSY', message: '' }, false],
+  ['reports nothing if a node with another id answers', () => [], { ...OTHER, ip: 'b' }, false],
   ['reports nothing if the reply to a probe is empty', () => [], null, false],
   ['reports nothing if the reply to a probe is a string', () => [], 'ip', false],
 ])('DuplicateIdDetector %s', async (_, arrives, reply, isFound) => {
