@@ -9,6 +9,7 @@ import { detached } from '../runtime/async-context.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
+import { describeStopWait } from '../runtime/health/waits.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
 import { listJobs } from '../runtime/jobs/job-list.js';
 import { ScheduleHost } from '../runtime/jobs/schedule-host.js';
@@ -116,6 +117,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
         this.#options.stopOnSignals,
         () => this.stop(),
         (error) => this.emit('error', error),
+        { clock: this.#options.clock, label: () => this.ip, awaited: () => this.#describeStopWait() },
       ),
     );
     const { ip, clock } = this.#options;
@@ -241,6 +243,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       driver: this.#driver,
       groups: this.#groups.size,
       jobFaults: this.#driver?.faultyGroups.faults() ?? [],
+      handovers: [...(this.#driver?.heartbeats.led ?? [])].flatMap(({ name }) => {
+        const awaited = this.#groups.get(name)?.awaited ?? null;
+        return awaited === null ? [] : [awaited];
+      }),
     };
   }
 
@@ -337,7 +343,9 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     const { ip, store, transport } = this.#options;
     this.#failure = null;
     for (const group of this.#groups.values()) group.started();
-    this.#stored = new Map(await store.open(ip, (error) => this.#failed(error)));
+    this.#stored = new Map(
+      await this.#counters.store.track('open', () => store.open(ip, (error) => this.#failed(error))),
+    );
     const isEmpty = this.#stored.size === 0;
     const promisedMs = [...this.#stored.values()].reduce((max, state) => Math.max(max, state.promisedMs), 0);
     const metrics = (): HostMetrics => this.metrics();
@@ -393,6 +401,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     // Stop the jobs before the first `await`, so that no leader-only work starts after `stop()` has been
     // called.
     void this.#stopJobs();
+    this.#watchStore();
     await started?.catch(() => {});
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#stopJobs();
@@ -428,10 +437,21 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   }
 
   async #close(): Promise<void> {
+    const watch = this.#counters.store;
     await closeAll(
       () => stopTransport(this.#options, (warning) => this.emit('warning', warning)),
-      () => this.#options.store.close(),
-    );
+      () => watch.track('close', () => this.#options.store.close()),
+    ).finally(() => watch.onClosed());
+  }
+
+  #watchStore(): void {
+    this.#counters.store.onStopping((message) => this.emit('warning', { code: 'STOP_DELAYED', message }));
+  }
+
+  #describeStopWait(): string {
+    const jobs = [...this.#groups.values()].flatMap(({ awaited }) => awaited ?? []);
+    const awaited = [...jobs, ...this.#groupHost.schedules.leasedRuns.awaited];
+    return describeStopWait(awaited, this.#counters.store.pendingMs !== null);
   }
 
   /**
@@ -439,7 +459,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * agreement with the leader not to vote for another node, may not have been saved (protocol rule D4).
    */
   #failed(error: RaftError): void {
-    this.#lifecycle.fail(() => this.#shutDown(error));
+    this.#lifecycle.fail(() => {
+      this.#watchStore();
+      return this.#shutDown(error);
+    });
     // A shutdown in progress may still be waiting for jobs, but nothing renews the leases any more.
     if (this.#driver?.isRunning === false)
       for (const { view } of this.#groups.values()) view.onStopped(error);

@@ -3,12 +3,14 @@ import type { RaftEvents } from '../core/events.js';
 import { detached } from '../runtime/async-context.js';
 import { CoreElection } from '../runtime/core-election.js';
 import { notRunning } from '../runtime/errors.js';
+import { describeHandover } from '../runtime/health/waits.js';
 import { listJobs } from '../runtime/jobs/job-list.js';
 import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs/job-runner.js';
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
 import type { InstanceView } from '../runtime/operations/report.js';
 import type { Waiters } from '../runtime/waiters.js';
+import { handoverHeadline } from '../wire/handover-text.js';
 import type { JobFault, JobStatus } from '../wire/metrics-reply.js';
 import { type GroupBackend, RaftGroup } from './group.js';
 import type { GroupCallbacks, GroupDriver } from './group-driver.js';
@@ -90,7 +92,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   }
 
   instanceView(): InstanceView {
+    const { ip, handoverMs } = this.#host.options;
+    const awaited = this.#driver?.isLeader() === true ? this.#jobs?.awaited : null;
     return {
+      ...(awaited && { handover: `${handoverHeadline(ip)}. ${describeHandover({ awaited, handoverMs })}` }),
       instance: this.#host.ip,
       kind: 'group',
       isRunning: this.#driver !== null,
@@ -143,6 +148,11 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   /** See `JobRunner.drainsOnStop`. */
   get drainsOnStop(): boolean {
     return this.#jobs?.drainsOnStop === true;
+  }
+
+  /** See `JobRunner.awaited`. */
+  get awaited(): readonly string[] | null {
+    return this.#jobs?.awaited?.map((job) => `${job} in group ${this.name}`) ?? null;
   }
 
   /** See `JobRunner.onCrash`. */

@@ -5,8 +5,10 @@ import type { ClusterView } from '../runtime/health/cluster-view.js';
 import { stoppedHealth } from '../runtime/health/health.js';
 import type { NoVoteReason } from '../runtime/health/member-status.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
+import { describeHandover } from '../runtime/health/waits.js';
 import type { Counters } from '../runtime/reporting/counters.js';
 import { type GroupReport, MAX_LEADERLESS, MAX_UNOPENED } from '../wire/group-report.js';
+import { handoverHeadline } from '../wire/handover-text.js';
 import { messageCapacity } from '../wire/limits.js';
 import type { Health, HostMetrics, JobFault, LinkMetrics } from '../wire/metrics-reply.js';
 import type { HostStateReply } from '../wire/replies.js';
@@ -32,6 +34,8 @@ export interface HostState {
   readonly driver: DriverState | null;
   readonly groups: number;
   readonly jobFaults: readonly JobFault[];
+  /** For each group that this host is handing over, the jobs that it is waiting for. */
+  readonly handovers: readonly (readonly string[])[];
 }
 
 export function hostMetricsOf(state: HostState): HostMetrics {
@@ -141,18 +145,29 @@ function viewOf(driver: DriverState, state: HostState): ClusterView {
   const isRejoining = groupDrivers.get(leaderless[0] ?? '')?.core.rejoining === true;
   const named =
     leaderless.slice(0, MAX_NAMED_GROUPS).join(', ') + (leaderless.length > MAX_NAMED_GROUPS ? ', ...' : '');
+  const headline =
+    leaderless.length > 0
+      ? `There is no leader in ${leaderless.length} of ${groupDrivers.size} groups (${named})`
+      : `Every group has a leader, and ${ip} leads ${leads} of ${groupDrivers.size}`;
   return {
     role: leaderless.length > 0 ? 'leaderless' : leads > 0 ? 'leader' : 'follower',
-    headline:
-      leaderless.length > 0
-        ? `There is no leader in ${leaderless.length} of ${groupDrivers.size} groups (${named})`
-        : `Every group has a leader, and ${ip} leads ${leads} of ${groupDrivers.size}`,
+    headline: [headline, ...describeHandovers(state)].join('. '),
+    storePendingMs: state.counts.store.pendingMs,
     isHost: true,
     jobFaults: state.jobFaults,
     self: { ...member(ip), silentMs: 0, problem: null, noVote: isRejoining ? 'emptyStore' : null },
     peers: linksOf(state).map((link) => ({ ...member(link.ip), ...link, noVote: noVoteOf(link.ip, driver) })),
     leadingMs: clock.now() - driver.leadingSince,
   };
+}
+
+function describeHandovers({ options: { ip, handoverMs }, handovers }: HostState): readonly string[] {
+  if (handovers.length === 0) return [];
+  const groups = handovers.length === 1 ? '1 group' : `${handovers.length} groups`;
+  return [
+    `${handoverHeadline(ip)} of ${groups}`,
+    describeHandover({ awaited: handovers.flat(), handoverMs }),
+  ];
 }
 
 /** Returns the reason why a peer cannot vote in one or more of the groups that this host leads, or null. */

@@ -7,7 +7,9 @@ import { NO_REVISION } from '../core/revision.js';
 import type { ClusterView } from '../runtime/health/cluster-view.js';
 import { stoppedHealth } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
+import type { PendingHandover } from '../runtime/health/waits.js';
 import type { Counters } from '../runtime/reporting/counters.js';
+import { handoverHeadline } from '../wire/handover-text.js';
 import type { JobFault, PeerMetrics, RaftMetrics } from '../wire/metrics-reply.js';
 import type { NodeDriver } from './driver.js';
 import type { ResolvedOptions } from './options.js';
@@ -20,6 +22,7 @@ export interface NodeState {
   readonly driver: NodeDriver | null;
   readonly monitor: HealthMonitor | null;
   readonly jobFaults: readonly JobFault[];
+  readonly handover: PendingHandover | undefined;
   readonly datums: Datums | null;
   readonly isLeader: boolean;
   readonly leader: string | null;
@@ -65,15 +68,19 @@ export function metricsOf(node: NodeState): RaftMetrics {
 }
 
 function viewOf(
-  { options, peers, isLeader, leader, jobFaults }: NodeState,
+  { options, counts, peers, isLeader, leader, jobFaults, handover }: NodeState,
   core: RaftCore,
   others: readonly PeerMetrics[],
   leadingMs: number,
 ): ClusterView {
   const member = (ip: string): Required<Member> => peers.member(ip) ?? { ip, priority: 0, observer: true };
+  const departingLeader = departingLeaderOf(core);
+  // A leader whose removal is pending has its own diagnosis.
+  const isHandingOver = handover !== undefined && departingLeader !== options.ip;
+  const withoutLeader = isHandingOver ? handoverHeadline(options.ip) : 'There is no leader';
   return {
     role: isLeader ? 'leader' : leader === null ? 'leaderless' : 'follower',
-    headline: leader === null ? 'There is no leader' : `${leader} is the leader`,
+    headline: leader === null ? withoutLeader : `${leader} is the leader`,
     isHost: false,
     self: {
       ...member(options.ip),
@@ -92,7 +99,9 @@ function viewOf(
     jobFaults,
     supersededBy: core.registry?.soleFounder.supersededBy,
     followsWithoutData: core.registry?.followsWithoutData,
-    departingLeader: departingLeaderOf(core),
+    departingLeader,
+    handover,
+    storePendingMs: counts.store.pendingMs,
     interimLeader: interimLeaderOf(core),
     readmits: options.readmit,
   };

@@ -13,6 +13,7 @@ import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { ExitSignals } from '../runtime/exit-signals.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
+import { describeStopWait, HANDOVER, type PendingHandover } from '../runtime/health/waits.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
 import { listJobs } from '../runtime/jobs/job-list.js';
@@ -137,6 +138,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     };
     SCHEDULING.define(this, () => scheduling);
     OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('node', this.metrics())));
+    HANDOVER.define(this, () => this.#handover);
     HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob);
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = createPeers(this.#options);
@@ -151,6 +153,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
         this.#options.stopOnSignals,
         () => this.stop(),
         (error) => this.emit('error', error),
+        { clock: this.#options.clock, label: () => this.#label(), awaited: () => this.#describeStopWait() },
       ),
     );
   }
@@ -401,6 +404,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       driver: this.#driver,
       monitor: this.#monitor,
       jobFaults: this.#jobs.faults(),
+      handover: this.#handover,
       datums: this.#datums,
       isLeader: this.isLeader(),
       leader: this.leader?.ip ?? null,
@@ -426,7 +430,9 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
   async #start(): Promise<void> {
     const { ip, store } = this.#options;
     this.#jobs.onStarted();
-    const opened = await store.open(ip, (error) => this.#failed(error));
+    const opened = await this.#counters.store.track('open', () =>
+      store.open(ip, (error) => this.#failed(error)),
+    );
     let stored: StoredState | null;
     let driver: NodeDriver | undefined;
     try {
@@ -495,6 +501,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     // Stop the jobs before the first `await`, so that no leader-only work starts after `stop()` has been
     // called.
     void this.#jobs.beginStop();
+    this.#watchStore();
     await started?.catch(() => {});
     this.#isStopping = true;
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
@@ -519,15 +526,16 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
 
   async #close(): Promise<void> {
     const { transport, store, nacosDatums } = this.#options;
+    const watch = this.#counters.store;
     await closeAll(
       // A replica's transport is internal, and limits its own calls.
       () =>
         REPLICA_LABEL.isOn(this)
           ? transport.stop()
           : stopTransport(this.#options, (warning) => this.emit('warning', warning)),
-      () => store.close(),
-      () => nacosDatums?.close(),
-    );
+      () => watch.track('close', () => store.close()),
+      () => watch.track('close', () => nacosDatums?.close()),
+    ).finally(() => watch.onClosed());
   }
 
   /**
@@ -535,7 +543,10 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
    * agreement with the leader not to vote for another node, may not have been saved (protocol rule D4).
    */
   #failed(error: RaftError): void {
-    this.#lifecycle.fail(() => this.#shutDown(error));
+    this.#lifecycle.fail(() => {
+      this.#watchStore();
+      return this.#shutDown(error);
+    });
     // A shutdown in progress may still be waiting for jobs, but nothing renews the lease any more.
     if (this.#driver?.isRunning === false) this.#view.onStopped(error);
     this.emit('error', error);
@@ -557,6 +568,26 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
 
   #warn(code: RaftWarning['code'], message: string): void {
     this.emit('warning', { code, message });
+  }
+
+  /** The handover in progress, for as long as this node holds its lease. */
+  get #handover(): PendingHandover | undefined {
+    const { awaited } = this.#jobs;
+    const isPending = awaited !== null && this.#driver?.isLeader() === true;
+    return isPending ? { awaited, handoverMs: this.#options.handoverMs } : undefined;
+  }
+
+  #watchStore(): void {
+    this.#counters.store.onStopping((message) => this.#warn('STOP_DELAYED', message));
+  }
+
+  #label(): string {
+    return REPLICA_LABEL.isOn(this) ? REPLICA_LABEL.of(this) : this.ip;
+  }
+
+  #describeStopWait(): string {
+    const awaited = [...(this.#jobs.awaited ?? []), ...SCHEDULING.of(this).host.leasedRuns.awaited];
+    return describeStopWait(awaited, this.#counters.store.pendingMs !== null);
   }
 
   #newMonitor(): HealthMonitor {
@@ -592,7 +623,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
 
   #newJobOwner(): JobOwner {
     return {
-      label: () => (REPLICA_LABEL.isOn(this) ? REPLICA_LABEL.of(this) : this.ip),
+      label: () => this.#label(),
       isLeader: () => this.isLeader(),
       leaseLeftMs: () => this.leaseLeftMs,
       election: () => this.#driver?.election ?? null,

@@ -1,4 +1,6 @@
 import { describeDelay, describeJobFaults, stoppedHealth } from '../runtime/health/health.js';
+import { describeHandover, type PendingHandover } from '../runtime/health/waits.js';
+import { handoverHeadline } from '../wire/handover-text.js';
 import type { Health, RaftMetrics } from '../wire/metrics-reply.js';
 
 /**
@@ -9,6 +11,7 @@ export function replicaHealth(
   { ip, isRunning, leader, health }: RaftMetrics,
   problem: string | null,
   mayLead: boolean,
+  handover?: PendingHandover,
 ): Health {
   if (!isRunning) return stoppedHealth(ip);
   const status = leader === null ? 'There is no leader' : `${leader} is the leader`;
@@ -17,7 +20,9 @@ export function replicaHealth(
     : 'this replica has priority 0 and may not lead, so check that a replica with priority 1 is running';
   const detail = problem ?? (leader === null ? waiting : null);
   const text = [
-    detail === null ? status : `${status}; ${detail}`,
+    ...(handover === undefined
+      ? [detail === null ? status : `${status}; ${detail}`]
+      : [handoverHeadline(ip) + (problem === null ? '' : `; ${problem}`), describeHandover(handover)]),
     ...describeDelay([{ ip, ...health }]),
     ...describeJobFaults(health.jobFaults),
   ].join('. ');

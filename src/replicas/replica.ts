@@ -15,6 +15,7 @@ import { detached } from '../runtime/async-context.js';
 import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
+import { HANDOVER } from '../runtime/health/waits.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { HAS_FAILED_JOB } from '../runtime/jobs/failed-jobs.js';
 import type { JobOptions, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
@@ -243,7 +244,8 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
     const leaderSinceMs = leader === null ? null : (changes.at(-1)?.atMs ?? null);
     const view = { ip: this.label, term: this.term, leader, leaderSinceMs, leaderChanges, changes, errors };
     const metrics = { ...this.#node.metrics(), ...view };
-    return { ...metrics, health: replicaHealth(metrics, this.#arbiter?.problem ?? null, this.#mayLead) };
+    const problem = this.#arbiter?.problem ?? null;
+    return { ...metrics, health: replicaHealth(metrics, problem, this.#mayLead, HANDOVER.of(this.#node)) };
   }
 
   /** Counts and logs each event before its listeners run. */

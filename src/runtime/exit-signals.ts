@@ -5,53 +5,80 @@
 
 import { RaftError } from '../core/errors.js';
 import { signalExitListeners } from '../workarounds/signal-exit.js';
+import type { Clock } from './clock.js';
+import { printNow, warnIfOrphaned } from './exit-warnings.js';
+import { ownProcess, type Process } from './own-process.js';
 import { reasonOf } from './reason.js';
 
 type Stop = () => Promise<void>;
 
-/** The subset of the Node.js `process` object that the library uses. */
-interface Process {
-  readonly pid: number;
-  kill(pid: number, signal: string): unknown;
-  exit(code: number): unknown;
-  on(event: string, listener: (name: string) => unknown): unknown;
-  off(event: string, listener: (name: string) => unknown): unknown;
-  listeners(signal: string): readonly unknown[];
-  getBuiltinModule(name: 'node:os'): { constants: { signals: Readonly<Record<string, number>> } };
-  getBuiltinModule(name: 'node:worker_threads'): { isMainThread: boolean };
-}
+/** Under `npm start`, one Ctrl+C arrives twice. A signal counts as a repeat only this long after the first. */
+const REPEAT_AFTER_MS = 1_000;
 
-export function ownProcess(): Process | null {
-  const { process } = globalThis as { readonly process?: Process };
-  return typeof process?.kill === 'function' ? process : null;
+/** The node or host that signals stop, for the messages about its shutdown. */
+export interface SignalOwner {
+  readonly clock: Pick<Clock, 'now'>;
+  label(): string;
+  /** Describes what its shutdown is waiting for. */
+  awaited(): string;
 }
 
 export class ExitSignals {
   /** What to do on each signal. */
   readonly #stops: ReadonlyMap<string, Stop>;
+  readonly #owner: SignalOwner | undefined;
+  /** From when a signal is answered with an explanation. Null before the first signal, and Infinity once it was given. */
+  #explainsFrom: number | null = null;
+  #cancelOrphanWarning: (() => void) | null = null;
 
   /**
    * @param onError reports a failed shutdown, since no caller awaits it
    * @throws RaftError `BAD_OPTION` in a worker thread
    */
-  constructor(names: readonly string[], stop: Stop, onError: (error: RaftError) => void) {
+  constructor(
+    names: readonly string[],
+    stop: Stop,
+    onError: (error: RaftError) => void,
+    owner?: SignalOwner,
+  ) {
     if (names.length > 0 && ownProcess()?.getBuiltinModule('node:worker_threads').isMainThread === false)
       throw new RaftError(
         'BAD_OPTION',
         `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}; handle signals in the main thread and tell the worker to call stop()`,
       );
-    this.#stops = new Map(
-      names.map((name) => [name, () => stop().catch((cause) => onError(shutdownFailed(name, cause)))]),
-    );
+    const onSignal = (name: string): Promise<void> => {
+      this.#explainRepeat(name);
+      return stop().catch((cause) => onError(shutdownFailed(name, cause)));
+    };
+    this.#stops = new Map(names.map((name) => [name, () => onSignal(name)]));
+    this.#owner = owner;
   }
 
   /** Idempotent. */
   listen(): void {
     for (const [name, stop] of this.#stops) handlerFor(name).add(stop);
+    if (this.#owner !== undefined) this.#cancelOrphanWarning ??= warnIfOrphaned(this.#owner.label());
   }
 
   unlisten(): void {
     for (const [name, stop] of this.#stops) handlerFor(name).delete(stop);
+    this.#explainsFrom = null;
+    this.#cancelOrphanWarning?.();
+    this.#cancelOrphanWarning = null;
+  }
+
+  /** Answers the first repeated signal. It prints to stderr, because the sender may be watching the terminal. */
+  #explainRepeat(name: string): void {
+    const owner = this.#owner;
+    if (owner === undefined) return;
+    this.#explainsFrom ??= owner.clock.now() + REPEAT_AFTER_MS;
+    if (owner.clock.now() < this.#explainsFrom) return;
+    this.#explainsFrom = Infinity;
+    const { pid, platform } = ownProcess() as Process;
+    const command = platform === 'win32' ? `taskkill /F /PID ${pid}` : `kill -9 ${pid}`;
+    printNow(
+      `raftbeat ${owner.label()}: STOP_DELAYED: ${name} is ignored, because the shutdown is still waiting for ${owner.awaited()}. To end the process anyway, run \`${command}\``,
+    );
   }
 }
 

@@ -1,15 +1,14 @@
-import type { RaftCore } from '../core/core.js';
 import type { RaftError } from '../core/errors.js';
-import { LeaderLostEvent, type MakeLeaderEvent, type RaftEvents, StateChangeEvent } from '../core/events.js';
+import { LeaderLostEvent, MakeLeaderEvent, type RaftEvents, StateChangeEvent } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { DeadlineTimer } from './deadline-timer.js';
 import type { JobRunner, JobRunnerOptions } from './jobs/job-runner.js';
+import type { Mailbox } from './mailbox.js';
 import { explainLoss, LOSS_REASONS } from './reporting/loss-reason.js';
+import { SaveBacklog } from './save-backlog.js';
 
 /** A running core. Each method call checks the lease against the current time. */
-export interface LeaseSource {
-  readonly core: RaftCore;
-  readonly isSaving: boolean;
+export interface LeaseSource extends Pick<Mailbox, 'core' | 'isSaving' | 'deliver'> {
   isLeader(): boolean;
   leaseLeftMs(): number;
 }
@@ -44,6 +43,9 @@ export class LeaderView {
   /** Whether this view has reported a step-down that the core has yet to report. */
   #isAheadOfCore = false;
   #saveTimer: DeadlineTimer | null = null;
+  #saveBeganAt = 0;
+  /** Set from when a follower's save is overdue. Other leaders are not announced until it ends. */
+  #backlog: SaveBacklog | null = null;
 
   constructor(options: ViewOptions, owner: ViewOwner) {
     this.#options = options;
@@ -60,6 +62,8 @@ export class LeaderView {
     this.onStopped(failure);
     this.#announced = null;
     this.#isAheadOfCore = false;
+    this.#endBacklog();
+    this.#stopSaveTimer();
   }
 
   /** Whether the latest leader event was `makeLeader`. Unlike `leader`, this stays true during a handover. */
@@ -103,11 +107,18 @@ export class LeaderView {
   onEvent(name: keyof RaftEvents, event: unknown): void {
     if (name === 'leaderLost') {
       this.#isAheadOfCore = false;
+      if (this.#backlog !== null) this.#backlog.leader = null;
       if (this.#announced === null) return;
       this.#explain(event as LeaderLostEvent);
       this.#forgetLeader();
     } else if (name === 'makeLeader') {
-      this.#announced = (event as MakeLeaderEvent).leader;
+      const { leader } = event as MakeLeaderEvent;
+      if (this.#backlog !== null && leader.ip !== this.#options.ip) {
+        this.#backlog.leader = leader;
+        return;
+      }
+      this.#endBacklog();
+      this.#announced = leader;
       this.#announcedAt = this.#options.clock.now();
       this.jobs?.onLeader(this.#announced);
     } else if (name === 'stateChange' && this.#isAheadOfCore) return;
@@ -115,19 +126,24 @@ export class LeaderView {
   }
 
   /**
-   * Must be called when a save begins. The core neither runs nor emits events during a save, so a leader with
-   * a hung disk would otherwise say nothing while another node is elected.
+   * Must be called when a save begins. The core neither runs nor emits events during a save, so a node with
+   * a hung disk would otherwise keep naming its leader while another node is elected.
    */
   onSave(): void {
     const { ip, clock, timing } = this.#options;
-    if (this.#announced?.ip !== ip || this.#source === null) return;
+    if (this.#announced === null || this.#source === null) return;
+    this.#saveBeganAt = clock.now();
     this.#saveTimer ??= new DeadlineTimer(
       clock,
       () => clock.now(),
       () => this.#checkSave(),
     );
     // If the core has just stepped down, give the save a moment, so that the events normally follow it.
-    this.#saveTimer.set(clock.now() + (this.#source.leaseLeftMs() || timing.requestTimeoutMs));
+    const waitMs =
+      this.#announced.ip === ip
+        ? this.#source.leaseLeftMs() || timing.requestTimeoutMs
+        : timing.leaderTimeoutMs;
+    this.#saveTimer.set(this.#saveBeganAt + waitMs);
   }
 
   /**
@@ -140,9 +156,28 @@ export class LeaderView {
   }
 
   #checkSave(): void {
-    if (this.#source?.isSaving !== true) return;
-    if (this.#source.isLeader()) this.onSave();
-    else this.#endLeadership('its lease ended while it was waiting for its store');
+    const { ip, clock, timing } = this.#options;
+    const [source, leader] = [this.#source, this.#announced];
+    if (source?.isSaving !== true || leader === null) return;
+    const dueAt = this.#saveBeganAt + timing.leaderTimeoutMs;
+    if (source.isLeader() && leader.ip === ip) this.onSave();
+    else if (leader.ip === ip) this.#endLeadership('its lease ended while it was waiting for its store');
+    else if (clock.now() < dueAt) this.#saveTimer?.set(dueAt);
+    else this.#stopFollowing(source, leader);
+  }
+
+  /** Emits `leaderLost` in place of a follower's core that is blocked by a save. */
+  #stopFollowing(source: LeaseSource, leader: PeerSnapshot): void {
+    const local = (): PeerSnapshot => source.core.peers.self.snapshot();
+    this.#backlog = new SaveBacklog(source, this.#options.clock, leader, () => {
+      const current = this.#backlog?.leader;
+      this.#endBacklog();
+      if (current) this.onEvent('makeLeader', new MakeLeaderEvent(current, local()));
+    });
+    const event = new LeaderLostEvent(leader, local());
+    LOSS_REASONS.set(event, 'this node is waiting for its store, and cannot hear from it');
+    this.#forgetLeader();
+    this.#owner.emitEvent('leaderLost', event);
   }
 
   /** Emits the events of a step-down in place of a core that cannot. */
@@ -159,9 +194,18 @@ export class LeaderView {
 
   #forgetLeader(): void {
     this.#announced = null;
+    this.#stopSaveTimer();
+    this.jobs?.onLeadershipLost();
+  }
+
+  #endBacklog(): void {
+    this.#backlog?.cancel();
+    this.#backlog = null;
+  }
+
+  #stopSaveTimer(): void {
     this.#saveTimer?.stop();
     this.#saveTimer = null;
-    this.jobs?.onLeadershipLost();
   }
 
   #explain(event: LeaderLostEvent): void {

@@ -2,7 +2,7 @@ import type { RaftWarning } from './health/warnings.js';
 import type { ResolvedRuntimeOptions } from './options/options.js';
 
 /** Short enough that the warning precedes the SIGKILL of a container runtime. */
-const WARN_AFTER_MS = 3_000;
+export const WARN_AFTER_MS = 3_000;
 
 const STOP_DELAYED: RaftWarning = {
   code: 'STOP_DELAYED',

@@ -58,6 +58,8 @@ export interface JobsReport {
   readonly isRunning: boolean;
   /** Null for a host, where each group has its own leader. */
   readonly leader: string | null;
+  /** For a group, which has no `metrics`: says what a handover in progress is waiting for. */
+  readonly handover?: string;
   /** Whether the report includes the texts of errors. */
   readonly errors: boolean;
   /** The problems of this instance's `whileLeader` jobs. */

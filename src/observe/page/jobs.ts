@@ -4,6 +4,7 @@ import { statusOf, troubleOf } from './diagnosis.js';
 import { badge, find, html, show } from './dom.js';
 import { count, long, number, type Tone } from './format.js';
 import { type Poller, pollersOf } from './pollers.js';
+import { isHandingOver } from './report.js';
 
 const TONES: Readonly<Record<Poller['state'], Tone>> = {
   running: 'good',
@@ -26,7 +27,8 @@ export function showJobs(view: View): void {
     unreadable.length > 0 && 'The state cannot be read',
     troubled > 0 && `${count(troubled, 'job')} ${troubled === 1 ? 'needs' : 'need'} attention`,
   ].filter(Boolean);
-  show('verdict', alarms.join('; ') || (isLeaderless ? 'Waiting for a leader' : 'No problems reported'));
+  const waiting = isHandingOver(report) ? 'Handing over leadership' : 'Waiting for a leader';
+  show('verdict', alarms.join('; ') || (isLeaderless ? waiting : 'No problems reported'));
   find('verdict').classList.toggle('alarm', alarms.length > 0);
   show('unreadable', ...unreadable.map((text) => html('p', 'error', text)));
   const tally = new Map<string, number>();
@@ -36,7 +38,9 @@ export function showJobs(view: View): void {
     schedules.length === 0
       ? 'No schedules are registered.'
       : `${count(schedules.length, 'schedule')}: ${parts.join(', ')}.`,
-    isLeaderless && schedules.length > 0 && 'Without a leader, no run starts.',
+    isLeaderless &&
+      schedules.length > 0 &&
+      `${isHandingOver(report) ? 'During a handover' : 'Without a leader'}, no run starts.`,
     report.jobs?.length === MAX_LISTED_JOBS && `Only the first ${MAX_LISTED_JOBS} jobs are listed.`,
     instances > 1 && `${instances} instances answered in the last minute.`,
   ];

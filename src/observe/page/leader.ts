@@ -3,7 +3,7 @@ import type { View } from './answers.js';
 import { type Child, find, html, show } from './dom.js';
 import { type Label, moment, number, rough } from './format.js';
 import { summarizeNoLeader } from './no-leader.js';
-import type { Report } from './report.js';
+import { healthTextOf, isHandingOver, type Report } from './report.js';
 
 /** Shows which instance the page describes, who leads, and the health of the cluster. */
 export function showLeader({ report, nowMs }: View): void {
@@ -28,19 +28,22 @@ export function isServedByTransport({ instance, kind }: Report): boolean {
   return kind === 'node' && location.pathname.endsWith('/ui') && isSamePort;
 }
 
-function showHealth({ leader, metrics }: Report): void {
-  const text = metrics?.health.text ?? '';
+function showHealth(report: Report): void {
+  const { leader, metrics } = report;
+  const text = healthTextOf(report);
   const summary = summarizeNoLeader(text);
   // A healthy follower's text would only repeat the heading.
   show('health', summary?.cause ?? (text !== `${leader} is the leader` && text));
-  find('health').className = metrics?.health.ok ? 'small quiet' : 'small alarm';
+  find('health').className = metrics?.health.ok || isHandingOver(report) ? 'small quiet' : 'small alarm';
   show('next-step', summary?.nextStep ?? '');
   find('diagnosis').hidden = !summary?.hasMore;
   show('diagnosis-text', text);
 }
 
-function roleOf({ instance, leader, isRunning, metrics }: Report): Label {
+function roleOf(report: Report): Label {
+  const { instance, leader, isRunning, metrics } = report;
   if (!isRunning) return ['stopped', 'bad'];
+  if (isHandingOver(report)) return ['handing over', 'fair'];
   if (metrics !== undefined) {
     if ('groups' in metrics) return ['group host', 'neutral'];
     if (metrics.rejoining) return ['rejoining with an empty store', 'bad'];
@@ -55,16 +58,18 @@ function roleOf({ instance, leader, isRunning, metrics }: Report): Label {
 
 function showSingleLeader(report: Report, metrics: RaftMetrics | undefined, nowMs: number): void {
   const { leader } = report;
-  show('leader', leader === null ? 'No leader' : linkTo(leader, report));
-  find('leader').classList.toggle('alarm', leader === null);
-  find('lease').hidden = metrics === undefined || !(metrics.isLeader || isServedByTransport(report));
+  const handsOver = isHandingOver(report);
+  const holdsLease = handsOver || metrics?.isLeader === true;
+  show('leader', leader !== null ? linkTo(leader, report) : handsOver ? 'Handing over' : 'No leader');
+  find('leader').classList.toggle('alarm', leader === null && !handsOver);
+  find('lease').hidden = metrics === undefined || !(holdsLease || isServedByTransport(report));
   if (metrics === undefined) return;
   const { term, leaderSinceMs: sinceMs } = metrics;
   const since =
     leader === null || sinceMs === null ? '' : ` since ${moment(sinceMs)}, for ${rough(nowMs - sinceMs)}`;
   // A replica's term starts at the Unix time, so it tells an operator nothing.
   show('since', report.kind === 'replica' ? since && `Leading${since}` : `Term ${term}${since}`);
-  showLease(metrics, metrics.isLeader, leader === null ? 'none' : 'see the leader’s page');
+  showLease(metrics, holdsLease, leader === null ? 'none' : 'see the leader’s page');
 }
 
 function showGroups(metrics: HostMetrics): void {

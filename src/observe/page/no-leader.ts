@@ -4,7 +4,7 @@
 const SENTENCE_END = /\. (?![^(]*\))/;
 const HEADLINE = /^There is no leader\. /;
 /** The sentences that come before the cause. */
-const PREAMBLE = /^(There is no leader in|An event loop delay) /;
+const PREAMBLE = /^(There is no leader in|An event loop delay|\S+ is handing over|It is waiting for) /;
 const STEP = /^(Start|Call|If this persists)\b/;
 /** The sentences that describe a symptom, and give no advice. */
 const SYMPTOM = / (has not responded since|not running normally) /;

@@ -1,4 +1,14 @@
+import { handoverHeadline } from '../../wire/handover-text.js';
 import type { JobsReport } from '../../wire/schedules.js';
 
 /** The response to `?json`. */
 export type Report = JobsReport & { readonly controls: boolean };
+
+export function healthTextOf({ metrics, handover }: Report): string {
+  return metrics?.health.text ?? handover ?? '';
+}
+
+/** Whether the instance holds the lease of its only election, and is handing it over. */
+export function isHandingOver(report: Report): boolean {
+  return healthTextOf(report).startsWith(handoverHeadline(report.instance));
+}

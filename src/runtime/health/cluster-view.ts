@@ -1,6 +1,7 @@
 import type { AwaitedVoter } from '../../core/joining/founding.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import type { MemberStatus } from './member-status.js';
+import type { PendingHandover } from './waits.js';
 
 /** The cluster as one node or host sees it. */
 export interface ClusterView {
@@ -17,6 +18,10 @@ export interface ClusterView {
   /** How long this process has been sending heartbeats, as a leader. */
   readonly leadingMs: number;
   readonly jobFaults: readonly JobFault[];
+  /** Set while this node holds a lease that it is handing over. A host says so in its headline instead. */
+  readonly handover?: PendingHandover | undefined;
+  /** See `StoreWatch.pendingMs`. */
+  readonly storePendingMs?: number | null;
   /** The voters that the first election is waiting for. This applies only to a cluster that may be new. */
   readonly awaited?: readonly AwaitedVoter[];
   /**
@@ -42,6 +47,14 @@ export interface HealthInput extends ClusterView {
   readonly startupWaitMs: number;
   /** The wall clock time. */
   readonly now: number;
+}
+
+/** Returns a sentence about a save that has taken longer than an election timeout, or null. */
+export function describeHungStore({ self, storePendingMs, leaderTimeoutMs }: HealthInput): string | null {
+  const ms = Math.floor(storePendingMs ?? 0);
+  return ms < leaderTimeoutMs
+    ? null
+    : `The store of ${self.ip} has not completed a save for ${ms} ms: check its disk`;
 }
 
 export interface Votes {

@@ -1,8 +1,9 @@
 import { canLead } from '../../core/registry/members.js';
 import { compareRevisions } from '../../core/revision.js';
-import type { ClusterView, HealthInput, Votes } from './cluster-view.js';
+import { type ClusterView, describeHungStore, type HealthInput, type Votes } from './cluster-view.js';
 import { hasBadMessages, hasData, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
 import { describeRecovery, hasRegistryState } from './recovery-advice.js';
+import { describeHandover } from './waits.js';
 import { supersededText } from './warnings.js';
 
 const SEE_MEMBER = 'If the cluster has no leader, see the health of a member';
@@ -19,12 +20,19 @@ interface Diagnosis {
 export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   const { self, peers, isHost, supersededBy } = view;
   const { voters, available, nonVoting, quorum } = votes;
+  const hungStore = describeHungStore(view);
+  if (hungStore !== null)
+    return {
+      cause: hungStore,
+      advice: ['Until the save ends, this node cannot vote or learn who the leader is'],
+    };
   if (supersededBy !== undefined) return { cause: supersededText(self.ip, supersededBy), advice: [] };
   if (view.departingLeader === self.ip)
     return {
       cause: `${self.ip} is being removed, and is waiting for the other voters to catch up`,
       advice: [],
     };
+  if (view.handover !== undefined) return { cause: describeHandover(view.handover), advice: [] };
   if (view.interimLeader !== undefined)
     return {
       cause: `${view.interimLeader} has priority 0, and is passing its data to a voter that can lead`,

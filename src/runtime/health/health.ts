@@ -1,5 +1,5 @@
 import type { Health, JobFault } from '../../wire/metrics-reply.js';
-import { countVotes, type HealthInput } from './cluster-view.js';
+import { countVotes, describeHungStore, type HealthInput } from './cluster-view.js';
 import { diagnose } from './diagnosis.js';
 import { describeMissing, describeNoVote, idsOf, isUnreachable, type MemberStatus } from './member-status.js';
 import { staleObserverText } from './warnings.js';
@@ -46,12 +46,15 @@ export function healthOf(input: HealthInput): Health {
   ];
   const { failuresTolerated, missing, nonVoting, sentences } = assess(input);
   const leaderProblems = describeLeaderProblems(input);
+  // Without a leader, the diagnosis names the store.
+  const hungStore = role === 'leaderless' ? null : describeHungStore(input);
   return {
     ok:
       role !== 'leaderless' && missing.length === 0 && nonVoting.length === 0 && leaderProblems.length === 0,
     text: [
       headline,
       ...describeDelay([self, ...peers]),
+      ...(hungStore === null ? [] : [hungStore]),
       ...sentences,
       ...leaderProblems,
       ...describeJobFaults(jobFaults),

@@ -1,5 +1,5 @@
 import { systemClock } from '../clock.js';
-import { warnOnExit } from './exit-warning.js';
+import { warnOnExit } from '../exit-warnings.js';
 import type { RunningJobs } from './running-jobs.js';
 import type { JobOwner, JobRunnerOptions } from './types.js';
 
@@ -12,6 +12,8 @@ type HandoverOwner = Pick<JobOwner, 'label' | 'warn'>;
 export class Handover {
   /** Resolves when all jobs have ended, or after `handoverMs`. See also `onCrash`. */
   readonly drained: Promise<void>;
+  /** True until `drained` resolves. Read-only outside this class. */
+  isDraining = true;
   readonly #running: RunningJobs;
   /** Ends the ordinary wait for the jobs. */
   readonly #crash = new AbortController();
@@ -75,6 +77,7 @@ export class Handover {
     if (handoverMs < timing.heartbeatMs)
       await this.#running.drainHolds(timing.heartbeatMs - handoverMs, this.#crash.signal);
     if (this.#crashWait !== null) await this.#crashWait;
+    this.isDraining = false;
   }
 
   async #waitForJobs(owner: HandoverOwner): Promise<void> {

@@ -126,6 +126,12 @@ export class JobRunner {
     return 'handover' in this.#state;
   }
 
+  /** Describes the jobs that a handover or stop is waiting for. Null unless one is in progress. */
+  get awaited(): readonly string[] | null {
+    if (!this.isHandingOver) return null;
+    return this.#handover?.isDraining === true ? this.#running.awaited : [];
+  }
+
   /**
    * Returns the current problems of jobs and schedules. The problems that keep work from running on this node
    * come first. Late runs and retries come last, so that they cannot push a lost run out of the list.

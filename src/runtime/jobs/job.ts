@@ -178,7 +178,11 @@ export class Job implements Task {
     this.#enter({ name: 'running', attempt });
     let failure: { readonly cause: unknown } | null = null;
     try {
-      await this.#hooks.running.run(() => work({ signal, fencingToken: leadership.fencingToken }));
+      await this.#hooks.running.run(
+        () => work({ signal, fencingToken: leadership.fencingToken }),
+        undefined,
+        this.name.subject,
+      );
     } catch (cause) {
       failure = { cause };
     }

@@ -17,9 +17,14 @@ export class LeasedRuns {
   }
 
   /** Calls `work` synchronously, and makes `drain` wait for it. A crash in the meantime calls `abort`. */
-  async run(work: () => Promise<unknown>, abort: () => void): Promise<void> {
+  async run(work: () => Promise<unknown>, abort: () => void, subject?: string): Promise<void> {
     this.#aborts.add(abort);
-    await this.#running.run(work).finally(() => this.#aborts.delete(abort));
+    await this.#running.run(work, undefined, subject).finally(() => this.#aborts.delete(abort));
+  }
+
+  /** See `RunningJobs.awaited`. */
+  get awaited(): readonly string[] {
+    return this.#running.awaited;
   }
 
   /** See `RunningJobs.hold`. */

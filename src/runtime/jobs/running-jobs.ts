@@ -3,6 +3,8 @@ import type { Clock } from '../clock.js';
 
 /** One invocation of a job function. */
 interface Invocation {
+  /** How a message refers to the job. */
+  readonly subject: string;
   /**
    * The number of pending calls from this job that need a handover, such as `stop()` or `resign()`. While
    * such a call is pending, the handover must not wait for the job, or the two would deadlock.
@@ -56,9 +58,15 @@ export class RunningJobs {
 
   /** Whether there is no job left to wait for. */
   get isDrained(): boolean {
-    for (const { handoverCalls, isLeased } of this.#running)
-      if (handoverCalls === 0 && !isLeased()) return false;
+    for (const invocation of this.#running) if (isAwaited(invocation)) return false;
     return this.#holds.size === 0;
+  }
+
+  /** Describes each thing that `drain` is waiting for. */
+  get awaited(): readonly string[] {
+    const jobs = [...this.#running].filter(isAwaited).map(({ subject }) => subject);
+    // A schedule also holds the handover for as long as its job runs.
+    return jobs.length === 0 && this.#holds.size > 0 ? ['a schedule to store its state'] : jobs;
   }
 
   /** Like `isDrained`, except that no job is exempt. */
@@ -71,9 +79,12 @@ export class RunningJobs {
     return callersAmong(this.#running).length > 0;
   }
 
-  /** Calls `work` synchronously and tracks it until it settles. */
-  async run(work: () => unknown, isLeased: () => boolean = () => false): Promise<void> {
-    const invocation: Invocation = { handoverCalls: 0, isLeased };
+  /**
+   * Calls `work` synchronously and tracks it until it settles. A schedule from another version of this package
+   * may be the caller, so add new parameters last.
+   */
+  async run(work: () => unknown, isLeased: () => boolean = () => false, subject = 'a job'): Promise<void> {
+    const invocation: Invocation = { subject, handoverCalls: 0, isLeased };
     this.#running.add(invocation);
     runningInProcess.add(invocation);
     try {
@@ -173,6 +184,10 @@ export class RunningJobs {
   #notify(): void {
     for (const check of this.#waiters) check();
   }
+}
+
+function isAwaited({ handoverCalls, isLeased }: Invocation): boolean {
+  return handoverCalls === 0 && !isLeased();
 }
 
 function callersAmong(invocations: ReadonlySet<Invocation>): readonly Invocation[] {

@@ -3,8 +3,8 @@ import { checkIp, type Member, Membership } from '../../core/membership.js';
 import { isSameNodeId } from '../../core/node-id.js';
 import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.js';
 import { type Clock, systemClock } from '../clock.js';
-import { ownProcess } from '../exit-signals.js';
 import type { RaftWarning } from '../health/warnings.js';
+import { ownProcess } from '../own-process.js';
 import {
   type Logger,
   type LoggerOption,

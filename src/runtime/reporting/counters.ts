@@ -2,6 +2,7 @@ import { RaftError, type RaftErrorCode } from '../../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from '../../core/events.js';
 import type { CommonMetrics, LeaderChange, Tally } from '../../wire/metrics-reply.js';
 import type { Clock } from '../clock.js';
+import { StoreWatch } from '../store/store-watch.js';
 import { RpcStats } from './rpc-stats.js';
 
 const MAX_CHANGES = 20;
@@ -26,6 +27,7 @@ export class OutcomeCounter {
 export class Counters {
   /** When the leader last changed, on the monotonic clock. */
   changedAt = 0;
+  readonly store: StoreWatch;
   readonly rpcStats: RpcStats = new RpcStats();
   readonly writes: OutcomeCounter = new OutcomeCounter();
   readonly reads: OutcomeCounter = new OutcomeCounter();
@@ -39,6 +41,7 @@ export class Counters {
   constructor(ip: string, clock: Clock) {
     this.#ip = ip;
     this.#clock = clock;
+    this.store = new StoreWatch(clock);
   }
 
   onEvent(name: string, event: unknown): void {
@@ -58,7 +61,12 @@ export class Counters {
 
   async timeSave(save: () => Promise<void>): Promise<void> {
     const begunAt = this.#clock.now();
-    await save();
+    const end = this.store.begin('save');
+    try {
+      await save();
+    } finally {
+      end();
+    }
     const ms = this.#clock.now() - begunAt;
     this.#saves.count++;
     this.#saves.totalMs += ms;

@@ -54,6 +54,11 @@ export class Reports {
     this.#sinks = sinks;
   }
 
+  /** How a message refers to the schedule. */
+  get subject(): string {
+    return `schedule ${JSON.stringify(this.#name)}`;
+  }
+
   /** The outcomes of the attempts that ran on this node. */
   get counts(): AttemptCounts {
     return { ...this.#counts };
@@ -259,7 +264,7 @@ export class Reports {
   }
 
   #message(text: string): string {
-    return `schedule ${JSON.stringify(this.#name)} ${text}`;
+    return `${this.subject} ${text}`;
   }
 }
 

@@ -209,7 +209,7 @@ export class Attempt {
         this.#settle({ cause });
       }
     };
-    return this.#options.hooks.running.run(work, () => this.leasedRun !== null);
+    return this.#options.hooks.running.run(work, () => this.leasedRun !== null, reports.subject);
   }
 
   /** Calls the job, and makes `stop()` wait until it has ended or is aborted. */
@@ -223,6 +223,7 @@ export class Attempt {
     return schedule.shared.leasedRuns.run(
       () => Promise.race([this.#callJob(leader), aborted]),
       () => this.#onCrash(),
+      schedule.reports.subject,
     );
   }
 

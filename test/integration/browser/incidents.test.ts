@@ -55,6 +55,26 @@ async function expectToFit(page: Page, name: string): Promise<void> {
   }
 }
 
+test.each(['replicas', 'nodes', 'groups'] as const)(
+  'shows a handover of %s, and the job that it waits for',
+  async (kind) => {
+    const service = (await elected(kind)).add();
+    await service.runTo(12);
+    const { leader } = service;
+    void leader.raft.whileLeader(() => new Promise(() => {}), { name: 'poll' });
+    await service.runTo(12.1);
+    leader.raft.resign().catch(() => {});
+    const { page } = await open(handlerOf(leader));
+    await until(page, '#verdict', 'Handing over leadership');
+    expect(await texts(page, '#state, #leader')).toEqual(['handing over', 'Handing over']);
+    expect(await page.innerText('#health')).toMatch(
+      /is handing over leadership. It is waiting for the whileLeader job "poll"/,
+    );
+    expect(await page.innerText('body')).not.toMatch(/no leader|a leader|election/i);
+    await expectToFit(page, `handover-${kind}`);
+  },
+);
+
 test('says that the state is unknown during a database outage', async () => {
   const service = await elected('replicas');
   service.isRecordDown = true;

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { request } from 'node:http';
 import { connect } from 'node:net';
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { recipesOf } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 
@@ -24,4 +24,53 @@ test('the signal handler of shutdown.md finishes a request and exits, despite a 
   run.signal('SIGINT');
   const [response] = await once(upload.end(), 'response');
   expect([response.resume().statusCode, await run.ends()]).toEqual([200, 0]);
+});
+
+describe('the node:cluster program of shutdown.md', () => {
+  const slowEnd = 'await new Promise((resolve) => setTimeout(resolve, 200)); $&';
+  const recipe = recipesOf('src/docs/shutdown.md')("console.log('the job has ended');", slowEnd);
+
+  /** Sends `signal` to the primary. The run ends when all workers have closed their output too. */
+  async function stop(code: string, signal: NodeJS.Signals) {
+    await using workspace = await Workspace.create();
+    const run = workspace.run([workspace.add({ ...recipe, code })]);
+    await run.says(/running the job/);
+    run.signal(signal);
+    return { exitCode: await run.ends(), stdout: run.stdout, stderr: run.stderr };
+  }
+
+  test.each(['SIGTERM', 'SIGINT'] as const)('lets the job end after %s to the primary', async (signal) => {
+    expect(await stop(recipe.code, signal)).toEqual({
+      exitCode: 0,
+      stdout: expect.stringContaining('the job has ended'),
+      stderr: expect.not.stringMatching(/PRIMARY_EXITED|EXIT_DURING_HANDOVER/),
+    });
+  });
+
+  test.each([
+    ['has no handler', "['SIGTERM', 'SIGINT']", '[]'],
+    ['does not wait', 'worker.process.kill(signal);', '$& process.exit();'],
+  ])('warns in the worker, which exits at once, if the primary %s', async (_what, text, replacement) => {
+    const endless = recipe.code
+      .replace('200', '3_600_000')
+      .replace('stopOnSignals', 'handoverMs: 3_600_000, $&');
+    const { stdout, stderr } = await stop(endless.replace(text, replacement), 'SIGTERM');
+    const [, leader] = /running the job on (.)/.exec(stdout) ?? [];
+    expect(stderr).toMatch(new RegExp(`raftbeat ${leader}: PRIMARY_EXITED: .*pass SIGTERM and SIGINT on`));
+    expect(stderr).not.toContain('EXIT_DURING_HANDOVER');
+  });
+
+  test.each([
+    ['exits by itself', 'process.exit();'],
+    [
+      'is disconnected on purpose',
+      'cluster.worker.disconnect(); process.on("disconnect", () => process.exit());',
+    ],
+    ['has stopped its node', 'await raft.stop(); process.disconnect();'],
+  ])('does not blame the primary in a worker that %s', async (_what, ending) => {
+    await using workspace = await Workspace.create();
+    const code = recipe.code.replace(/await raft\.whileLeader[\s\S]*\}\);/, ending);
+    const run = workspace.run([workspace.add({ ...recipe, code })]);
+    expect([await run.ends(), run.stderr]).toEqual([0, '']);
+  });
 });

@@ -68,6 +68,32 @@ export function jobSuite(name: string, create: CreateCluster): void {
       expect([jobs.map(({ hasEnded }) => hasEnded), warnings]).toEqual([[true, true, true], []]);
     });
 
+    test('is shown in health as a handover, with the jobs that it waits for', async () => {
+      const { world, leader, sleep, untilFailover } = await startCluster(create(3));
+      for (const [at, name] of ['a', 'b', 'c', 'd'].entries())
+        void leader.raft.whileLeader(
+          (context) => untilAborted(context).then(() => sleep(at === 0 ? 2 * L : L)),
+          { name },
+        );
+      await settle();
+      const health = () => leader.service.metrics().health;
+      expect(health().text).not.toContain('handing over');
+      void handOver(leader);
+      await world.advance(L / 2);
+      expect(health().text).toMatch(
+        /is handing over leadership.*waiting for .*"a".*"b".*"c"[^"]* and 1 more,/,
+      );
+      expect(health().text).not.toMatch(/no leader|election/);
+      // A host counts a group as led for as long as it holds the lease.
+      expect(health().ok).toBe(name === 'RaftGroup');
+      await world.advance(L);
+      expect(health().text).toMatch(
+        `for the whileLeader job "a"${name === 'RaftGroup' ? ' in group g0' : ''}, for at most 3000 ms`,
+      );
+      await untilFailover();
+      expect(health().text).not.toContain('handing over');
+    });
+
     test("waits for a job even when called from a listener for that job's event", async () => {
       const { leader, slowJob, untilFailover } = await startCluster(create(3));
       leader.raft.on('error', () => void handOver(leader));

@@ -1,0 +1,55 @@
+// Warns about a process that exits while a node or host still has work to finish.
+import { ownProcess } from './own-process.js';
+
+interface Unfinished {
+  readonly name: string;
+  readonly isHandover: boolean;
+}
+
+/** The unfinished work in this process, which shares one `exit` listener. */
+const unfinished = new Set<Unfinished>();
+
+const EXIT_DURING_HANDOVER =
+  'EXIT_DURING_HANDOVER: the process exited while a handover was waiting for a whileLeader job. The job was cut short, and failover will take an election timeout. Await stop() before calling process.exit()';
+
+const PRIMARY_EXITED =
+  'PRIMARY_EXITED: the node:cluster primary has exited, so Node.js ended this worker without a graceful shutdown. Any running job was cut short, and if this worker was the leader, failover will take an election timeout. Make the primary pass SIGTERM and SIGINT on to its workers, and wait for them to exit (see shutdown.md)';
+
+/** Prints a warning if the process exits during a handover, which ends with a call of the returned function. */
+export function warnOnExit(name: string): () => void {
+  return watch({ name, isHandover: true });
+}
+
+/** Prints a warning if this is a `node:cluster` worker that loses its primary before the returned function is called. */
+export function warnIfOrphaned(name: string): () => void {
+  return clusterWorker() === undefined ? () => {} : watch({ name, isHandover: false });
+}
+
+export function printNow(line: string): void {
+  // biome-ignore lint/suspicious/noConsole: a logger may not flush once the process is exiting
+  console.error(line);
+}
+
+function watch(work: Unfinished): () => void {
+  if (unfinished.size === 0) ownProcess()?.on('exit', printWarnings);
+  unfinished.add(work);
+  return () => {
+    unfinished.delete(work);
+    if (unfinished.size === 0) ownProcess()?.off('exit', printWarnings);
+  };
+}
+
+function clusterWorker(): { readonly exitedAfterDisconnect?: boolean } | undefined {
+  const process = ownProcess();
+  // Most processes have no IPC channel, and need not load the module.
+  return process?.send === undefined ? undefined : process.getBuiltinModule?.('node:cluster')?.worker;
+}
+
+function printWarnings(): void {
+  const worker = clusterWorker();
+  // This is the condition under which Node.js calls `process.exit()` in a worker.
+  const isOrphan = worker !== undefined && ownProcess()?.connected === false && !worker.exitedAfterDisconnect;
+  const names = [...unfinished].filter(({ isHandover }) => isOrphan || isHandover).map(({ name }) => name);
+  for (const name of new Set(names))
+    printNow(`raftbeat ${name}: ${isOrphan ? PRIMARY_EXITED : EXIT_DURING_HANDOVER}`);
+}

@@ -1,0 +1,21 @@
+/** The subset of the Node.js `process` object that the library uses. */
+export interface Process {
+  readonly pid: number;
+  readonly platform: string;
+  /** These two exist only in a process that has an IPC channel to its parent. */
+  readonly send?: unknown;
+  readonly connected?: boolean;
+  kill(pid: number, signal: string): unknown;
+  exit(code: number): unknown;
+  on(event: string, listener: (name: string) => unknown): unknown;
+  off(event: string, listener: (name: string) => unknown): unknown;
+  listeners(signal: string): readonly unknown[];
+  getBuiltinModule(name: 'node:cluster'): { worker?: { exitedAfterDisconnect?: boolean } };
+  getBuiltinModule(name: 'node:os'): { constants: { signals: Readonly<Record<string, number>> } };
+  getBuiltinModule(name: 'node:worker_threads'): { isMainThread: boolean };
+}
+
+export function ownProcess(): Process | null {
+  const { process } = globalThis as { readonly process?: Process };
+  return typeof process?.kill === 'function' ? process : null;
+}
