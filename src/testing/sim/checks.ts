@@ -11,7 +11,7 @@
  *   it.
  * - `L2`: only a transfer or a pre-vote quorum starts a new term, and a vote request never deposes a leader.
  * - `JOB`: a job step starts only under the lease and never on a node with priority 0, and a handover waits
- *   for the running step.
+ *   for the running step. It does not pass over a ready voter with a higher priority.
  * - `EVENTS`: a node that announced its own leadership emits exactly one `leaderLost` when that leadership
  *   ends, even if it stops, or its disk fails or hangs.
  * - `HEALTH`: after the faults end, each node's reported health matches the real state.

@@ -26,6 +26,7 @@ export class EventChecker {
     if (this.#leading.get(member) !== term)
       this.#report(member, `emitted leaderLost for term ${term} without a matching makeLeader`);
     this.#leading.delete(member);
+    if (member.leadership !== null) member.leadership.until = this.#state.scheduler.now;
   }
 
   /** Called when members have stopped, failed or left their groups. */

@@ -1,7 +1,5 @@
 import type { Beats, RaftRequest, Vote, VoteReply } from '../../core/messages.js';
 import type { StoredState } from '../../core/outputs.js';
-import { RaftHost } from '../../host/host.js';
-import { RaftNode } from '../../node/node.js';
 import type { RaftReply } from '../../wire/replies.js';
 import type { Report } from './checks.js';
 import { ElectionChecker } from './election-checker.js';
@@ -25,9 +23,7 @@ export class GroupChecker {
     this.#state = state;
     this.elections = new ElectionChecker(this.report, ({ process }) => state.votersOf(process));
     this.terms = new TermChecker(this.report);
-    const { clockDrift, nodes, groups } = state.options;
-    const mayBeOlderBuild = groups === null ? nodes !== RaftNode : groups.hosts !== RaftHost;
-    this.promises = new PromiseChecker(this.report, clockDrift, mayBeOlderBuild);
+    this.promises = new PromiseChecker(this.report, state.options.clockDrift, state.mayBeOlderBuild);
   }
 
   readonly report: Report = (check, ip, what) =>
@@ -204,6 +200,7 @@ export class GroupChecker {
   onMakeLeader(member: GroupMember, term: number): void {
     if (!member.peer.isLeader() && member.lostTerm !== term) this.#checkLease(member);
     member.ledTerm = term;
+    member.leadership = { since: this.#now, until: Infinity };
   }
 
   /** Called when `member` emits `leaderElectFinished`. */
@@ -211,6 +208,7 @@ export class GroupChecker {
     this.elections.onWin(member, term);
     if (member.wonTerm === term) this.report('S1', member.name, `won term ${term} twice`);
     member.wonTerm = term;
+    member.leadership = null;
   }
 
   /**

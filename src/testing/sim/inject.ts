@@ -131,6 +131,7 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
   transfer: ({ sim, machine, fault: { choice, other }, group }) => {
     const to = choice < 0.5 ? sim.state.machines[other] : undefined;
     const member = machine.process?.groupMembers.get(group ?? sim.checker.pickGroup((choice * 4) % 1).group);
+    if (to !== undefined) member?.namedSuccessors.add(to.ip);
     member?.peer.resign(to?.ip).catch(() => {});
     return undefined;
   },

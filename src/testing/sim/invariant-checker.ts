@@ -12,6 +12,7 @@ import { GroupChecker } from './group-checker.js';
 import { GroupLists } from './group-lists.js';
 import type { Arrival, NetworkListener } from './network.js';
 import type { GroupMember, Process, SimState } from './state.js';
+import { SuccessorChecker } from './successor-checker.js';
 
 interface GroupRequest {
   readonly group: string;
@@ -28,6 +29,7 @@ export class InvariantChecker implements NetworkListener {
   readonly groupCheckers: readonly GroupChecker[];
   readonly #state: SimState;
   readonly #groupLists: GroupLists;
+  readonly #successors: SuccessorChecker | null;
 
   constructor(state: SimState) {
     const { machines, registry } = state.options;
@@ -39,6 +41,7 @@ export class InvariantChecker implements NetworkListener {
     this.events = new EventChecker(state);
     this.faultGuard = new FaultGuard(state, this.commits);
     this.groupCheckers = state.groups.map((group) => new GroupChecker(group, state));
+    this.#successors = state.mayBeOlderBuild ? null : new SuccessorChecker(state);
     this.#groupLists = new GroupLists(state.report);
     for (const { elections } of this.groupCheckers)
       for (const { stored } of machines) elections.recordTerm(stored?.term ?? 0);
@@ -77,8 +80,12 @@ export class InvariantChecker implements NetworkListener {
       this.commits?.onWin(from.name, request.peer.term, from.dataChecker.held);
     if (request.type === 'beats') this.#onCoalescedHeartbeatSent(from, request);
     else
-      for (const one of splitByGroup(request))
-        this.forGroup(one.group).onRequestSent(memberOf(from, one.group), one.request);
+      for (const one of splitByGroup(request)) {
+        const member = memberOf(from, one.group);
+        this.forGroup(one.group).onRequestSent(member, one.request);
+        if (one.request.type === 'transfer') this.#successors?.onTransferSent(member, to);
+      }
+    this.#successors?.onRequestSent(from, to, request);
   }
 
   onRequestReceived(at: Process, request: RaftRequest, arrival: Arrival): (() => void) | null {
@@ -122,6 +129,7 @@ export class InvariantChecker implements NetworkListener {
 
   onReplyReceived(by: string, to: Process, request: RaftRequest, reply: RaftReply): void {
     this.#trace(to.name, 'gets a reply from', by, reply);
+    this.#successors?.onReplyReceived(by, to, request, reply);
     if ('code' in reply) return;
     for (const [at, one] of splitByGroup(request).entries()) {
       const answer = repliesOf(reply)[at] as RaftReply;

@@ -78,7 +78,7 @@ export class ProcessFactory {
       groups && new groups.hosts({ ...shared, ...groups.options, store: disk.openGroups(runtime) });
     const runner = (node ?? groupHost) as SimRunner;
     const process: Process = {
-      ...{ ip, name, runtime, disk, runner, node, groupHost, dataChecker, isSecondCluster },
+      ...{ ip, name, members, runtime, disk, runner, node, groupHost, dataChecker, isSecondCluster },
       groupMembers: new Map(),
       isStopping: false,
       hasStoreFailed: false,

@@ -1,7 +1,9 @@
 import type { Member } from '../../core/membership.js';
 import type { StoredState } from '../../core/outputs.js';
 import type { RegistryLimits } from '../../core/registry/limits.js';
+import { RaftHost } from '../../host/host.js';
 import type { RaftHostOptions } from '../../host/host-options.js';
+import { RaftNode } from '../../node/node.js';
 import type { Stored } from '../../runtime/store/store.js';
 import type { CheckName, Report, Violation } from './checks.js';
 import type { DataChecker } from './data-checker.js';
@@ -18,6 +20,8 @@ export interface Process {
   readonly ip: string;
   /** The node id, with a trailing apostrophe for a second process that uses the same id. */
   readonly name: string;
+  /** The `members` option that the process was started with. */
+  readonly members: readonly Required<Member>[];
   readonly runtime: SimRuntime;
   readonly disk: SimDisk;
   /** Whichever of `node` and `groupHost` is not null. */
@@ -68,6 +72,10 @@ export class GroupMember {
   readonly votes: Set<string> = new Set();
   /** The terms in which this member received a leadership transfer request. */
   readonly transferTerms: Set<number> = new Set();
+  /** The successors that the operator has named in this member's `resign()` calls. */
+  readonly namedSuccessors: Set<string> = new Set();
+  /** When this member last announced its own leadership, and its end. Null until it has done so after a win. */
+  leadership: { readonly since: number; until: number } | null = null;
   isOpen = true;
   isInJobStep = false;
 
@@ -226,6 +234,12 @@ export class SimState {
   /** Returns the voters in the process's view of the membership. */
   votersOf({ dataChecker }: Process): ReadonlySet<string> {
     return dataChecker?.held.members?.voters ?? this.firstVoters;
+  }
+
+  /** Whether the nodes or hosts may be of another release, which need not follow the latest rules. */
+  get mayBeOlderBuild(): boolean {
+    const { nodes, groups } = this.options;
+    return groups === null ? nodes !== RaftNode : groups.hosts !== RaftHost;
   }
 
   /**

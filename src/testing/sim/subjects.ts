@@ -1,3 +1,4 @@
+import type { Member } from '../../core/membership.js';
 import type { RaftHostOptions } from '../../host/host-options.js';
 import type { RaftNodeOptions } from '../../node/options.js';
 import type { AddPeerOptions, Published, WriteOptions } from '../../node/registry/client.js';
@@ -24,6 +25,7 @@ export interface SimRunner {
 
 /** What the simulator needs from a `RaftNode`. */
 export interface SimNode extends SimPeer, SimRunner {
+  readonly members?: readonly Required<Member>[];
   publish(key: string, value: unknown, options?: WriteOptions): Promise<Published>;
   remove(key: string, options?: WriteOptions): Promise<boolean>;
   readDatum(key: string): Promise<Datum | null>;
