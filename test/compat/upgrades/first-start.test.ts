@@ -5,7 +5,7 @@ import { A, B, C, L } from '../../support/constants.js';
 import { Previous } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
 
-async function load(release: 'ae39967' | '19cd40e5' | 'fc2324ef'): Promise<Version> {
+async function load(release: 'ae39967' | '19cd40e5' | 'fc2324ef' | '058a8558'): Promise<Version> {
   const previous = new Previous(release);
   afterAll(() => previous[Symbol.dispose]());
   return versionOf(previous);
@@ -14,6 +14,7 @@ const RELEASES: Readonly<Record<string, Version>> = {
   ae39967: await load('ae39967'),
   '19cd40e5': await load('19cd40e5'),
   fc2324ef: await load('fc2324ef'),
+  '058a8558': await load('058a8558'),
 };
 
 const members = [A, B, C];

@@ -6,12 +6,14 @@ import * as currentSchedule from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
 import { Previous } from '../../support/previous-release.js';
+import { gate, outcome } from '../../support/promises.js';
 import { World } from '../../support/virtual/time.js';
 
 const NEW = { ...current, ...currentReplicas, ...currentSchedule };
 const [WITHOUT_HISTORY, WITH_HISTORY] = [await load('19cd40e5'), await load('fc2324ef')];
+const WITH_RUN_LEASES = await load('058a8558');
 
-async function load(version: '19cd40e5' | 'fc2324ef'): Promise<typeof NEW> {
+async function load(version: '19cd40e5' | 'fc2324ef' | '058a8558'): Promise<typeof NEW> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {
@@ -44,12 +46,32 @@ describe.each(['node', 'replica'] as const)('a %s', (kind) => {
     ['0.3.0', 'this version', WITHOUT_HISTORY, NEW],
     ['this version', '0.4.0', NEW, WITH_HISTORY],
     ['0.4.0', 'this version', WITH_HISTORY, NEW],
+    ['this version', '0.5.0', NEW, WITH_RUN_LEASES],
+    ['0.5.0', 'this version', WITH_RUN_LEASES, NEW],
   ])('of %s runs a schedule of %s', async (_, __, elector, scheduler) => {
     const { world, raft, runs, stop } = start(kind, elector, scheduler);
     await world.advance(25_000);
     expect(runs).toHaveLength(2);
     expect(raft.metrics().schedules).toMatchObject([{ lastRun: { result: 'succeeded' } }]);
     await stop();
+  });
+
+  describe.each([{}, { runLeaseMs: 5_000 }])('with the schedule options %j', (lease) => {
+    test.each([
+      ['this version', '0.5.0', NEW, WITH_RUN_LEASES],
+      ['0.5.0', 'this version', WITH_RUN_LEASES, NEW],
+    ])('of %s waits in stop() for a run of %s', async (_, __, elector, scheduler) => {
+      const { world, raft } = start(kind, elector, scheduler);
+      const step = gate();
+      const options = { name: 'import', cron: '* * * * * *', record: new MemoryRecord(), ...lease };
+      void scheduler.schedule(raft, options, () => step.shut);
+      await world.advance(5_000);
+      const stopped = raft.stop();
+      await world.advance(1_000);
+      expect(await outcome(stopped)).toBe('pending');
+      step.open();
+      await world.settle(stopped, 5_000);
+    });
   });
 });
 
