@@ -337,7 +337,7 @@ export class RaftCore {
     const target = this.peers.spelled(to);
     runInput(this, now, () => {
       if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
-      this.noteFailure(target);
+      leader.noteFailure(this, target);
       if (request.type === 'peer') this.peers.fetchFailed(target);
       else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
       this.registry?.interim.onFailure(target, error.code, this.state.now);
@@ -346,14 +346,6 @@ export class RaftCore {
       if (error.term !== undefined && error.code !== 'UNKNOWN_PEER')
         admission.admitReply(this, target, { term: Number(error.term) });
     });
-  }
-
-  /**
-   * @internal Keeps this leader from preferring `ip` as its successor, until `ip` acknowledges another
-   *   heartbeat. This call queues no outputs.
-   */
-  noteFailure(ip: string): void {
-    if (this.peers.isProtocolLeader) this.state.lease.failed(ip);
   }
 
   /** Reports that `state` and `data` are on disk. */
@@ -531,11 +523,6 @@ export class RaftCore {
    */
   liveSuccessors(): readonly string[] {
     return leader.liveSuccessors(this);
-  }
-
-  /** @internal Returns those of `candidates` that are ready to take over and have the highest priority. */
-  preferredSuccessors(candidates: readonly string[]): readonly string[] {
-    return leader.preferredSuccessors(this, candidates);
   }
 
   /**

@@ -124,6 +124,11 @@ export function startReadRound(core: Core): void {
   if (needs && core.peers.isProtocolLeader) beat(core);
 }
 
+/** Keeps a leader from preferring `ip` as its successor, until `ip` acknowledges another heartbeat. */
+export function noteFailure(core: Core, ip: string): void {
+  if (core.peers.isProtocolLeader) core.state.lease.state.failing.add(ip);
+}
+
 export function lostFollower(core: Core, ip: string): void {
   core.state.lease.disconnected(ip, core.state.now);
   checkLease(core);
@@ -227,7 +232,7 @@ export function preferredSuccessors(core: Core, candidates: readonly string[]): 
     (ip) =>
       (registry === null || (!registry.isLearner(ip) && registry.match(ip) >= registry.datums.last.seq)) &&
       freshest - lease.sentAt(ip) < MAX_LAG_HEARTBEATS * timing.heartbeatMs &&
-      !lease.isFailing(ip),
+      !lease.state.failing.has(ip),
   );
   const priorityOf = (ip: string): number => peers.member(ip)?.priority ?? 0;
   const highest = Math.max(...ready.map(priorityOf));

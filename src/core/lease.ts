@@ -29,8 +29,11 @@ export interface LeaseState {
    * sent before that time do not count.
    */
   lostAt: number[];
-  /** The members to which a request has failed since their latest acknowledgement. */
-  failing: readonly string[];
+  /**
+   * The members to which a request has failed since their latest acknowledgement. This affects the choice of a
+   * successor, but not the lease.
+   */
+  readonly failing: Set<string>;
   electedAt: number;
   majoritySentAt: number;
   end: number;
@@ -55,7 +58,7 @@ export class Lease {
     requiredAcks: 0,
     sentAt: NEVER,
     lostAt: NEVER,
-    failing: NOBODY,
+    failing: new Set(),
     electedAt: -Infinity,
     majoritySentAt: -Infinity,
     end: -Infinity,
@@ -83,7 +86,7 @@ export class Lease {
     this.state.isOver = false;
     this.state.sentAt = others.map(() => -Infinity);
     this.state.lostAt = this.state.sentAt.slice();
-    this.state.failing = NOBODY;
+    this.state.failing.clear();
     this.#setMembers(others, voters, requiredAcks);
   }
 
@@ -124,17 +127,8 @@ export class Lease {
     if (at < 0 || sentAt > this.timeOf(now)) return;
     if (sentAt <= (this.state.sentAt[at] as number) || sentAt <= (this.state.lostAt[at] as number)) return;
     this.state.sentAt[at] = sentAt;
-    if (this.isFailing(ip)) this.state.failing = this.state.failing.filter((other) => other !== ip);
+    this.state.failing.delete(ip);
     this.#count();
-  }
-
-  /** Records a failed request to `ip`. This affects the choice of a successor, but not the lease. */
-  failed(ip: string): void {
-    if (!this.isFailing(ip)) this.state.failing = [...this.state.failing, ip];
-  }
-
-  isFailing(ip: string): boolean {
-    return this.state.failing.includes(ip);
   }
 
   /**
@@ -234,4 +228,3 @@ export class Lease {
 }
 
 const NEVER: number[] = [];
-const NOBODY: readonly string[] = [];

@@ -1,5 +1,6 @@
 import { RaftCore } from '../core/core.js';
 import { type ErrorReply, RaftError } from '../core/errors.js';
+import { preferredSuccessors } from '../core/leader.js';
 import type { Member } from '../core/membership.js';
 import type { Beats, GroupRequest, RaftRequest } from '../core/messages.js';
 import type { Output, StoredState } from '../core/outputs.js';
@@ -488,7 +489,7 @@ function nothing(): void {}
  */
 function resignTo(candidates: readonly string[], turn = 0): Input<void> {
   return (core, now) => {
-    const preferred = core.preferredSuccessors(candidates);
+    const preferred = preferredSuccessors(core, candidates);
     const successors = preferred.length > 0 ? preferred : candidates;
     core.resign(now, successors[turn % successors.length]);
   };

@@ -1,4 +1,5 @@
 import { RaftError, textOf } from '../../core/errors.js';
+import { noteFailure } from '../../core/leader.js';
 import type { Beats } from '../../core/messages.js';
 import { checkEcho } from '../../wire/error-reply.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
@@ -92,7 +93,7 @@ export class CoalescedHeartbeats {
       for (const follower of this.followers) {
         if (follower.sequence > syncedSequence && !follower.unconfirmed.has(groupDriver))
           core.receivedBeatReply(follower.ip, follower.replyFor(core.peers.self.term), follower.repliedAt);
-        if (follower.failures > 0) core.noteFailure(follower.ip);
+        if (follower.failures > 0) noteFailure(core, follower.ip);
       }
     }
     groupDriver.syncedSequence = this.#sequence;

@@ -24,17 +24,25 @@ test.each<[string, Partial<SimOptions>]>([
   ['hosts', { groups: 2 }],
 ])('the simulator detects a handover among %s that ignores the priorities', async (_kind, kind) => {
   // Without a ready voter, a leader falls back to the most up-to-date one.
-  const isFailing = vi.spyOn(Lease.prototype, 'isFailing').mockReturnValue(true);
+  const { acknowledged } = Lease.prototype;
+  const bug = vi.spyOn(Lease.prototype, 'acknowledged').mockImplementation(function (
+    this: Lease,
+    ip,
+    ...times
+  ) {
+    acknowledged.call(this, ip, ...times);
+    this.state.failing.add(ip);
+  });
   let options = { seed: 0, peers: 5, schedule, ...kind };
   let found: string | undefined;
   while (found === undefined && options.seed < 40) {
     options = { ...options, seed: options.seed + 1 };
     found = (await simulate(options)).violations[0]?.what;
-    isFailing.mockClear();
+    bug.mockClear();
   }
   expect(found).toMatch(/^hands over to .*, although .* is ready and has a higher priority$/);
 
-  isFailing.mockRestore();
+  bug.mockRestore();
   const report = await simulate(options);
   expect(report.violations, formatReport(report)).toEqual([]);
 });
