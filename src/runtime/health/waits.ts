@@ -16,7 +16,7 @@ export interface PendingHandover {
   readonly handoverMs: number;
 }
 
-/** Lets a replica read the pending handover of the node that it wraps. */
+/** Lets a replica or a schedule read the pending handover of its node. */
 export const HANDOVER: HiddenGetter<PendingHandover | undefined> = new HiddenGetter('pending handover');
 
 export function describeHandover({ awaited, handoverMs }: PendingHandover): string {

@@ -2,6 +2,7 @@ import type { RaftNode } from '../../node/node.js';
 import type { DatumListener } from '../../node/registry/watchers.js';
 import type { CallLimit } from '../../replicas/call-limit.js';
 import { errorField } from '../../runtime/errors.js';
+import { HANDOVER } from '../../runtime/health/waits.js';
 import { withEntries } from './recent.js';
 import type { State } from './state.js';
 
@@ -59,9 +60,11 @@ export function inRegistry(
       return datum?.value;
     },
     peek() {
-      if (node.leader === null) throw new Error('there is no leader');
+      // A leader that is handing over reports no leader, but its data is still current.
+      const holdsLease = node.isLeader() || HANDOVER.of(node) !== undefined;
+      if (node.leader === null && !holdsLease) throw new Error('there is no leader');
       const datum = node.getDatum(key);
-      if (datum === null && !node.isLeader())
+      if (datum === null && !holdsLease)
         throw new Error('this node has not received it from the leader, which may lack the schedule');
       return datum?.value;
     },

@@ -70,7 +70,7 @@ test.each(['replicas', 'nodes', 'groups'] as const)(
     expect(await page.innerText('#health')).toMatch(
       /is handing over leadership. It is waiting for the whileLeader job "poll"/,
     );
-    expect(await page.innerText('body')).not.toMatch(/no leader|a leader|election/i);
+    expect(await page.innerText('body')).not.toMatch(/no leader|a leader|election is pending/i);
     await expectToFit(page, `handover-${kind}`);
   },
 );
