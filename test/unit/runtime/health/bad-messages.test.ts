@@ -122,7 +122,7 @@ describe.each([
   const without = (...fields: readonly string[]): Damage =>
     eachField((value, name) => (fields.includes(name) ? undefined : value));
 
-  test.each(['sentAt', 'leaderTimeoutMs', 'preVote', 'round', 'revision'])(
+  test.each(['sentAt', 'leaderTimeoutMs', 'preVote', 'round', 'revision', 'voteFor'])(
     'a schema without %s is reported by that name',
     async (field) => {
       const { cluster, all } = await start([A, B, C], false, without(field));
@@ -244,6 +244,24 @@ describe.each([
 test('a leader that denies its vote to the successor of an earlier transfer is not reported', () => {
   const request = { type: 'vote', peer: candidate(B, 2), transfer: true } as const;
   expect(lostFromExchange(request, { ...leaderOf(A, 3), granted: false, promiseMs: L })).toBeNull();
+});
+
+test('a transport that loses the data of heartbeats is reported', async () => {
+  const { cluster, leader } = await registryCluster();
+  const warnings: string[] = [];
+  leader.node.on('warning', ({ message }) => warnings.push(message));
+  const alter = eachField((value, name) => (name === 'data' ? undefined : value));
+  cluster.network.treat(() => ({ does: 'carry', alter }));
+  await cluster.advance(H);
+  expect(warnings).toEqual(Array(2).fill(expect.stringContaining('reply.data is missing')));
+});
+
+test.each([
+  ['has no registry', {}, {}],
+  ['may be ignoring a second cluster', { founder: { ip: A, id: 7 } }, { store: 1 }],
+])('a reply without data is not reported if the follower %s', (_why, sent, received) => {
+  const request = { type: 'beat', peer: leaderOf(A, 1), datums: [], data: {} as never, ...sent } as const;
+  expect(lostFromExchange(request, { ...candidate(B, 1), ...received })).toBeNull();
 });
 
 test('a heartbeat in the Nacos format is not reported', () => {
