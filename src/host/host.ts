@@ -216,6 +216,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       leasedRuns.onCrash();
     }
     const stopped = leasedRuns.exemptCaller(this.#lifecycle.stop((started) => this.#stop(started)));
+    leasedRuns.warnOnExit(this.ip, stopped);
     return [...this.#groups.values()].reduce((call, group) => group.exemptCaller(call), stopped);
   }
 

@@ -2,9 +2,10 @@
 import { RaftError, shortText } from '../core/errors.js';
 import { Calendar } from '../schedule/calendar/calendar.js';
 import { formatInterval, isInterval } from '../schedule/calendar/interval.js';
-import { ignoredOptions, resolveSchedule, type ScheduleOptions } from '../schedule/options.js';
+import { checkValues, ignoredValues, SETTING_NAMES } from '../schedule/option-rules.js';
+import { resolveSchedule, type ScheduleOptions } from '../schedule/options.js';
 import type { JobMethod } from './discovery.js';
-import { CRON_DEFAULTS, type CronDefaults, checkKeys, withoutUndefined } from './options.js';
+import { type CronDefaults, checkKeys, withoutUndefined } from './options.js';
 
 /** The remedy for each option of `@Cron` that has no equivalent. */
 const UNSUPPORTED: Readonly<Record<string, string>> = {
@@ -26,7 +27,7 @@ const ALIASES: ReadonlyMap<unknown, string> = new Map([
 const UNSTABLE_NAME = /^(?:.{0,2}|[\da-f]{21})$/;
 
 /**
- * Returns the validated options for `schedule`, or null if the job is disabled.
+ * Returns the validated options for `schedule`, except for `record`, or null if the job is disabled.
  * @throws RaftError `BAD_OPTION`
  */
 export function scheduleOptionsOf(
@@ -38,7 +39,7 @@ export function scheduleOptionsOf(
   const isCron = 'cron' in schedule;
   if (isCron) checkExpression(schedule.cron);
   checkOptions(isCron ? '@LeaderCron' : '@LeaderInterval', options);
-  const { name, disabled, waitForCompletion: _, ...own } = options;
+  const { name, disabled, waitForCompletion: _, record, ...own } = options;
   if (disabled) return null;
   const cron = isCron ? schedule.cron : intervalOf(schedule.intervalMs);
   const chosen = { ...withoutUndefined(defaults), ...withoutUndefined(own) };
@@ -51,9 +52,10 @@ export function scheduleOptionsOf(
     timeZone: chosen.timeZone ?? (isInterval(cron) ? 'UTC' : hostTimeZone()),
   };
   resolveSchedule(result);
+  if (typeof record !== 'function') checkValues({ ...result, record });
   // `schedule` only warns about these values, and would then retry a job that did not ask for it.
-  const [ignored] = ignoredOptions(result);
-  if (ignored !== undefined) reject(ignored.replace(/^.*?because /, ''));
+  const [ignored] = ignoredValues(result);
+  if (ignored !== undefined) reject(ignored.problem);
   return isInterval(cron) ? result : { ...result, cron: withDayWildcards(withSundayAsSeven(cron)) };
 }
 
@@ -98,7 +100,7 @@ function checkOptions(decorator: string, options: object): void {
     if (given[key] !== undefined) reject(`${key} is not supported. ${remedy}`);
   if (given['waitForCompletion'] === false)
     reject('waitForCompletion: false is not supported, because a schedule runs one job at a time. Remove it');
-  checkKeys(decorator, options, ['name', 'disabled', 'waitForCompletion', ...CRON_DEFAULTS]);
+  checkKeys(decorator, options, ['name', 'disabled', 'waitForCompletion', 'record', ...SETTING_NAMES]);
 }
 
 function defaultName({ type, key }: JobMethod): string {

@@ -8,6 +8,7 @@ export interface JobMethod extends Mark {
   readonly type: { readonly name: string };
   /** The class, method and module, for error messages. */
   readonly place: string;
+  readonly instance: object;
   readonly call: (context: unknown) => unknown;
 }
 
@@ -69,7 +70,7 @@ function methodsOf(instance: Instance, moduleName: string, isSingleton: boolean)
         'it also has a decorator of @nestjs/schedule, which would run it on every instance. Remove that decorator',
       );
     // Look the method up at each call, because tracing tools and test spies replace it later.
-    return { ...mark, type, place, call: (context) => (instance[key] as typeof method)(context) };
+    return { ...mark, type, place, instance, call: (context) => (instance[key] as typeof method)(context) };
   });
 }
 

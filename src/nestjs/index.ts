@@ -1,6 +1,6 @@
 /**
  * Runs methods of a NestJS application on one instance. Import {@link RaftbeatModule} once, and mark the
- * methods with {@link LeaderCron}, {@link LeaderInterval} or {@link WhileLeader}. Requires NestJS 10 to 12,
+ * methods with {@link LeaderCron}, {@link LeaderInterval} or {@link WhileLeader}. Requires NestJS 9.4 to 12,
  * and `croner`.
  *
  * @module raftbeat/nestjs

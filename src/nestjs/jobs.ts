@@ -1,5 +1,6 @@
 import { Logger } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
+import { checkOption } from '../core/errors.js';
 import { outsideJob } from '../runtime/jobs/running-jobs.js';
 import { reasonOf } from '../runtime/reason.js';
 import { type ScheduleOptions, schedule } from '../schedule/index.js';
@@ -30,7 +31,11 @@ export class Jobs {
 
   /** @throws RaftError `BAD_OPTION` if a job is invalid, or any error of the elector's `start()` */
   start(): Promise<void> {
-    this.#started ??= this.#start();
+    this.#started ??= this.#start().catch(async (error: unknown) => {
+      // The application has nothing to close after a failed bootstrap, and the schedules would keep it alive.
+      await this.stop();
+      throw error;
+    });
     return this.#started;
   }
 
@@ -53,10 +58,14 @@ export class Jobs {
     const running: Promise<void>[] = [];
     try {
       for (const job of jobs) {
-        running.push(this.#run(job, record));
+        const own = ownRecordOf(job);
+        running.push(this.#run(job, own ?? record));
         // `schedule` has already rejected if it has nowhere to keep its state. Otherwise it stays pending.
         await Promise.race([running.at(-1), null]).catch((error: unknown) => {
-          throw invalidJob(job.place, `RaftbeatModule: schedules.${reasonOf(error)}`);
+          throw invalidJob(
+            job.place,
+            `${own === undefined ? 'RaftbeatModule: schedules.' : ''}${reasonOf(error)}`,
+          );
         });
       }
       if (this.#stopped === null) await this.#elector.start();
@@ -88,6 +97,19 @@ export class Jobs {
     return options === undefined
       ? this.#elector.whileLeader(call, { retry: true, name: `${type.name}.${String(key)}` })
       : schedule(this.#elector, { ...options, record }, call);
+  }
+}
+
+function ownRecordOf({ schedule, instance, place }: Job): ScheduleOptions['record'] {
+  const given = schedule?.options.record;
+  if (typeof given !== 'function') return given;
+  try {
+    // Falling back to the shared record would silently start the schedule with another state.
+    const record: ScheduleOptions['record'] = given(instance as never);
+    checkOption('record', record !== undefined, 'a function that returns a SharedRecord');
+    return record;
+  } catch (error) {
+    throw invalidJob(place, reasonOf(error));
   }
 }
 

@@ -4,11 +4,11 @@ import type { RaftNode } from '../node/node.js';
 import type { SharedRecord } from '../replicas/record.js';
 import type { Replica } from '../replicas/replica.js';
 import { isMisspelling } from '../runtime/options/unknown-options.js';
+import { SETTING_NAMES } from '../schedule/option-rules.js';
 import type { ScheduleOptions } from '../schedule/options.js';
 
 /** The options of a schedule that can be set for one method or for all. The defaults follow `@Cron`. */
-export interface CronDefaults
-  extends Pick<ScheduleOptions, 'retryDelaysMs' | 'timeoutMs' | 'runLeaseMs' | 'history'> {
+export interface CronDefaults extends Omit<ScheduleOptions, 'name' | 'cron' | 'record' | 'signal'> {
   /** The IANA time zone of the cron expression. @default the host's time zone */
   readonly timeZone?: string | undefined;
   /**
@@ -32,6 +32,11 @@ export interface LeaderCronOptions extends CronDefaults {
    * @default `Class.method`
    */
   readonly name?: string | undefined;
+  /**
+   * A record for this method's state, in place of `schedules.record`. Use it for a method that runs every few
+   * seconds. A function receives the instance of the method's class, and is called only if the module is enabled.
+   */
+  readonly record?: SharedRecord | ((instance: never) => SharedRecord) | undefined;
   /** Registers no schedule. Any instance can lead, so use the same value on all of them. */
   readonly disabled?: boolean | undefined;
   /** Runs never overlap, so `true` has no effect, and `false` fails the bootstrap. */
@@ -65,16 +70,6 @@ export interface RaftbeatOptions {
   readonly enabled?: boolean | undefined;
 }
 
-export const CRON_DEFAULTS: readonly (keyof CronDefaults)[] = [
-  'timeZone',
-  'maxAttempts',
-  'retryDelaysMs',
-  'catchUp',
-  'timeoutMs',
-  'runLeaseMs',
-  'history',
-];
-
 /** @throws RaftError `BAD_OPTION` */
 export function checkModuleOptions(options: RaftbeatOptions): void {
   checkKeys('RaftbeatModule', options, ['elector', 'schedules', 'enabled'], 'Set node options in elector');
@@ -90,7 +85,7 @@ export function checkModuleOptions(options: RaftbeatOptions): void {
     'a boolean',
     enabled,
   );
-  checkKeys('RaftbeatModule: schedules', schedules, ['record', ...CRON_DEFAULTS]);
+  checkKeys('RaftbeatModule: schedules', schedules, ['record', ...SETTING_NAMES]);
 }
 
 /** @throws RaftError `BAD_OPTION` unless `options` is an object that sets only `known` keys */

@@ -232,6 +232,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
       leasedRuns.onCrash();
     }
     const stopped = this.#lifecycle.stop((started) => this.#stop(started));
+    leasedRuns.warnOnExit(this.#label(), stopped);
     return this.#jobs.exemptCaller(leasedRuns.exemptCaller(stopped));
   }
 

@@ -152,6 +152,12 @@ export const INSTRUMENTS: readonly Instrument[] = [
     ['state'],
   ),
   gauge(
+    'leased_runs',
+    '{run}',
+    'Scheduled runs with a run lease that are in progress in this process',
+    ({ leasedRuns = 0 }) => [{ labels: {}, value: leasedRuns }],
+  ),
+  gauge(
     'schedule.last_success_timestamp',
     's',
     'Unix time of the last successful run of a schedule',

@@ -3,7 +3,8 @@ import { ownProcess } from './own-process.js';
 
 interface Unfinished {
   readonly name: string;
-  readonly isHandover: boolean;
+  /** Returns the warning for an exit at this moment, unless the primary caused it, or null if there is none. */
+  readonly warning: () => string | null;
 }
 
 /** The unfinished work in this process, which shares one `exit` listener. */
@@ -12,17 +13,25 @@ const unfinished = new Set<Unfinished>();
 const EXIT_DURING_HANDOVER =
   'EXIT_DURING_HANDOVER: the process exited while a handover was waiting for a whileLeader job. The job was cut short, and failover will take an election timeout. Await stop() before calling process.exit()';
 
+const EXIT_DURING_RUN =
+  'EXIT_DURING_HANDOVER: the process exited while stop() was waiting for a scheduled run that has runLeaseMs. The run was cut short, and can be retried only after runLeaseMs. Await stop() before calling process.exit()';
+
 const PRIMARY_EXITED =
   'PRIMARY_EXITED: the node:cluster primary has exited, so Node.js ended this worker without a graceful shutdown. Any running job was cut short, and if this worker was the leader, failover will take an election timeout. Make the primary pass SIGTERM and SIGINT on to its workers, and wait for them to exit (see shutdown.md)';
 
 /** Prints a warning if the process exits during a handover, which ends with a call of the returned function. */
 export function warnOnExit(name: string): () => void {
-  return watch({ name, isHandover: true });
+  return watch({ name, warning: () => EXIT_DURING_HANDOVER });
+}
+
+/** Does the same for a stop that waits for a run with `runLeaseMs`, for as long as `isWaiting` returns true. */
+export function warnOfLeasedRun(name: string, isWaiting: () => boolean): () => void {
+  return watch({ name, warning: () => (isWaiting() ? EXIT_DURING_RUN : null) });
 }
 
 /** Prints a warning if this is a `node:cluster` worker that loses its primary before the returned function is called. */
 export function warnIfOrphaned(name: string): () => void {
-  return clusterWorker() === undefined ? () => {} : watch({ name, isHandover: false });
+  return clusterWorker() === undefined ? () => {} : watch({ name, warning: () => null });
 }
 
 export function printNow(line: string): void {
@@ -49,7 +58,9 @@ function printWarnings(): void {
   const worker = clusterWorker();
   // This is the condition under which Node.js calls `process.exit()` in a worker.
   const isOrphan = worker !== undefined && ownProcess()?.connected === false && !worker.exitedAfterDisconnect;
-  const names = [...unfinished].filter(({ isHandover }) => isOrphan || isHandover).map(({ name }) => name);
-  for (const name of new Set(names))
-    printNow(`raftbeat ${name}: ${isOrphan ? PRIMARY_EXITED : EXIT_DURING_HANDOVER}`);
+  const lines = [...unfinished].flatMap(({ name, warning }) => {
+    const text = isOrphan ? PRIMARY_EXITED : warning();
+    return text === null ? [] : `raftbeat ${name}: ${text}`;
+  });
+  for (const line of new Set(lines)) printNow(line);
 }

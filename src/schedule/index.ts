@@ -2,11 +2,13 @@
 
 import { checkOption } from '../core/errors.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
+import { isMisspelling } from '../runtime/options/unknown-options.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import { findMisreads } from './calendar/misreads.js';
 import { controlSchedule, type ScheduleControl } from './control.js';
 import { Hosted } from './hosted.js';
-import { ignoredOptions, resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
+import { ignoredValues, OPTION_NAMES, unknownOptions } from './option-rules.js';
+import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
 import { Runner } from './running/runner.js';
@@ -48,7 +50,7 @@ export async function schedule(
   const resolved = resolveSchedule(options);
   checkOption('job', typeof job === 'function', 'a function', job);
   const registration = register(raft, resolved, job);
-  const { name, reports, shared, store, signal } = registration;
+  const { name, shared, store, signal } = registration;
   const { host, runTask, namePrefix } = SCHEDULING.of(raft);
   let runner: Runner | null = null;
   const fault = (): JobFault | null => runner?.fault() ?? runner?.runFault() ?? null;
@@ -56,7 +58,7 @@ export async function schedule(
   host.schedules.set(name, new Hosted(registration, { namePrefix, fault, control }));
   try {
     announce(raft, registration);
-    for (const text of ignoredOptions(options)) reports.warn('UNKNOWN_OPTION', text);
+    warnOfOptions(options, registration);
     await runTask(signal, (hooks) => {
       runner = new Runner(registration, hooks);
       return runner;
@@ -67,6 +69,19 @@ export async function schedule(
       shared.registrations.delete(name);
       host.schedules.delete(name);
     }
+  }
+}
+
+function warnOfOptions(options: ScheduleOptions, { reports, shared }: Registration): void {
+  for (const { fallback, problem } of ignoredValues(options))
+    reports.warn('UNKNOWN_OPTION', `${fallback}, because ${problem}`);
+  for (const name of Object.keys(unknownOptions(options))) {
+    const text = `ignores the unknown option ${JSON.stringify(name)}`;
+    const intended = OPTION_NAMES.find((known) => isMisspelling(name, known));
+    // An application may pass the same field of its own with each of a thousand schedules.
+    if (intended !== undefined) reports.warn('UNKNOWN_OPTION', `${text}; did you mean "${intended}"?`);
+    else if (!shared.reportedOptions.has(name)) reports.warn('UNKNOWN_OPTION', text);
+    shared.reportedOptions.add(name);
   }
 }
 

@@ -1,11 +1,9 @@
-import { checkOption, shortText } from '../core/errors.js';
+import { checkOption } from '../core/errors.js';
 import type { SharedRecord } from '../replicas/record.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { GROUP_NAME, isGroupName } from '../wire/limits.js';
 import { Calendar } from './calendar/calendar.js';
-import { HISTORY_MODES, type HistoryMode } from './state/recent.js';
-
-const MAX_RETRY_DELAY_MS = 366 * 86_400_000;
+import { checkValues, ignoredValues, maxCatchUpOf, unknownOptions } from './option-rules.js';
+import type { HistoryMode } from './state/recent.js';
 
 /** Options of {@link schedule}. */
 export interface ScheduleOptions {
@@ -122,93 +120,37 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     'an object with name and cron',
     options,
   );
+  // Reject a likely misspelling of these two. node-cron and croner use the spelling `timezone`, and ignoring that
+  // option would silently run the schedule in UTC.
+  checkUnknownOptions('schedule', unknownOptions(options), {
+    timeZone: options.timeZone,
+    maxAttempts: options.maxAttempts,
+  });
+  checkValues(options);
+  const ignored = new Set(ignoredValues(options).map(({ name }) => name));
   const {
     name,
     cron,
     timeZone = 'UTC',
     record,
-    retryDelaysMs,
-    maxAttempts = isDelayList(retryDelaysMs) ? retryDelaysMs.length + 1 : 3,
-    history,
+    maxAttempts,
     catchUp = 'latest',
     timeoutMs = Infinity,
-    runLeaseMs,
     signal,
-    ...unknown
   } = options;
-  // Reject unknown options. node-cron and croner use the spelling `timezone`, and ignoring that option would
-  // silently run the schedule in UTC.
-  checkUnknownOptions('schedule', unknown, { timeZone: options.timeZone, maxAttempts: options.maxAttempts });
-  checkOption('name', isGroupName(name), GROUP_NAME, name);
-  checkOption(
-    'maxAttempts',
-    Number.isInteger(maxAttempts) && maxAttempts > 0,
-    'a positive integer',
-    maxAttempts,
-  );
-  const maxCatchUp = typeof catchUp === 'number' ? catchUp : { none: 0, latest: 1 }[catchUp];
-  checkOption(
-    'catchUp',
-    Number.isInteger(maxCatchUp) && maxCatchUp >= 0,
-    "'latest', 'none' or a maximum count",
-    catchUp,
-  );
-  checkOption('timeoutMs', typeof timeoutMs === 'number' && timeoutMs > 0, 'a positive number', timeoutMs);
-  checkOption(
-    'signal',
-    signal === undefined || typeof signal?.aborted === 'boolean',
-    'an AbortSignal',
-    signal,
-  );
-  const isRecord = typeof record?.read === 'function' && typeof record.swap === 'function';
-  // Leave the value out of the error message, because a pool passed by mistake contains a password.
-  checkOption(
-    'record',
-    record === undefined || isRecord,
-    'a SharedRecord, such as the result of inPostgres(pool, name)',
-  );
+  const retryDelaysMs = ignored.has('retryDelaysMs') ? undefined : options.retryDelaysMs;
   return {
     name,
     calendar: new Calendar(cron, timeZone),
     record,
-    maxAttempts,
-    excusesHandovers: options.maxAttempts === undefined,
-    retryDelaysMs: isDelayList(retryDelaysMs) ? [...retryDelaysMs] : [],
+    maxAttempts: maxAttempts ?? (retryDelaysMs === undefined ? 3 : retryDelaysMs.length + 1),
+    excusesHandovers: maxAttempts === undefined,
+    retryDelaysMs: [...(retryDelaysMs ?? [])],
     // An unknown value could be a failed attempt to keep errors out of the state.
-    historyMode: history === undefined || HISTORY_MODES.includes(history) ? history : 'no-errors',
-    maxCatchUp,
+    historyMode: ignored.has('history') ? 'no-errors' : options.history,
+    maxCatchUp: maxCatchUpOf(catchUp),
     timeoutMs,
-    runLeaseMs: isDuration(runLeaseMs) ? runLeaseMs : undefined,
+    runLeaseMs: ignored.has('runLeaseMs') ? undefined : options.runLeaseMs,
     signal,
   };
-}
-
-/**
- * Describes the options that have an invalid value. These are not errors, because an application's own
- * configuration may have fields with these names.
- */
-export function ignoredOptions({ history, retryDelaysMs, runLeaseMs }: ScheduleOptions): readonly string[] {
-  const ignored: string[] = [];
-  if (history !== undefined && !HISTORY_MODES.includes(history))
-    ignored.push(
-      `keeps its history without errors, because history must be 'full', 'no-errors' or 'none', got ${shortText(history)}`,
-    );
-  if (retryDelaysMs !== undefined && !isDelayList(retryDelaysMs))
-    ignored.push(
-      `uses the default backoff, because retryDelaysMs must be a list of delays from 0 ms to one year, such as [60_000, 600_000], got ${shortText(retryDelaysMs)}`,
-    );
-  if (runLeaseMs !== undefined && !isDuration(runLeaseMs))
-    ignored.push(
-      `has no run lease, because runLeaseMs must be a positive, finite number, such as 60_000, got ${shortText(runLeaseMs)}`,
-    );
-  return ignored;
-}
-
-function isDuration(ms: unknown): ms is number {
-  return typeof ms === 'number' && ms > 0 && ms < Infinity;
-}
-
-function isDelayList(value: unknown): value is readonly number[] {
-  const isDelay = (ms: unknown): boolean => typeof ms === 'number' && ms >= 0 && ms <= MAX_RETRY_DELAY_MS;
-  return Array.isArray(value) && [...value].every(isDelay);
 }

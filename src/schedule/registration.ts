@@ -11,6 +11,7 @@ import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import type { ResolvedSchedule, ScheduleContext } from './options.js';
+import { FailedRuns } from './reporting/failed-runs.js';
 import { Reports } from './reporting/reports.js';
 import { Pacer } from './running/pacer.js';
 import { WallTimer } from './running/timers.js';
@@ -27,6 +28,9 @@ export interface Shared {
   readonly timer: WallTimer;
   readonly pacer: Pacer;
   readonly leasedRuns: LeasedRuns;
+  readonly failedRuns: FailedRuns;
+  /** The unknown options that have been reported, unless they look like misspellings. */
+  readonly reportedOptions: Set<string>;
   readonly registryWrites: CallLimit;
   readonly records: WeakMap<SharedRecord, RecordStore>;
   /**
@@ -113,7 +117,13 @@ export function register(
     store: openStore(),
     openStore,
     seen: new SeenState(options.calendar, clock, failoverMs),
-    reports: new Reports(name, { warn: host.warn, onError: (error) => events.emit('error', error), log }),
+    reports: new Reports(name, {
+      warn: host.warn,
+      onError: (error) => events.emit('error', error),
+      log,
+      failedRuns: shared.failedRuns,
+      wallNow: () => clock.wallNow(),
+    }),
     generation: generation(),
     isOver: () => isOver,
     end() {
@@ -190,6 +200,8 @@ function sharedOf(host: ScheduleHost): Shared {
     timer: new WallTimer(clock, timing.leaderTimeoutMs),
     pacer: new Pacer(clock),
     leasedRuns: host.leasedRuns,
+    failedRuns: new FailedRuns(host.warn),
+    reportedOptions: new Set(),
     registryWrites: new CallLimit(MAX_REGISTRY_WRITES),
     records: new WeakMap(),
     registrations: new Map(),

@@ -116,6 +116,7 @@ const metrics = {
   received: { vote: { answered: 1, refused: 1 } },
   saves: { count: 1, totalMs: 2, longestMs: 2 },
   errors: { TIMEOUT: 1 },
+  leasedRuns: 1,
   jobs: [{ name: 'poll', group, state: 'running' }],
   schedules: [
     {

@@ -146,6 +146,8 @@ export interface CommonMetrics {
   readonly saves: SaveMetrics;
   /** The schedules registered with `raftbeat/schedule`; absent if there are none. */
   readonly schedules?: readonly ScheduleStatus[];
+  /** The number of attempts with `runLeaseMs` that are running in this process; absent if there are none. */
+  readonly leasedRuns?: number;
   /** The first 100 `whileLeader` jobs of this node or host; absent if there are none. */
   readonly jobs?: readonly JobStatus[];
   /** The number of `error` events, by code. */
@@ -234,7 +236,7 @@ export interface ScheduleStatus {
   readonly requestedRunAtMs?: number;
   /** The first and last `scheduledAt` of the failed or skipped runs that `health.jobFaults` lists. */
   readonly lostRuns?: { readonly firstMs: number; readonly lastMs: number };
-  /** Set for five minutes after this process gives up on a run, even if a later run succeeds. */
+  /** Set for five minutes after this process gives up on a run or skips one, even if a later run succeeds. */
   readonly hasRecentLoss?: boolean;
   /** The duration of the last attempt that succeeded, failed or timed out. */
   readonly lastDurationMs?: number;

@@ -14,7 +14,8 @@ export interface RaftWarning {
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
    *   aborted signal. A follower also emits this warning if a `whileLeader` job or a scheduled run
    *   outlives its leadership.
-   * - `LARGE_RECORD`: too many schedules share one record, and every run rewrites the whole record.
+   * - `LARGE_RECORD`: too many schedules share one record, or a frequent schedule shares it with others. Every
+   *   run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
    * - `LEAKED_TRANSACTION`: the application returned a PostgreSQL connection to its pool inside a
    *   transaction, so schedules bypass the pool until that transaction ends.
@@ -47,6 +48,7 @@ export interface RaftWarning {
    *   run.
    * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover. It will be retried,
    *   unless the job returned instead of throwing.
+   * - `SCHEDULE_KEEPS_FAILING`: three scheduled runs in a row have failed on this instance, which keeps leading.
    * - `SCHEDULE_OVERDUE`: a due run has not started although there is a leader.
    * - `SCHEDULE_SKIPPED`: missed runs will not be made up, usually because of `catchUp`.
    * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped
@@ -94,6 +96,7 @@ export interface RaftWarning {
     | 'SCHEDULE_CLOCK_SKEW'
     | 'SCHEDULE_CONFLICT'
     | 'SCHEDULE_INTERRUPTED'
+    | 'SCHEDULE_KEEPS_FAILING'
     | 'SCHEDULE_OVERDUE'
     | 'SCHEDULE_SKIPPED'
     | 'SECOND_CLUSTER'

@@ -1,4 +1,5 @@
-import type { Clock } from '../clock.js';
+import { type Clock, systemClock } from '../clock.js';
+import { warnOfLeasedRun } from '../exit-warnings.js';
 import { RunningJobs } from './running-jobs.js';
 
 /**
@@ -20,6 +21,18 @@ export class LeasedRuns {
   async run(work: () => Promise<unknown>, abort: () => void, subject?: string): Promise<void> {
     this.#aborts.add(abort);
     await this.#running.run(work, undefined, subject).finally(() => this.#aborts.delete(abort));
+  }
+
+  get count(): number {
+    return this.#aborts.size;
+  }
+
+  /** Prints a warning if the process exits before `stopped` has settled, and cuts a run short. */
+  warnOnExit(name: string, stopped: Promise<void>): void {
+    // A simulation may abandon its nodes at any point.
+    if (this.#clock !== systemClock || this.#running.isDrained) return;
+    const cancel = warnOfLeasedRun(name, () => !this.#running.isDrained);
+    stopped.then(cancel, cancel);
   }
 
   /** See `RunningJobs.awaited`. */

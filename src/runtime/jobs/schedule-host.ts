@@ -1,4 +1,4 @@
-import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.js';
+import type { CommonMetrics, JobFault, ScheduleAttempt, ScheduleStatus } from '../../wire/metrics-reply.js';
 import type { UnreadableState } from '../../wire/schedules.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
@@ -49,9 +49,10 @@ export class ScheduleHost {
     this.leasedRuns = new LeasedRuns(options.clock);
   }
 
-  metrics(): { readonly schedules?: readonly ScheduleStatus[] } {
-    if (this.schedules.size === 0) return {};
-    return { schedules: [...this.schedules.values()].map((schedule) => schedule.status()) };
+  metrics(): Pick<CommonMetrics, 'schedules' | 'leasedRuns'> {
+    const schedules = [...this.schedules.values()].map((schedule) => schedule.status());
+    const leasedRuns = this.leasedRuns.count;
+    return { ...(schedules.length > 0 && { schedules }), ...(leasedRuns > 0 && { leasedRuns }) };
   }
 }
 

@@ -7,6 +7,7 @@ import { maskUrls } from '../../runtime/short-error.js';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { type AttemptNotes, entryOf, recentOf } from '../state/recent.js';
 import type { Loss, Run, Runs, State } from '../state/state.js';
+import type { FailedRuns } from './failed-runs.js';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
 
@@ -23,6 +24,8 @@ export interface ReportSinks {
   readonly warn: (warning: RaftWarning) => void;
   readonly onError: (error: RaftError) => void;
   readonly log: ScheduleLog | undefined;
+  readonly failedRuns: FailedRuns;
+  readonly wallNow: () => number;
 }
 
 interface LocalLoss {
@@ -45,8 +48,12 @@ export class Reports {
   #localLoss: LocalLoss | null = null;
   /** This node's last failed attempt. The stored history may lack the attempt, or its error. */
   #lastFailure: ScheduleAttempt | null = null;
-  /** The last run that this node gave up on, unless this node has completed it since. */
-  #lastLost: Run | null = null;
+  /**
+   * When this node last gave up on a run or skipped one. `scheduledAtMs` is set if that was a single run, so that
+   * completing it here clears the loss.
+   */
+  #lastLost: { readonly atMs: number; readonly scheduledAtMs: number | null } | null = null;
+  #failedInARow = 0;
   readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
   constructor(name: string, sinks: ReportSinks) {
@@ -66,7 +73,7 @@ export class Reports {
 
   /** See `ScheduleStatus`. */
   hasRecentLoss(nowMs: number): boolean {
-    return Math.abs(nowMs - (this.#lastLost?.finishedAtMs ?? -Infinity)) < RECENT_LOSS_MS;
+    return Math.abs(nowMs - (this.#lastLost?.atMs ?? -Infinity)) < RECENT_LOSS_MS;
   }
 
   /** Returns the problem that `health.jobFaults` shows for this schedule, or null if there is none. */
@@ -106,6 +113,8 @@ export class Reports {
   attemptSucceeded(run: Run): void {
     const { log } = this.#sinks;
     this.#counts.succeeded++;
+    this.#failedInARow = 0;
+    this.#sinks.failedRuns.onSucceeded(this.#name);
     if (run.scheduledAtMs === this.#lastLost?.scheduledAtMs) this.#lastLost = null;
     log?.(
       this.#name,
@@ -139,6 +148,8 @@ export class Reports {
     if (stored === null || stored.attemptId === run.attemptId) {
       const { retryAtMs } = stored?.result === 'interrupted' ? stored : run;
       this.attemptEnded({ ...run, retryAtMs }, limit, what, cause);
+      if (retryAtMs === null && run.result !== 'interrupted')
+        this.#sinks.failedRuns.onFailed(this.#name, ++this.#failedInARow);
       return;
     }
     const hasSucceeded = stored.scheduledAtMs === run.scheduledAtMs && stored.result === 'succeeded';
@@ -160,7 +171,7 @@ export class Reports {
       state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
     if (retryAtMs === null) {
       this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
-      this.#lastLost = run;
+      this.#noteLoss(scheduledAtMs);
     }
     this.#emitFailure(run, message, cause);
   }
@@ -182,7 +193,9 @@ export class Reports {
     else log(this.#name, this.#message(text));
   }
 
-  skipped(loss: Loss, reason: string): void {
+  /** @param isFault false for runs that a pause has skipped */
+  skipped(loss: Loss, reason: string, isFault: boolean): void {
+    if (isFault) this.#noteLoss(loss.firstMs === loss.lastMs ? loss.firstMs : null);
     this.warn('SCHEDULE_SKIPPED', `skipped the missed ${runsOf(loss)}; ${reason}`);
   }
 
@@ -192,6 +205,7 @@ export class Reports {
    */
   lostLocally(code: RaftWarning['code'], text: string, isCleared: (state: State) => boolean): void {
     this.#localLoss = { text, isCleared };
+    this.#noteLoss(null);
     this.warn(code, text);
   }
 
@@ -223,6 +237,10 @@ export class Reports {
 
   warn(code: RaftWarning['code'], text: string): void {
     this.#sinks.warn({ code, message: this.#message(text) });
+  }
+
+  #noteLoss(scheduledAtMs: number | null): void {
+    this.#lastLost = { atMs: this.#sinks.wallNow(), scheduledAtMs };
   }
 
   #emitFailure(run: Run, message: string, cause: unknown): void {

@@ -5,16 +5,19 @@ import type { LeaderContext, RunningAttempt, TaskHooks } from '../../runtime/job
 import { shortError } from '../../runtime/short-error.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
 import type { Registration } from '../registration.js';
-import { withOutcome } from '../state/outcomes.js';
+import { withOutcome, withRun } from '../state/outcomes.js';
 import { type AttemptNotes, withLateEntry } from '../state/recent.js';
 import type { Run, State } from '../state/state.js';
 import type { Transition } from './planner.js';
+import { restoredState } from './restore.js';
 import { attemptLimit, failedRun } from './retries.js';
 import { RunLease } from './run-lease.js';
 
 const TIMEOUT_REMEDY = 'make the job throw when the signal is aborted, or raise timeoutMs';
 const LEASE_REMEDY =
   'make the job throw when the signal is aborted, or raise runLeaseMs and set it on every instance';
+const BLOCKED_REMEDY =
+  'a blocked event loop kept the run lease from being renewed, so shorten the synchronous steps, or move them to a worker thread or a child process';
 
 export interface AttemptOptions {
   readonly schedule: Registration;
@@ -38,7 +41,7 @@ export class Attempt {
   readonly #controller = new LeaseAbortController(() => this.checkLeadership());
   #leader: LeaderContext | null = null;
   readonly #since: number;
-  #hang: { readonly from: number; readonly fault: JobFault } | null = null;
+  #hang: { readonly from: number; readonly fault: JobFault; readonly remedy: string } | null = null;
   #cancelTimeout: () => void = () => {};
   /** The run as it was claimed, without the note of a handover. */
   readonly #claim: Run;
@@ -89,9 +92,24 @@ export class Attempt {
     return { since: this.#since, isCritical };
   }
 
-  /** Returns the current state of the run if `leader` started this attempt, and null otherwise. */
-  runUnder(leader: LeaderContext): Run | null {
-    return this.#leader === leader ? this.#run : null;
+  /** Whether no other instance can have taken the run over. `leader` is this node's current leadership. */
+  ownsRun(leader: LeaderContext | undefined): boolean {
+    this.checkLeadership();
+    if (this.#leader === leader) return true;
+    const isLeaseLost = this.#hang !== null && this.#run.result !== 'timedOut';
+    return this.isLeased && !isLeaseLost && (this.leasedRun ?? this.unsaved) !== null;
+  }
+
+  /** Returns the write that stores this attempt again, or null unless the state was deleted or restored. */
+  restore(state: State): Transition | null {
+    const { schedule } = this.#options;
+    const { resetAtMs, beforeReset } = schedule.seen;
+    // A leader that never saw the attempt may already have stored a fresh state.
+    if (resetAtMs === null && !(this.isLeased && state.run === null)) return null;
+    // A run lease has kept every instance from starting a later run, so those runs are still due.
+    const cursorMs = Math.min(resetAtMs ?? Infinity, this.isLeased ? beforeReset.cursorMs : Infinity);
+    const base = resetAtMs === null ? state : restoredState(schedule, state, cursorMs);
+    return { state: withRun(base, this.#run, schedule.calendar) };
   }
 
   /** Returns the details for the history if `run` describes this attempt, and null otherwise. */
@@ -139,11 +157,12 @@ export class Attempt {
     this.checkLeadership();
     if (!this.needsRenewal) return null;
     if (state.run?.attemptId !== this.#run.attemptId) {
-      this.#abort(leaseLost('another attempt has taken its place, or the state was deleted'));
+      this.#abort(leaseLost('another attempt has taken its place'));
       return null;
     }
-    const sentAt = this.#options.hooks.options.clock.now();
-    return { state, report: () => this.#lease?.onRenewed(sentAt) };
+    const lease = this.#lease as RunLease;
+    const sentAt = lease.now();
+    return { state, report: () => lease.onRenewed(sentAt) };
   }
 
   /** Emits the event for the result, if one is waiting. `state` tells whether a retry will follow. */
@@ -163,7 +182,7 @@ export class Attempt {
     const signal = this.#leader?.signal;
     if (signal?.aborted === true) this.interrupt(signal.reason, this.#options.hooks.isHandingOver());
     else this.#lease?.followLeaderLease();
-    if (this.#lease?.hasExpired === true) this.#abort(leaseLost('it was not renewed within runLeaseMs'));
+    if (this.#lease?.hasExpired === true) this.#expire(this.#lease.blockedMs);
   }
 
   /**
@@ -233,6 +252,15 @@ export class Attempt {
     this.interrupt(new RaftError('NOT_RUNNING', 'this instance is stopping after a crash'), false);
   }
 
+  #expire(blockedMs: number | null): void {
+    const reason = 'it was not renewed within runLeaseMs';
+    if (blockedMs === null) this.#abort(leaseLost(reason));
+    else {
+      const cause = `the event loop was blocked, or the process paused, for ${Math.round(blockedMs)} ms of that time`;
+      this.#abort(leaseLost(`${reason}: ${cause}`), BLOCKED_REMEDY);
+    }
+  }
+
   #timeOut(): void {
     this.checkLeadership();
     if (this.#hang !== null) return;
@@ -241,15 +269,11 @@ export class Attempt {
     this.#fail('timedOut', cause);
   }
 
-  get #remedy(): string {
-    return this.isLeased ? LEASE_REMEDY : OVERLAP_REMEDY;
-  }
-
-  #abort(reason: unknown, remedy: string = this.#remedy): void {
+  #abort(reason: unknown, remedy: string = this.isLeased ? LEASE_REMEDY : OVERLAP_REMEDY): void {
     const { schedule, hooks, onChange } = this.#options;
     const { clock, handoverMs, timing } = hooks.options;
     const from = clock.now() + Math.max(handoverMs, timing.leaderTimeoutMs);
-    this.#hang = { from, fault: schedule.reports.hungFault(this.#run, remedy) };
+    this.#hang = { from, remedy, fault: schedule.reports.hungFault(this.#run, remedy) };
     // Cancel the job's timeout. If the job hangs, that timer would otherwise keep the process alive after a
     // shutdown.
     this.#cancelTimeout();
@@ -271,12 +295,12 @@ export class Attempt {
   /** A job that returns after an abort has succeeded too, because it may have finished its work. */
   #succeed(): void {
     const { schedule, hooks } = this.#options;
-    const wasAborted = this.#hang !== null;
-    this.#notes = { ...this.#notes, wasAborted };
+    const hang = this.#hang;
+    this.#notes = { ...this.#notes, wasAborted: hang !== null };
     this.#record({ ...this.#run, result: 'succeeded', finishedAtMs: hooks.options.clock.wallNow() });
     schedule.reports.attemptSucceeded(this.#run);
-    if (wasAborted)
-      this.#announce = (state) => schedule.reports.announceAbortedSuccess(this.#run, state, this.#remedy);
+    if (hang !== null)
+      this.#announce = (state) => schedule.reports.announceAbortedSuccess(this.#run, state, hang.remedy);
   }
 
   #fail(result: Run['result'], cause: unknown): void {

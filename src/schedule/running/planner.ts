@@ -17,6 +17,7 @@ import {
   type State,
   withDefinition,
 } from '../state/state.js';
+import { countsFromMs, restoredState } from './restore.js';
 import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
 
 /** The interval between warnings that a schedule's stored time is in the future. */
@@ -141,56 +142,19 @@ export class Planner {
     return missed === null ? write : this.#skipRuns(write, missed, 'the schedule has changed since');
   }
 
-  /**
-   * Rebuilds a state that was lost while this leader was executing `run`. The new state includes `run`, so
-   * that the next leader can retry the run.
-   */
-  restoreDuring(state: State, cursorMs: number, run: Run): Transition {
-    return { state: withRun(this.#restored(state, cursorMs), run, this.#schedule.calendar) };
-  }
-
   /** Reports the run that was unfinished when the state was lost, and the runs that may have started since. */
   #restore(state: State, cursorMs: number): Transition {
     const { calendar, seen } = this.#schedule;
     const { unfinishedMs } = seen;
     const reason = 'its state was deleted, so the outcome is unknown';
-    const write = { state: this.#restored(state, cursorMs) };
-    const unseen = calendar.next(Math.max(seen.recordedUntilMs, this.#countsFromMs));
+    const write = { state: restoredState(this.#schedule, state, cursorMs) };
+    const unseen = calendar.next(Math.max(seen.recordedUntilMs, countsFromMs(this.#schedule)));
     if (unfinishedMs === null) return this.#skip(write, unseen, cursorMs, reason);
     if (unseen <= cursorMs && calendar.next(unfinishedMs) === unseen)
       return this.#skip(write, unfinishedMs, cursorMs, reason);
     // A manual run can have any time, so one range could include runs that have completed or will be caught up.
     const lost = this.#lose(write, { firstMs: unfinishedMs, lastMs: unfinishedMs }, reason, true);
     return this.#skip(lost, unseen, cursorMs, reason);
-  }
-
-  /**
-   * Rebuilds the state after a deletion or a restore from backup, so that no leader repeats a run or forgets
-   * a run that was already due.
-   */
-  #restored(state: State, cursorMs: number): State {
-    const { calendar, seen } = this.#schedule;
-    const now = Math.floor(this.#clock.wallNow());
-    const { pausedAtMs, resumedAtMs } = seen.beforeReset;
-    return {
-      ...withDefinition(state, calendar.id, this.#countsFromMs, now),
-      cursorMs,
-      // Drop any run that came from a backup, because it ended long ago.
-      run: null,
-      resumedAtMs: pausedAtMs === undefined ? resumedAtMs : now,
-    };
-  }
-
-  /**
-   * The time at which this node's cron expression and time zone took effect. By default, this is when this
-   * node registered the schedule. If the stored state was deleted or overwritten, the lost state may have had
-   * the same expression and time zone with an earlier `firstSeenAtMs`. That earlier time is then used
-   * instead.
-   */
-  get #countsFromMs(): number {
-    const { calendar, seen } = this.#schedule;
-    const [current] = seen.beforeReset.definitions;
-    return Math.min(seen.registeredAtMs, current?.id === calendar.id ? current.firstSeenAtMs : Infinity);
   }
 
   /** Continues a run that was interrupted or has failed. */
@@ -309,7 +273,7 @@ export class Planner {
     const loss: Loss = { cause: 'skipped', ...runs, clearedFromMs: this.#clock.wallNow() + 1 };
     const report = (): void => {
       write.report?.();
-      this.#schedule.reports.skipped(loss, reason);
+      this.#schedule.reports.skipped(loss, reason, isFault);
     };
     return { ...write, state: isFault ? { ...write.state, loss } : write.state, report };
   }

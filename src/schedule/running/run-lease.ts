@@ -1,5 +1,7 @@
 import { leaseMs } from '../../core/timing.js';
+import { suspendAwareNow } from '../../runtime/clock.js';
 import type { TaskHooks } from '../../runtime/jobs/types.js';
+import { BlockedTime } from './blocked-time.js';
 
 /** Returns how often an attempt renews its run lease. */
 export function renewalIntervalMs(runLeaseMs: number): number {
@@ -11,14 +13,19 @@ export function renewalIntervalMs(runLeaseMs: number): number {
  * started the attempt covers the run, so nothing is written. After `detach`, the attempt has to renew.
  *
  * Time counts from when a renewal of either lease was sent. Other instances count from when they see that
- * renewal or a later term, so the holder's time ends first.
+ * renewal or a later term, so the holder's time ends first. As with the leader's lease, a suspend of the
+ * machine counts too.
  */
 export class RunLease {
   readonly #hooks: TaskHooks;
   readonly #intervalMs: number;
   readonly #durationMs: number;
   readonly #check: () => void;
+  readonly #monotonicNow: () => number;
+  #suspendedMs = 0;
   #renewedAt = -Infinity;
+  readonly #blocked: BlockedTime;
+  #blockedMsAtRenewal = 0;
   #state: 'attached' | 'detached' | 'ended' = 'attached';
   #cancelTimer: () => void = () => {};
 
@@ -28,6 +35,10 @@ export class RunLease {
     this.#intervalMs = renewalIntervalMs(runLeaseMs);
     this.#durationMs = leaseMs({ ...hooks.options.timing, leaderTimeoutMs: runLeaseMs });
     this.#check = check;
+    this.#blocked = new BlockedTime(hooks.options.clock);
+    this.#monotonicNow = suspendAwareNow(hooks.options.clock, (ms) => {
+      this.#suspendedMs += ms;
+    });
     this.followLeaderLease();
     this.#arm();
   }
@@ -44,11 +55,24 @@ export class RunLease {
     return this.#state === 'detached' && this.#ageMs >= this.#durationMs;
   }
 
+  /** How long the event loop was blocked since the last renewal, or null if that is too little to blame. */
+  get blockedMs(): number | null {
+    const ms = this.#blocked.totalMs - this.#blockedMsAtRenewal;
+    return ms >= this.#durationMs / 4 ? ms : null;
+  }
+
+  /** The time on the monotonic clock, plus the time for which the machine was suspended. */
+  now(): number {
+    const now = this.#monotonicNow();
+    return now + this.#suspendedMs;
+  }
+
   /** Counts the last renewal of the leader's lease as a renewal of the run lease. */
   followLeaderLease(): void {
     if (this.#state !== 'attached') return;
-    const { clock, timing } = this.#hooks.options;
-    this.#renewedAt = clock.now() - Math.max(0, leaseMs(timing) - this.#hooks.leaseLeftMs());
+    const { timing } = this.#hooks.options;
+    this.#renewedAt = this.now() - Math.max(0, leaseMs(timing) - this.#hooks.leaseLeftMs());
+    this.#blockedMsAtRenewal = this.#blocked.totalMs;
   }
 
   /** This is final. A re-election does not cover the run, because other instances look at the run's term. */
@@ -58,18 +82,21 @@ export class RunLease {
     this.#arm();
   }
 
+  /** @param sentAt the result of `now()` before the renewal was sent */
   onRenewed(sentAt: number): void {
     this.#renewedAt = sentAt;
+    this.#blockedMsAtRenewal = this.#blocked.totalMs;
     this.#arm();
   }
 
   end(): void {
     this.#state = 'ended';
+    this.#blocked.stop();
     this.#cancelTimer();
   }
 
   get #ageMs(): number {
-    return this.#hooks.options.clock.now() - this.#renewedAt;
+    return this.now() - this.#renewedAt;
   }
 
   #arm(): void {

@@ -143,7 +143,10 @@ export class Runner implements Task {
     this.#attempt?.interrupt(this.#schedule.signal?.reason, true);
     this.#limitStep();
     const run = this.#attempt?.leasedRun;
-    if (run && !this.#hooks.isRunning()) this.#schedule.reports.stopWaits(run, this.#schedule.timeoutMs);
+    if (this.#hooks.isRunning()) return;
+    if (run) this.#schedule.reports.stopWaits(run, this.#schedule.timeoutMs);
+    // The process may exit as soon as `stop()` resolves, so an event can no longer wait for the store.
+    this.#attempt?.announce(this.#schedule.seen.state);
   }
 
   /**
@@ -229,8 +232,8 @@ export class Runner implements Task {
    * sleep until. The first of these exits that applies ends the step:
    *
    * 1. A follower with nothing to store or renew only watches. This comes before the read, to save a query.
-   * 2. The state was deleted under this leader's attempt: store the attempt again. Exit 3 would otherwise find
-   *    no run to update, and drop its result.
+   * 2. The state was deleted under an attempt of this leader, or one with a run lease: store the attempt again.
+   *    Exit 3 would otherwise find no run to update, and drop its result.
    * 3. A write in doubt took effect, or the attempt has an update or a renewal: record it. This comes before
    *    exit 4, because a former leader must still store its result, or the next leader repeats the run.
    * 4. A former leader has nothing left to store. The state shows that any write in doubt failed, so forget it.
@@ -243,7 +246,7 @@ export class Runner implements Task {
     const planner = this.#currentPlanner();
     if (planner === null && !this.#hasUnsaved && !this.#attempt?.needsRenewal) return this.#watch(false);
     const state = this.#state ?? (await this.#read());
-    if (planner !== null && (await this.#restoreAttempt(planner, state))) return null;
+    if (await this.#restoreAttempt(planner, state)) return null;
     if (await this.#recordAttempt(state)) return null;
     if (planner === null) {
       this.#inDoubt = null;
@@ -278,13 +281,13 @@ export class Runner implements Task {
    * Stores the current attempt again if the state was deleted while it ran. Returns whether it wrote
    * anything.
    */
-  async #restoreAttempt(planner: Planner, state: State): Promise<boolean> {
-    const run = this.#attempt?.runUnder(planner.leader) ?? null;
-    if (run === null) return false;
+  async #restoreAttempt(planner: Planner | null, state: State): Promise<boolean> {
+    const attempt = this.#attempt;
+    if (attempt?.ownsRun(planner?.leader) !== true) return false;
     this.#observe(state);
-    const { resetAtMs } = this.#schedule.seen;
-    if (resetAtMs !== null) await this.#write(planner.restoreDuring(state, resetAtMs, run));
-    return resetAtMs !== null;
+    const next = attempt.restore(state);
+    if (next !== null) await this.#write(next);
+    return next !== null;
   }
 
   /**
@@ -432,7 +435,9 @@ export class Runner implements Task {
     const { reports, seen } = this.#schedule;
     this.#hasGivenUp = true;
     this.#attempt?.announce(seen.state);
-    reports.outcomeNotRecorded(cause);
+    // A claim that is in doubt, or was canceled, has never called the job.
+    const result = this.#attempt?.unsaved?.result ?? 'pending';
+    if (result !== 'pending') reports.outcomeNotRecorded(cause);
   }
 
   /**

@@ -20,10 +20,12 @@ export class TakeoverWait {
    */
   check(isLeader: boolean): number {
     const { runLeaseMs, seen, clock, leaderTerm } = this.#schedule;
-    const { run, writeId } = seen.state;
+    const { writeId } = seen.state;
+    // After a deletion or a restore, wait for the attempt that was running before. Its holder stores it again.
+    const { run } = seen.resetAtMs === null ? seen.state : seen.beforeReset;
     if (runLeaseMs === undefined || run?.result !== 'running') return 0;
     // An attempt that was restored from a backup has no holder.
-    if (seen.resetAtMs !== null || seen.successOf(run) !== null) return 0;
+    if (seen.successOf(run) !== null) return 0;
     if (this.#silence?.writeId !== writeId) {
       const hasTermEnded = isLeader || run.term === null || (leaderTerm() ?? 0) > (run.term ?? Infinity);
       if (!hasTermEnded) return Infinity;

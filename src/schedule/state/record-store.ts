@@ -5,15 +5,11 @@ import type { Clock } from '../../runtime/clock.js';
 import { errorField } from '../../runtime/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { withEntries } from './recent.js';
-import {
-  type Document,
-  decodeDocument,
-  encodeDocument,
-  fallbackDocument,
-  reservedBytes,
-} from './record-document.js';
+import { type Document, decodeDocument, encodeDocument, fallbackDocument } from './record-document.js';
+import { RollbackReserve } from './rollback-reserve.js';
 import type { State } from './state.js';
 import type { StateStore } from './store.js';
+import { WriteVolume } from './write-volume.js';
 
 const CALL_TIMEOUT_MS = 10_000;
 const MIN_CALL_TIMEOUT_MS = 1_000;
@@ -64,6 +60,8 @@ export class RecordStore {
   readonly #clock: Clock;
   readonly #pollMs: number;
   readonly #warn: (warning: RaftWarning) => void;
+  readonly #volume: WriteVolume;
+  readonly #reserve = new RollbackReserve();
   readonly #users = new Set<User>();
   #text: string | null = null;
   #states: ReadonlyMap<string, unknown> = new Map();
@@ -97,6 +95,7 @@ export class RecordStore {
     this.#clock = clock;
     this.#pollMs = Math.max(pollMs, MIN_POLL_MS);
     this.#warn = warn;
+    this.#volume = new WriteVolume(warn);
   }
 
   open(name: string, runLeaseMs: number = Infinity): StateStore {
@@ -129,6 +128,12 @@ export class RecordStore {
         this.#client.close(new RaftError('NOT_RUNNING', 'all schedules that use this record have stopped'));
       },
     };
+  }
+
+  get #maxBytes(): number {
+    // Test with `in` first, because a proxy of a record may treat every property as a method.
+    const { maxBytes = Infinity } = 'maxBytes' in this.#record ? this.#record : {};
+    return maxBytes;
   }
 
   /** Calls run one at a time, so the shortest run lease limits the calls of all schedules. */
@@ -175,7 +180,10 @@ export class RecordStore {
         else states.set(name, state);
       }
       const before = this.#text;
-      if (await this.#store(states)) return new Set(valid);
+      if (await this.#store(states)) {
+        if (states.size > 1) this.#volume.add(this.#clock.now(), this.#text?.length ?? 0, valid);
+        return new Set(valid);
+      }
       // The swap failed, so reload the record and retry. The leader of another group may have updated its own
       // schedules in the same record, and such an update does not conflict with these writes.
       await this.#load();
@@ -185,9 +193,7 @@ export class RecordStore {
 
   /** Swaps the record. If the history may have caused a rejection, tries again with less of it. */
   async #store(states: ReadonlyMap<string, unknown>): Promise<boolean> {
-    // Test with `in` first, because a proxy of a record may treat every property as a method.
-    const { maxBytes = Infinity } = 'maxBytes' in this.#record ? this.#record : {};
-    const document = encodeDocument(states, maxBytes - reservedBytes(states));
+    const document = encodeDocument(states, this.#reserve.limitFor(states, this.#maxBytes));
     try {
       const isStored = await this.#swap(document);
       this.#wasSwapRejected = false;
@@ -236,7 +242,11 @@ export class RecordStore {
   async #load(): Promise<void> {
     try {
       const text = await this.#client.read();
-      if (text !== this.#text) this.#update(text, text === null ? new Map() : decodeDocument(text));
+      if (text !== this.#text) {
+        const states = text === null ? new Map() : decodeDocument(text);
+        this.#reserve.onRead({ text: text ?? '', states }, this.#maxBytes);
+        this.#update(text, states);
+      }
       this.#readFailure = null;
     } catch (cause) {
       this.#readFailure = { cause };

@@ -1,5 +1,7 @@
 import { type Elector, RaftNode } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
+import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
 import { gate, settle } from '../../support/promises.js';
@@ -46,6 +48,41 @@ test('a process prints a warning on exit only if a handover is still waiting for
   expect(exit()).toEqual(['a']);
   await finish();
   expect([exit(), process.listenerCount('exit')]).toEqual([[], listeners]);
+});
+
+test.each<[string, () => RaftNode | RaftHost | Replica]>([
+  ['node', () => new RaftNode({ ip: 'a', ...TIMING })],
+  ['host', () => new RaftHost({ ip: 'a', ...TIMING })],
+  ['replica', () => new Replica({ record: new MemoryRecord(), label: 'a', leaderTimeoutMs: 400 })],
+])('a %s prints a warning on exit while stop() waits for a leased run', async (_, create) => {
+  const exit = watchExit();
+  const listeners = process.listenerCount('exit');
+  const owner = create();
+  const raft = owner instanceof RaftHost ? owner.group('jobs') : owner;
+  const [started, step] = [gate(), gate()];
+  await (owner as RaftNode).on('warning', () => {}).start();
+  void schedule(
+    raft,
+    { name: 'export', cron: '@yearly', record: new MemoryRecord(), runLeaseMs: 60_000 },
+    () => {
+      started.open();
+      return step.shut;
+    },
+  );
+  await controlSchedule(raft, 'export').runNow();
+  await started.shut;
+  await settle();
+  const stopped = owner.stop();
+  expect(exit()).toContain('a');
+  await expect.poll(() => owner.metrics().isRunning).toBe(false);
+  expect([exit(), owner.metrics().leasedRuns]).toEqual([['a'], 1]);
+  step.open();
+  await stopped;
+  expect([exit(), process.listenerCount('exit'), owner.metrics().leasedRuns]).toEqual([
+    [],
+    listeners,
+    undefined,
+  ]);
 });
 
 test('a process prints one warning on exit for each unfinished handover', async () => {

@@ -4,6 +4,7 @@ import {
   type RaftbeatOptions,
   type ScheduleContext,
 } from 'raftbeat/nestjs';
+import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
 import { findRegistration } from '../../../src/schedule/registration.js';
 import { fail, START } from '../../support/schedules/schedule-cluster.js';
@@ -30,6 +31,43 @@ test('a method runs at each scheduled time with its context, and a failing run s
   await app.boot({ providers: [reports([LeaderCron(EVERY_TEN_SECONDS)], job)] });
   await app.advance(25_000);
   expect(runs).toEqual([10_000, 20_000]);
+});
+
+test('a method can have its own record, which a function gets from its instance', async () => {
+  const [shared, own] = [new MemoryRecord(), new MemoryRecord()];
+  const create = vi.fn(() => own);
+  expect((await registered({}, { record: shared }))?.record).toBe(shared);
+  for (const record of [own, create])
+    expect((await registered({ record }, { record: shared }))?.record).toBe(own);
+  expect(create.mock.calls).toEqual([
+    [expect.toSatisfy((instance) => instance.constructor.name === 'Reports')],
+  ]);
+  await new Application().boot(
+    { providers: [reports([LeaderCron('@daily', { record: create })])] },
+    { enabled: false },
+  );
+  expect(create).toHaveBeenCalledOnce();
+});
+
+test.each([
+  [() => undefined, /^Reports.send in AppModule: record: expected a function that returns/],
+  [() => ({}), /^Reports.send in AppModule: record: expected a SharedRecord/],
+])("the bootstrap fails if a method's record function is %s", async (record, problem) => {
+  await expect(registered({ record: record as never }, { record: new MemoryRecord() })).rejects.toThrow(
+    problem,
+  );
+});
+
+test('if the elector cannot start, the bootstrap fails and leaves no timer', async () => {
+  const app = new Application();
+  app.started.mockRejectedValue(new Error('unknown database'));
+  const booted = app.boot(
+    { providers: [reports([LeaderCron('@daily')])] },
+    { schedules: { record: new MemoryRecord() } },
+  );
+  await expect(app.finish(booted)).rejects.toThrow('unknown database');
+  await app.advance(100);
+  expect([app.names, app.peers[0]?.host.timers]).toEqual([[], 0]);
 });
 
 test('the defaults follow @Cron, also for options that are set to undefined', async () => {
@@ -97,7 +135,9 @@ test.each<[unknown, unknown, RegExp]>([
   ['@daily', { threshold: 1 }, /threshold is not supported. .*catchUp/],
   ['@daily', { unrefTimeout: true }, /unrefTimeout is not supported. .*RAFTBEAT_DISABLED/],
   ['@daily', { timezone: 'UTC' }, /no option "timezone". Did you mean "timeZone"/],
-  ['@daily', { record: {} }, /no option "record". Remove it; the options are name, disabled/],
+  ['@daily', { signal: {} }, /no option "signal". Remove it; the options are name, disabled/],
+  ['@daily', { runLeaseMS: 1 }, /no option "runLeaseMS". Did you mean "runLeaseMs"/],
+  ['@daily', { record: {} }, /AppModule: record: expected a SharedRecord/],
   ['@daily', { timeZone: 'Mars/Olympus' }, /timeZone: expected an IANA time zone/],
   ['@daily', { retryDelaysMs: 1_000 }, /AppModule: retryDelaysMs must be a list/],
   ['@daily', { history: false }, /AppModule: history must be/],

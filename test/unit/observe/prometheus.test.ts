@@ -72,6 +72,7 @@ test("the Prometheus exporter reports a leader's metrics with escaped labels and
     'raftbeat_job_faults{ip="a:1",state="failed"} 0',
     'raftbeat_job_faults{ip="a:1",state="retrying"} 0',
     'raftbeat_job_faults{ip="a:1",state="hung"} 0',
+    'raftbeat_leased_runs{ip="a:1"} 0',
   ]);
 });
 
@@ -130,7 +131,7 @@ test('the names and units of the metrics follow Prometheus conventions', async (
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(35);
+  expect(metrics).toHaveLength(36);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');

@@ -1,7 +1,7 @@
 import { Replica } from 'raftbeat/replicas';
 import { type ScheduleOptions, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { A, B, C } from '../../support/constants.js';
 import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
@@ -90,4 +90,16 @@ test('schedule() on a replica requires the `record` option, and the error does n
   await expect(schedule(replica, { name: 'report', cron: '@daily' }, () => {})).rejects.toThrow(
     /-schedules`\)$/,
   );
+});
+
+test('an unknown option is also a warning of the elector: a misspelling for each schedule, any other field once', async () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const cluster = new ScheduleCluster();
+  for (const name of ['a', 'b']) void cluster.add({ name, runLeaseMS: 60_000, owner: 'me' } as never);
+  expect(cluster.warned('UNKNOWN_OPTION')).toEqual([
+    'schedule "a" ignores the unknown option "runLeaseMS"; did you mean "runLeaseMs"?',
+    'schedule "a" ignores the unknown option "owner"',
+    'schedule "b" ignores the unknown option "runLeaseMS"; did you mean "runLeaseMs"?',
+  ]);
+  expect(emitWarning).toHaveBeenCalledOnce();
 });

@@ -23,7 +23,7 @@ test.each([
 });
 
 test.each([
-  ['was restored from a backup', { resetAtMs: 0 }],
+  ['was restored from a backup', { resetAtMs: 0, beforeReset: { run: null } }],
   ['is known to have succeeded', { successOf: () => ({}) }],
 ])('an attempt that %s is not protected', (_, knowledge) => {
   expect(watch(3, 4, knowledge).wait.check(true)).toBe(0);

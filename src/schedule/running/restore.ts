@@ -1,0 +1,27 @@
+// Rebuilds a schedule's state after a deletion or a restore from backup.
+import type { Registration } from '../registration.js';
+import { type State, withDefinition } from '../state/state.js';
+
+/** Returns a state with which no leader repeats a run, or forgets a run that was already due. */
+export function restoredState(schedule: Registration, state: State, cursorMs: number): State {
+  const { calendar, clock, seen } = schedule;
+  const now = Math.floor(clock.wallNow());
+  const { pausedAtMs, resumedAtMs } = seen.beforeReset;
+  return {
+    ...withDefinition(state, calendar.id, countsFromMs(schedule), now),
+    cursorMs,
+    // Drop any run that came from a backup, because it ended long ago.
+    run: null,
+    resumedAtMs: pausedAtMs === undefined ? resumedAtMs : now,
+  };
+}
+
+/**
+ * The time at which this node's cron expression and time zone took effect. By default, this is when this node
+ * registered the schedule. The lost state may have had the same expression and time zone with an earlier
+ * `firstSeenAtMs`. That earlier time is then used instead.
+ */
+export function countsFromMs({ calendar, seen }: Registration): number {
+  const [current] = seen.beforeReset.definitions;
+  return Math.min(seen.registeredAtMs, current?.id === calendar.id ? current.firstSeenAtMs : Infinity);
+}
