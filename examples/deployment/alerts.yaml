@@ -2,15 +2,26 @@
 groups:
   - name: raftbeat
     rules:
-      # sum() returns no series when every node is down, so fall back to 0.
+      # Hosts report only whether each of their groups has a leader. If every instance is down, fall back to 0.
       - alert: NoLeader
-        expr: (sum(raftbeat_leader{job="billing"}) or vector(0)) != 1
+        expr: |
+          (
+            sum(raftbeat_leader{job="billing"})
+            or min(raftbeat_leader_known{job="billing"} and raftbeat_running == 1)
+            or vector(0)
+          ) != 1
         for: 1m
         annotations:
           summary: The cluster does not have exactly one leader
 
+      # increase() would fire for a deploy, because it extrapolates, and because a process that starts counts the
+      # leader that it finds as a change. The second line is for hosts, and takes the average of their groups.
+      # The third counts the changes that no single process saw, as when each new leader crashes.
       - alert: LeaderChanges
-        expr: increase(raftbeat_leader_changes_total{job="billing"}[10m]) > 3
+        expr: |
+          max(raftbeat_leader_changes_total{job="billing"} - clamp_min(min_over_time(raftbeat_leader_changes_total{job="billing"}[10m]), 1) unless raftbeat_groups) > 3
+          or max(raftbeat_leader_changes_total{job="billing"} / raftbeat_groups - clamp_min(min_over_time(raftbeat_leader_changes_total{job="billing"}[10m]) / raftbeat_groups, 1)) > 3
+          or changes(max(raftbeat_term{job="billing"} > 0)[10m:15s]) > 3
         annotations:
           summary: 'Frequent leader changes: check for process pauses and network latency, or raise leaderTimeoutMs'
 
@@ -25,8 +36,9 @@ groups:
         annotations:
           summary: '{{ $labels.ip }} lost its data and cannot vote, which reduces fault tolerance'
 
+      # A process that is shutting down stays up until its runs with runLeaseMs have ended.
       - alert: MemberStopped
-        expr: raftbeat_running{job="billing"} == 0
+        expr: raftbeat_running{job="billing"} == 0 unless raftbeat_leased_runs > 0
         for: 1m
         annotations:
           summary: 'Node {{ $labels.ip }} has stopped, but its process is still running'

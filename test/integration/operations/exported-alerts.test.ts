@@ -1,21 +1,15 @@
 // Runs the shipped alert rules on what the exporter reports for a replica on virtual time.
-import { execFile } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { Replica } from 'raftbeat/replicas';
 import { controlSchedule, type ScheduleContext, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { isInstalled } from '../../support/debian.js';
 import { fail } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
+import { Scrapes } from './scrapes.js';
 
-const RULES = fileURLToPath(new URL('../../../examples/deployment/alerts.yaml', import.meta.url));
 const ignore = (): void => {};
 
 /** A service with one replica, which is scraped once a minute. */
@@ -23,9 +17,8 @@ class Service {
   readonly record = new MemoryRecord();
   readonly #lease = new MemoryRecord();
   readonly #world = new World();
-  readonly #epochSeconds = this.#world.host().wallNow() / 1_000;
   readonly #registry = new Registry();
-  readonly #scrapes: Map<string, number>[] = [];
+  readonly #scrapes = new Scrapes(60);
   raft = this.#start('a');
 
   #start(label: string): Replica {
@@ -56,40 +49,12 @@ class Service {
   async run(minutes: number): Promise<void> {
     for (let minute = 0; minute < minutes; minute++) {
       await this.#world.advance(60_000);
-      const scrape = new Map<string, number>();
-      const text = await this.#registry.metrics();
-      for (const [, name = '', labels, value] of text.matchAll(/^(\w+)\{(.*)\} (\S+)$/gm)) {
-        // The clock of promtool starts at 0.
-        const offset = name.includes('timestamp') ? this.#epochSeconds + 60 : 0;
-        scrape.set(`${name}{job="billing",${labels}}`, Number(value) - offset);
-      }
-      this.#scrapes.push(scrape);
+      await this.#scrapes.add(this.#registry);
     }
   }
 
-  /** Expects that exactly the alerts with these labels have fired within `period`. */
-  async expectAlerts(labels: readonly string[], period = '1d'): Promise<void> {
-    const names = new Set(this.#scrapes.flatMap((scrape) => [...scrape.keys()]));
-    const scenario = {
-      interval: '1m',
-      input_series: [...names].map((series) => ({
-        series,
-        values: this.#scrapes.map((scrape) => scrape.get(series) ?? 'stale').join(' '),
-      })),
-      promql_expr_test: [
-        {
-          expr: `max by (alertname, schedule, code) (max_over_time(ALERTS{alertstate="firing"}[${period}]))`,
-          eval_time: `${this.#scrapes.length - 1}m`,
-          exp_samples: labels.map((each) => ({ labels: `{${each}}`, value: 1 })),
-        },
-      ],
-    };
-    const folder = await mkdtemp(join(tmpdir(), 'raftbeat-alerts-'));
-    onTestFinished(() => rm(folder, { recursive: true }));
-    const file = join(folder, 'test.json');
-    await writeFile(file, JSON.stringify({ rule_files: [RULES], tests: [scenario] }));
-    const { stdout } = await promisify(execFile)('promtool', ['test', 'rules', file]);
-    expect(stdout).toContain('SUCCESS');
+  expectAlerts(labels: readonly string[], period?: string): Promise<void> {
+    return this.#scrapes.expectAlerts(labels, period);
   }
 }
 
