@@ -4,7 +4,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
 import type { Run, State } from '../../../src/schedule/state/state.js';
 import { L } from '../constants.js';
-import { fail, START } from './schedule-cluster.js';
+import { fail, hang, START } from './schedule-cluster.js';
 import { type Instance, type Job, type Kind, type Problem, Service } from './service.js';
 
 const LONGEST_JOB_MS = 40_000;
@@ -13,6 +13,8 @@ const OPERATIONS = [
   'deploy',
   'crash',
   'pause',
+  'suspend',
+  'slowReplies',
   'outage',
   'partition',
   'resign',
@@ -32,11 +34,13 @@ interface Call {
 /** A record that remembers every attempt that it has held. */
 class AuditedRecord extends MemoryRecord {
   readonly runs: Run[] = [];
+  onStored = (): void => {};
 
   override async swap(...args: Parameters<MemoryRecord['swap']>): Promise<boolean> {
     const isStored = await super.swap(...args);
     const [state] = Object.values<State>(JSON.parse(args[1]).schedules);
     if (isStored && state?.run) this.runs.push(state.run);
+    if (isStored) this.onStored();
     return isStored;
   }
 }
@@ -44,7 +48,7 @@ class AuditedRecord extends MemoryRecord {
 /**
  * Puts a schedule with `runLeaseMs` through seeded faults that the option promises to withstand: outages and
  * pauses last less than half of it, jobs end before their timeout, and the state is never deleted. The job
- * ignores its signal.
+ * ignores its signal. A last fault then outlasts the run lease, which must abort the signal in time.
  */
 export class LongRuns {
   readonly #record = new AuditedRecord();
@@ -60,6 +64,7 @@ export class LongRuns {
   /** The earliest time for another outage or pause. Two in a row would amount to a longer one. */
   #recoveredAt = 0;
   #isFaulty = true;
+  #isEndless = false;
 
   constructor(kind: Kind, seed: number) {
     this.#service = new Service(kind, { seed, usesRecord: true, record: this.#record });
@@ -90,7 +95,40 @@ export class LongRuns {
       this.#violate(this.#departing.size > 0 ? 'stop() or leave() is stuck' : 'the schedule is stuck');
     this.#checkResults(this.#calls.slice(0, earlier));
     this.#checkWarnings();
+    if (this.#violations.length === 0) await this.#checkExpiry();
     expect(this.#violations, [JSON.stringify(this.#options), ...this.#timeline].join('\n')).toEqual([]);
+  }
+
+  /** Other instances count the run lease from the holder's last stored renewal, so its signal must abort by then. */
+  async #checkExpiry(): Promise<void> {
+    const service = this.#service;
+    const { random, world } = service;
+    const { runLeaseMs } = this.#options;
+    for (const instance of service.instances) instance.replyMs = () => 1;
+    this.#isEndless = true;
+    const earlier = service.starts.length;
+    await world.until(() => service.starts.length > earlier, 90_000);
+    const { instance, signal } = service.starts[earlier] as Service['starts'][number];
+    await service.finish<unknown>(instance.raft.resign()).catch(() => {});
+    // A call may take a sixth of the run lease.
+    const slowMs = random.below(runLeaseMs / 7);
+    instance.replyMs = () => 1 + slowMs;
+    await world.advance(runLeaseMs / 2);
+    let storedAt = Number.NEGATIVE_INFINITY;
+    this.#record.onStored = () => {
+      storedAt = world.now;
+    };
+    await world.until(() => storedAt > 0, runLeaseMs);
+    this.#record.onStored = () => {};
+    await world.advance(random.pick([0, slowMs + 5]));
+    const fault = random.pick(['stall', 'suspend', 'partition'] as const);
+    this.#log(`${fault} ${instance.ip}, with replies that take ${slowMs} ms`);
+    if (fault === 'partition') instance.isDisconnected = true;
+    else instance.clock[fault]();
+    if (signal.aborted) this.#violate(`the run lease ended early: ${signal.reason}`);
+    await world.advance(storedAt + runLeaseMs - world.now);
+    instance.clock.resume();
+    if (!signal.aborted) this.#violate('the signal outlived the run lease');
   }
 
   #checkResults(calls: readonly Call[]): void {
@@ -138,6 +176,7 @@ export class LongRuns {
 
   readonly #job: Job = async ({ scheduledAt, attempt, signal }, instance) => {
     const { random, world } = this.#service;
+    if (this.#isEndless) return hang();
     const call: Call = { instance, scheduledAtMs: scheduledAt.getTime(), attempt };
     this.#log(`${nameOf(call)} starts`);
     if (this.#running !== undefined) this.#violate(`${nameOf(call)} overlaps with ${nameOf(this.#running)}`);
@@ -153,13 +192,18 @@ export class LongRuns {
     const service = this.#service;
     const { random, world } = service;
     const operation = random.pick(OPERATIONS);
-    if (['pause', 'outage', 'partition'].includes(operation))
+    if (['pause', 'suspend', 'outage', 'partition'].includes(operation))
       await world.advance(Math.max(0, this.#recoveredAt - world.now));
     const target =
       random.pick([this.#running?.instance, this.#running?.instance, service.leader, undefined]) ??
       (service.instances[random.below(service.instances.length)] as Instance);
     this.#log(`${operation} ${target.ip}`);
-    if (operation === 'pause') return this.#pause(target);
+    if (operation === 'pause') return this.#pause(target, 'stall');
+    if (operation === 'suspend') return this.#pause(target, 'suspend');
+    if (operation === 'slowReplies') {
+      target.replyMs = () => 1 + random.below(L / 4);
+      return;
+    }
     if (operation === 'outage') return this.#disconnect([...service.instances]);
     if (operation === 'partition') return this.#disconnect([target]).then(service.network.isolate(target.ip));
     if (operation === 'crash') {
@@ -199,8 +243,8 @@ export class LongRuns {
     this.#register(this.#service.launch(instance.ip));
   }
 
-  async #pause({ clock }: Instance): Promise<void> {
-    clock.stall();
+  async #pause({ clock }: Instance, how: 'stall' | 'suspend'): Promise<void> {
+    clock[how]();
     await this.#waitOutFault();
     clock.resume();
   }

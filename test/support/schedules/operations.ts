@@ -72,6 +72,8 @@ export class Operations {
   /** The `runNow` requests that may have been cancelled when the schedule's state was deleted. */
   readonly #abandoned = new Set<number>();
   readonly #hung: (() => void)[] = [];
+  /** A separate stream, so that the seeds of past failures keep their operations. */
+  readonly #hardware: SimRandom;
   #hasDeleted = false;
   #hangsNext = false;
   #isFaulty = true;
@@ -84,6 +86,7 @@ export class Operations {
     { usesRecord, ...options }: Variant = drawVariant(kind, seed),
   ) {
     this.#service = new Service(kind, { seed, usesRecord, lease: open(), record: open() as MemoryRecord });
+    this.#hardware = new SimRandom(seed, 'hardware');
     const { random } = this.#service;
     this.#options = {
       ...options,
@@ -188,6 +191,7 @@ export class Operations {
     const { random, world } = this.#service;
     const cron = this.#isFaulty ? random.pick(VERSIONS) : VERSIONS[0];
     if (!cron) return;
+    if (this.#hardware.chance(0.3)) instance.replyMs = () => 1 + this.#hardware.below(100);
     this.#lives.set(instance, { from: START + world.now, until: Infinity });
     void instance.add({ ...this.#options, cron }, this.#job);
   }
@@ -216,7 +220,7 @@ export class Operations {
     else if (operation === 'resign') await service.finish<unknown>(target.raft.resign()).catch(() => {});
     else if (operation === 'pause')
       await this.#during(
-        () => target.clock.stall(),
+        () => (this.#hardware.chance(0.5) ? target.clock.stall() : target.clock.suspend()),
         () => target.clock.resume(),
       );
     else if (operation === 'outage') await this.#outage();

@@ -48,6 +48,8 @@ export class Instance {
   raft: ScheduleTarget;
   /** While true, this instance can reach neither the schedules' record nor a replica's lease. */
   isDisconnected = false;
+  /** Returns how long the next reply from the schedules' record takes. */
+  replyMs = (): number => 1;
   /**
    * The `SharedRecord` that stores the state of this instance's schedules, or undefined if they use the
    * registry.
@@ -61,7 +63,13 @@ export class Instance {
     this.clock = service.world.host();
     this.process = this.#create();
     this.raft = this.process instanceof RaftHost ? this.process.group('jobs') : this.process;
-    this.record = service.usesRecord ? this.#connect(service.record, () => service.isRecordDown) : undefined;
+    this.record = service.usesRecord
+      ? this.#connect(
+          service.record,
+          () => service.isRecordDown,
+          () => this.replyMs(),
+        )
+      : undefined;
     for (const name of ['warning', 'error'] as const)
       (this.process as RaftNode).on(name, ({ code, message }) => {
         service.problems.push({ code, message, at: service.world.now, instance: this });
@@ -125,17 +133,17 @@ export class Instance {
   }
 
   /**
-   * Wraps `record` in a simulated connection. A request and its reply each take a millisecond, and fail
-   * during an outage.
+   * Wraps `record` in a simulated connection. A request takes a millisecond, and so does its reply by default. Both
+   * fail during an outage.
    */
-  #connect(record: SharedRecord, isDown: () => boolean): SharedRecord {
-    const travel = async (): Promise<void> => {
-      await this.work(1);
+  #connect(record: SharedRecord, isDown: () => boolean, replyMs = (): number => 1): SharedRecord {
+    const travel = async (ms = 1): Promise<void> => {
+      await this.work(ms);
       if (isDown() || this.isDisconnected) throw new Error('ECONNREFUSED');
     };
     const call = async <T>(apply: () => Promise<T>): Promise<T> => {
       const result = await travel().then(apply);
-      await travel();
+      await travel(replyMs());
       return result;
     };
     return {
