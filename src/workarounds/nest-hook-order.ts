@@ -1,7 +1,7 @@
 // NestJS has no API for ordering lifecycle hooks. It sorts modules by `distance`, which has a public setter
 // but is not documented, and caches the order when it calls the first hook.
 //
-//   hook                      Nest 10           Nest 11 and 12
+//   hook                      Nest 9 and 10     Nest 11 and 12
 //   onApplicationBootstrap    farthest first    farthest first
 //   onModuleDestroy           farthest first    nearest first
 

@@ -36,6 +36,7 @@ export async function scaffold(project: Project, { nest, schedule }: Versions): 
   await project.install('croner', 'pg@8', '@types/pg@8', `@nestjs/schedule@${schedule}`);
 
   cpSync(FIXTURES, project.root, { recursive: true });
+  if (nest < 10) edit(project, 'src/main.ts', { 'listen(3000)': 'listen(process.env.PORT ?? 3000)' });
   edit(project, 'src/main.ts', { '?? 3000)': "?? 3000, '127.0.0.1');\nconsole.log('listening')" });
   await addCopiedModule(project);
   addRaftbeatModule(project);

@@ -1,0 +1,5 @@
+import { describe } from 'vitest';
+import { IS_BRIEF } from '../../support/brief.js';
+import { testNest } from './nestjs/suite.js';
+
+describe.skipIf(IS_BRIEF)('NestJS 9', () => testNest({ nest: 9, schedule: 3 }));
