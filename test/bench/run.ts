@@ -79,6 +79,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     needsRecordServers: true,
     short: ['--minutes', '1'],
   },
+  steps: {
+    programs: ['steps', 'steps/job'],
+    needs: [POSTGRES],
+    needsRecordServers: true,
+    short: ['--seconds', '3', '--steps', '500'],
+  },
   failover: {
     programs: ['failover', ...MEMBERS],
     needs: [ETCD, POSTGRES, ['redis-server']],

@@ -42,6 +42,23 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     expect(run.stdout).toMatch(/finished\n$/);
   });
 
+  test('the check of an instance moves the runs away from a leader whose queries fail', async ({
+    expect,
+  }) => {
+    await using workspace = await Workspace.create();
+    // Only the application's queries fail. raftbeat does not use `pool.query()`.
+    const broken =
+      "process.on('SIGUSR2', () => { pool.query = () => Promise.reject(new Error('pool is dead')); });";
+    const file = workspace.add(recipe('async function checkPool', `${broken}\nasync function checkPool`));
+    const env = await emptyDatabase();
+    const first = workspace.run([file], env);
+    await first.says(/sending the report/);
+    const second = workspace.run([file], env);
+    first.signal('SIGUSR2');
+    await second.says(/sending the report/);
+    expect(first.stderr).toMatch(/checkPool.*pool is dead/);
+  });
+
   test('three instances of the idempotent job start together', async ({ expect }) => {
     await using workspace = await Workspace.create();
     const file = workspace.add(recipe('ON CONFLICT'));
