@@ -11,6 +11,8 @@ import { LoginBackoff } from './login-backoff.js';
  */
 const MAX_LIFETIME_MS = 50_000;
 const MAX_RETRY_MS = 5_000;
+/** A shorter wait for a login takes no significant time from its call. */
+const MIN_GRACE_MS = 20;
 export const LOGIN_TIMEOUT_MS = 30_000;
 
 export interface OwnedConnection {
@@ -70,12 +72,10 @@ export class ConnectionOwner<Connection extends OwnedConnection> implements Conn
   #current: Connection | null = null;
   /** The pending connection attempts, oldest first. */
   readonly #attempts = new Set<Attempt>();
-  /** Resolves when the latest call has ended. */
+  /** Resolves when the latest request has ended. */
   #idle: Promise<unknown> = Promise.resolve();
-  /** The signal of the last call that had to wait for a login. */
-  #loginSignal: AbortSignal | null = null;
-  /** Whether the latest call was aborted, but its request is still running. */
-  #isFinishing = false;
+  /** How long each call has waited for a login, by its signal. A call can consist of several requests. */
+  readonly #waitedMs = new WeakMap<AbortSignal, number>();
   #timer: NodeJS.Timeout | undefined;
   #hasWarned = false;
   #isClosed = false;
@@ -119,38 +119,46 @@ export class ConnectionOwner<Connection extends OwnedConnection> implements Conn
     work: (connection: Connection) => Promise<Result>,
   ): Promise<Result> {
     signal.throwIfAborted();
-    if (this.#isFinishing) await this.#finishPreviousCall(signal);
     if (this.#current?.isClosed !== false) {
-      this.#loginSignal = signal;
+      const since = performance.now();
       await abortable(signal, () => this.#connect());
+      this.#waitedMs.set(signal, performance.now() - since);
     }
     signal.throwIfAborted();
-    const connection = this.#current as Connection;
-    // A login that ends just before the deadline leaves the request no time. Dropping the new connection for that
-    // would repeat the login forever, so such a request may go on during the next call.
-    const mayOutlive = signal === this.#loginSignal;
-    const result = (mayOutlive ? work(connection) : abortable(signal, () => work(connection))).catch(
-      (error: unknown) => {
+    return this.#request(signal, this.#current as Connection, work);
+  }
+
+  /**
+   * Runs `work`, and drops the connection if that fails or is aborted. After an abort, the request gets back the time
+   * that its call spent on the login. Otherwise a login that ends just before each deadline would be repeated forever.
+   */
+  #request<Result>(
+    signal: AbortSignal,
+    connection: Connection,
+    work: (connection: Connection) => Promise<Result>,
+  ): Promise<Result> {
+    const limit = new AbortController();
+    let timer: NodeJS.Timeout | undefined;
+    const giveUp = (): void => limit.abort(signal.reason);
+    const onAbort = (): void => {
+      const graceMs = this.#waitedMs.get(signal) ?? 0;
+      if (graceMs < MIN_GRACE_MS) giveUp();
+      else timer = setTimeout(giveUp, graceMs).unref();
+    };
+    signal.addEventListener('abort', onAbort);
+    const result = abortable(limit.signal, () => work(connection))
+      .catch((error: unknown) => {
         // Drop the connection even after an SQL error: the server may have become a read-only standby, and its
         // host name may now point to the new primary.
         if (!this.#connector.survives?.(error)) connection.destroy(error);
         throw error;
-      },
-    );
+      })
+      .finally(() => {
+        clearTimeout(timer);
+        signal.removeEventListener('abort', onAbort);
+      });
     this.#idle = result.catch(() => {});
-    try {
-      return await abortable(signal, () => result);
-    } finally {
-      this.#isFinishing = mayOutlive && signal.aborted;
-    }
-  }
-
-  async #finishPreviousCall(signal: AbortSignal): Promise<void> {
-    this.#isFinishing = false;
-    await abortable(signal, () => this.#idle).catch((error: unknown) => {
-      this.#current?.destroy(error);
-      throw error;
-    });
+    return result;
   }
 
   /**

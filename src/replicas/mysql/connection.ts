@@ -3,11 +3,11 @@ import { type ConnectionOptions, createConnection, type Connection as Driver } f
 import { RaftError } from '../../core/errors.js';
 import { detached } from '../../runtime/async-context.js';
 import { reasonOf } from '../../runtime/reason.js';
-import { withPlainErrors } from '../../workarounds/mysql-auth.js';
 import { checkCertificateAgainst } from '../../workarounds/mysql-tls.js';
 import { abortable } from '../abortable.js';
 import type { Connector, OwnedConnection } from '../connection-owner.js';
 import { unreference } from '../self-closing-owner.js';
+import { withPlainErrors } from './auth-plugins.js';
 import {
   explainHandshake,
   hasErrno,

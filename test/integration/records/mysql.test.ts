@@ -182,7 +182,8 @@ describe.each([
   test.runIf(productName === 'MySQL')(
     'a token function that times out fails start(), not the process',
     async () => {
-      const plugin: AuthPlugin = () => () => Promise.reject(new DOMException('no token', 'TimeoutError'));
+      const plugin: AuthPlugin = () => () =>
+        Promise.reject<Buffer>(new DOMException('no token', 'TimeoutError'));
       const options = { ...(await account('late')), authPlugins: { caching_sha2_password: plugin } };
       expect(await startFailure(options)).toMatch(/no token.*authPlugins/);
     },

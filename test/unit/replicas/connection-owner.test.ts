@@ -12,7 +12,7 @@ const OUTAGE = new Error('ECONNREFUSED');
 class FakeConnection {
   isClosed = false;
   close = () => this.destroy();
-  destroy = () => void Object.assign(this, { isClosed: true });
+  destroy = (): void => void Object.assign(this, { isClosed: true });
 }
 
 function fakeServer() {
@@ -50,7 +50,9 @@ async function callFor(owner: ConnectionRunner<FakeConnection>, seconds: number)
 
 beforeEach(
   () =>
-    void vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'Date'] }),
+    void vi.useFakeTimers({
+      toFake: ['setTimeout', 'clearTimeout', 'setInterval', 'clearInterval', 'Date', 'performance'],
+    }),
 );
 afterEach(() => void vi.useRealTimers());
 
@@ -110,10 +112,14 @@ test('a login that ends after close() leaves nothing open', async () => {
   expect([work.mock.calls, server.countOpen(), vi.getTimerCount()]).toEqual([[], 0, 0]);
 });
 
-describe('with calls of at most 1 s, and a login that takes 0.9 s,', () => {
-  async function outcomesOf(work: (connection: FakeConnection) => Promise<unknown>, count: number) {
+describe('with calls of at most 1 s,', () => {
+  async function outcomesOf(
+    work: (connection: FakeConnection) => Promise<unknown>,
+    count: number,
+    loginMs = 900,
+  ) {
     const server = fakeServer();
-    server.logIn = () => new Promise((resolve) => setTimeout(resolve, 900));
+    server.logIn = () => new Promise((resolve) => setTimeout(resolve, loginMs));
     const owner = new ConnectionOwner(server.connector);
     const outcomes: unknown[] = [];
     while (outcomes.length < count) {
@@ -128,17 +134,20 @@ describe('with calls of at most 1 s, and a login that takes 0.9 s,', () => {
     return { outcomes, logins: server.logins };
   }
 
-  test.each([70, 200])('requests of %d ms succeed from the second call on', async (ms) => {
-    const work = () => new Promise((resolve) => setTimeout(resolve, ms));
-    expect(await outcomesOf(work, 3)).toEqual({ outcomes: ['timeout', 'ok', 'ok'], logins: [0] });
-  });
+  test.each([70, 200])(
+    'after a login of 900 ms, requests of %d ms succeed from the second call on',
+    async (ms) => {
+      const work = () => new Promise((resolve) => setTimeout(resolve, ms));
+      expect(await outcomesOf(work, 3)).toEqual({ outcomes: ['timeout', 'ok', 'ok'], logins: [0] });
+    },
+  );
 
-  test('a new connection that is silent is dropped after the second call', async () => {
-    const work = (connection: FakeConnection) =>
-      new Promise((_, reject) => {
-        connection.destroy = () => reject(Object.assign(connection, { isClosed: true }));
-      });
-    expect((await outcomesOf(work, 5)).logins).toEqual([0, 2, 4]);
+  test.each([
+    [900, 1.9],
+    [300, 1.3],
+    [10, 1],
+  ])('after a login of %d ms, a silent connection is replaced at %d s', async (loginMs, second) => {
+    expect((await outcomesOf(never, 2, loginMs)).logins).toEqual([0, second]);
   });
 });
 

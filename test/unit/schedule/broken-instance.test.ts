@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { fail, hang, untilAborted } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS } from '../../support/schedules/service.js';
+import { elected, KINDS, type Kind } from '../../support/schedules/service.js';
 import { sweepOr } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
 
 const CODE = 'SCHEDULE_KEEPS_FAILING';
 
-describe.each(sweepOr(KINDS, ['replicas']))('when the leader of %s is broken,', (kind) => {
+describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))('when the leader of %s is broken,', (kind) => {
   test('it keeps leading, and names the remedy after three runs, once per streak', async () => {
     const service = await elected(kind);
     const { leader } = service;
@@ -77,37 +77,40 @@ test('interrupted runs do not count', async () => {
   expect([service.messages('JOB_FAILED').length, service.messages(CODE)]).toEqual([3, []]);
 });
 
-describe.each(sweepOr(KINDS, ['replicas']))('while the record of %s is unavailable,', (kind) => {
-  test.each([undefined, 8_000])(
-    "a retry's error is reported before stop() resolves (runLeaseMs: %s)",
-    async (runLeaseMs) => {
-      const service = await elected(kind, { usesRecord: true });
-      const { leader } = service;
-      service.add({ retryDelaysMs: [0], runLeaseMs }, ({ attempt }) => {
-        if (attempt === 2) Object.assign(leader.record!, { read: hang, swap: hang });
-        throw new Error(`failure ${attempt}`);
-      });
-      await service.runTo(10.1);
-      await service.stop(leader);
-      expect(
-        service.problems.filter(
-          ({ instance, message }) => instance === leader && message.includes('failure 2'),
-        ),
-      ).toHaveLength(1);
-    },
-  );
+describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))(
+  'while the record of %s is unavailable,',
+  (kind) => {
+    test.each([undefined, 8_000])(
+      "a retry's error is reported before stop() resolves (runLeaseMs: %s)",
+      async (runLeaseMs) => {
+        const service = await elected(kind, { usesRecord: true });
+        const { leader } = service;
+        service.add({ retryDelaysMs: [0], runLeaseMs }, ({ attempt }) => {
+          if (attempt === 2) Object.assign(leader.record!, { read: hang, swap: hang });
+          throw new Error(`failure ${attempt}`);
+        });
+        await service.runTo(10.1);
+        await service.stop(leader);
+        expect(
+          service.problems.filter(
+            ({ instance, message }) => instance === leader && message.includes('failure 2'),
+          ),
+        ).toHaveLength(1);
+      },
+    );
 
-  test('a run that has not started is not said to be repeated', async () => {
-    const service = await elected(kind, { usesRecord: true });
-    service.add({ maxAttempts: 1 });
-    await service.runTo(19.5);
-    const heals = service.instances.map(({ ip }) => service.network.isolate(ip));
-    for (const instance of service.instances) instance.isDisconnected = true;
-    await service.runTo(24);
-    for (const instance of service.instances) instance.isDisconnected = false;
-    for (const heal of heals) heal();
-    await service.runTo(29);
-    expect(service.ticks).toEqual([10, 20]);
-    expect(service.messages('SCHEDULE_STATE_FAILED').join()).toMatch(/^(?!.*repeated).*cannot start a run/);
-  });
-});
+    test('a run that has not started is not said to be repeated', async () => {
+      const service = await elected(kind, { usesRecord: true });
+      service.add({ maxAttempts: 1 });
+      await service.runTo(19.5);
+      const heals = service.instances.map(({ ip }) => service.network.isolate(ip));
+      for (const instance of service.instances) instance.isDisconnected = true;
+      await service.runTo(24);
+      for (const instance of service.instances) instance.isDisconnected = false;
+      for (const heal of heals) heal();
+      await service.runTo(29);
+      expect(service.ticks).toEqual([10, 20]);
+      expect(service.messages('SCHEDULE_STATE_FAILED').join()).toMatch(/^(?!.*repeated).*cannot start a run/);
+    });
+  },
+);

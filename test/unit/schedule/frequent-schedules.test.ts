@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { INITIAL } from '../../../src/schedule/state/state.js';
 import { WriteVolume } from '../../../src/schedule/state/write-volume.js';
 import { EVERY_SECOND } from '../../support/schedules/schedule-cluster.js';
-import { elected, KINDS } from '../../support/schedules/service.js';
+import { elected, KINDS, type Kind } from '../../support/schedules/service.js';
 import { storedRun } from '../../support/schedules/stored-state.js';
 import { sweepOr } from '../../support/sweeps.js';
 
@@ -80,7 +80,7 @@ describe('the warning about the volume of writes', () => {
   });
 });
 
-test.each(sweepOr(KINDS, ['replicas']))(
+test.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))(
   'on %s, a schedule that is paused in its old record moves without a repeated run, although leadership returns there',
   async (kind) => {
     const service = await elected(kind, { usesRecord: true });

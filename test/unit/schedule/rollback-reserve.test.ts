@@ -47,5 +47,5 @@ test('a record that has left the reserve does not return to it', async () => {
   await service.runTo(14);
   record.value = null;
   await service.runTo(61);
-  expect([record.value?.includes('"succeeded"'), entries()]).toEqual([true, []]);
+  expect([String(record.value).includes('"succeeded"'), entries()]).toEqual([true, []]);
 });

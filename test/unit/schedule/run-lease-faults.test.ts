@@ -19,7 +19,7 @@ async function detached(kind: Kind, job: Job = hang) {
   return { service, holder, signal: service.starts[0]?.signal as AbortSignal };
 }
 
-describe.each(sweepOr(KINDS, ['replicas']))("a former leader's leased run on %s", (kind) => {
+describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))("a former leader's leased run on %s", (kind) => {
   test.each([
     [3, false],
     [20, true],
