@@ -3,6 +3,7 @@ import { MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { afterAll, afterEach, describe, expect, test } from 'vitest';
 import type { RaftMetrics } from '../../../src/wire/metrics-reply.js';
+import { PatientClock } from '../../support/patient-clock.js';
 import { freeAddress } from '../../support/ports.js';
 import { closeBrowser, openPage, startBrowser } from '../../support/servers/chromium.js';
 import { HOST, LEADER } from '../../support/virtual/watched.js';
@@ -26,8 +27,14 @@ async function serve(metrics: unknown, options: HttpTransportOptions = {}): Prom
 
 /** Starts three nodes and waits for a leader. */
 async function cluster(options: Partial<RaftNodeOptions> = {}) {
-  // A later launch could block this process for longer than the leader's lease.
   await startBrowser();
+  // On real time, a pause of this process could outlast the leader's lease.
+  const clock = new PatientClock();
+  let hasEnded = false;
+  void clock.until(() => hasEnded);
+  ends.push(() => {
+    hasEnded = true;
+  });
   const members = await Promise.all([1, 2, 3].map(() => freeAddress()));
   const nodes = members.map(
     (ip) =>
@@ -37,6 +44,7 @@ async function cluster(options: Partial<RaftNodeOptions> = {}) {
         transport: new HttpTransport(),
         store: new MemoryStore(),
         leaderTimeoutMs: 3_000,
+        clock,
         ...options,
       }),
   );
