@@ -74,6 +74,7 @@ export interface GroupCallbacks {
   readonly name: string;
   readonly bootstrap: boolean;
   readonly hasFailedJob: boolean;
+  peerHasJobFault(ip: string): boolean;
   rebalanceTo(to: string): void;
   onLeaderLost(): void;
   onSave(): void;
@@ -137,6 +138,10 @@ export class GroupDriver extends Mailbox implements HeapItem {
 
   isDown(ip: string): boolean {
     return this.#host.heartbeats.isDown(ip);
+  }
+
+  protected override peerHasJobFault(ip: string): boolean {
+    return this.#group.peerHasJobFault(ip);
   }
 
   get hasFailedJob(): boolean {

@@ -190,6 +190,10 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
     return this.#jobs?.shouldAvoidLeadership === true;
   }
 
+  peerHasJobFault(ip: string): boolean {
+    return this.#host.peerHasJobFault(this, ip);
+  }
+
   /** See `JobRunner.hasFailedJob`. */
   get hasFailedJob(): boolean {
     return this.#jobs?.hasFailedJob === true;
@@ -255,7 +259,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
       leaseLeftMs: () => this.view.leaseLeftMs,
       election: () => this.#driver && new CoreElection(this.#driver),
       pendingStart: () => this.#host.pendingStart(this),
-      peerHasFault: (ip) => this.#host.peerHasJobFault(this, ip),
+      peerHasFault: (ip) => this.peerHasJobFault(ip),
       peerHasFailedJob: (ip) => this.#host.peerHasFailedJob(this, ip),
       onFault: () => this.#host.onJobFault(this),
       emitError: (error) => this.facade.emit('error', error),

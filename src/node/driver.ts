@@ -266,6 +266,10 @@ export class NodeDriver extends Mailbox {
     this.emitFinalEvents();
   }
 
+  protected override peerHasJobFault(ip: string): boolean {
+    return this.peerHasFailedJob(ip);
+  }
+
   protected override lastTransfer(): Promise<RaftError | null> {
     return this.#dispatcher.transfer;
   }

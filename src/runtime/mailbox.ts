@@ -1,5 +1,6 @@
 import type { RaftCore } from '../core/core.js';
 import { RaftError } from '../core/errors.js';
+import { preferredSuccessors } from '../core/leader.js';
 import type { NacosDatumOutput, Output, SaveOutput } from '../core/outputs.js';
 import type { DatumChange } from '../core/registry/datums.js';
 import { detached } from './async-context.js';
@@ -58,6 +59,9 @@ export abstract class Mailbox {
 
   /** Whether the core holds a valid lease right now. */
   abstract isLeader(): boolean;
+
+  /** Whether a peer has reported that it could not run this core's jobs. */
+  protected abstract peerHasJobFault(ip: string): boolean;
 
   /**
    * Resolves with the error of the latest leadership transfer request, or with null if the request was
@@ -147,10 +151,16 @@ export abstract class Mailbox {
    *   down even if the transfer request fails
    */
   async transferLeadership(to?: string): Promise<string> {
-    const successor = await this.post((core, now) => core.resign(now, to));
+    const successor = await this.post((core, now) => core.resign(now, to ?? this.#healthySuccessor()));
     const error = await this.lastTransfer();
     if (error !== null) throw error;
     return successor;
+  }
+
+  /** Returns the preferred successor among the voters without a job fault, of which the core knows nothing. */
+  #healthySuccessor(): string | undefined {
+    const healthy = this.core.liveSuccessors().filter((ip) => !this.peerHasJobFault(ip));
+    return preferredSuccessors(this.core, healthy)[0];
   }
 
   /**

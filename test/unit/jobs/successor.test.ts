@@ -25,6 +25,13 @@ function groups() {
 
 type Setup = ReturnType<typeof nodes> | ReturnType<typeof groups>;
 
+/** Returns the recipients of the transfers that were sent after the first `skip` requests. */
+const transferTargets = ({ cluster }: Setup, skip: number) =>
+  cluster.network.sent
+    .slice(skip)
+    .filter(({ request }) => JSON.stringify(request).includes('"type":"transfer"'))
+    .map(({ to }) => to);
+
 /** Elects `LEADER`, and returns just after both followers have acknowledged a heartbeat. */
 async function start<Kind extends Setup>(setup: Kind) {
   const { cluster, elector } = setup;
@@ -74,10 +81,7 @@ describe.each([
       const asked = setup.cluster.network.sent.length;
       void handOver(setup);
       await setup.cluster.advance(H / 10);
-      const transfers = setup.cluster.network.sent
-        .slice(asked)
-        .filter(({ request }) => JSON.stringify(request).includes('"type":"transfer"'));
-      expect(transfers.map(({ to }) => to)).toEqual([BACKUP]);
+      expect(transferTargets(setup, asked)).toEqual([BACKUP]);
     });
 
     test('is the preferred voter again once it has acknowledged a heartbeat after a failure', async () => {
@@ -111,6 +115,24 @@ describe.each([
       .whileLeader(() => Promise.reject(new Error('the database is down')))
       .catch(() => {});
     expect(await successor()).toBe(BACKUP);
+  });
+
+  test.each([
+    ['stop()', ({ service }: Setup) => service(LEADER).stop()],
+    ['resign()', ({ elector }: Setup) => elector(LEADER).resign()],
+  ])('is not, after %s, a preferred voter whose job has failed', async (_call, handOver) => {
+    const setup = await start(create());
+    const { cluster, elector } = setup;
+    void elector(PREFERRED).whileLeader(() => Promise.reject(new Error('no database')), { retry: true });
+    void elector(LEADER).resign();
+    await cluster.advance(2 * L);
+    if (elector(BACKUP).isLeader()) void elector(BACKUP).resign(LEADER);
+    await cluster.advance(L / 2);
+    expect(elector(LEADER).isLeader()).toBe(true);
+    const asked = cluster.network.sent.length;
+    void handOver(setup);
+    await cluster.advance(H / 10);
+    expect(transferTargets(setup, asked)).toEqual([BACKUP]);
   });
 });
 
