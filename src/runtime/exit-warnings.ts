@@ -17,7 +17,7 @@ const EXIT_DURING_RUN =
   'EXIT_DURING_HANDOVER: the process exited while stop() was waiting for a scheduled run that has runLeaseMs. The run was cut short, and can be retried only after runLeaseMs. Await stop() before calling process.exit()';
 
 const PRIMARY_EXITED =
-  'PRIMARY_EXITED: the node:cluster primary has exited, so Node.js ended this worker without a graceful shutdown. Any running job was cut short, and if this worker was the leader, failover will take an election timeout. Make the primary pass SIGTERM and SIGINT on to its workers, and wait for them to exit (see shutdown.md)';
+  'PRIMARY_EXITED: the node:cluster primary has exited, or process.disconnect() has closed the channel to it, so Node.js ended this worker without a graceful shutdown. Any running job was cut short, and if this worker was the leader, failover will take an election timeout. Make the primary pass SIGTERM and SIGINT on to its workers, and wait for them to exit (see shutdown.md)';
 
 /** Prints a warning if the process exits during a handover, which ends with a call of the returned function. */
 export function warnOnExit(name: string): () => void {

@@ -22,9 +22,7 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
 // Each code has its own limits, and so has each job. With one overall limit, a job whose errors contain ids
 // could suppress the message about another job, or about a failed store.
 const MAX_JOBS_PER_CODE = 100;
-const MAX_PRINTED_PER_JOB = 10;
-/** The limit on the messages of one code that concern no job. */
-const MAX_PRINTED_PER_CODE = 100;
+const MAX_CAUSES_PER_JOB = 100;
 
 /** Matches the words by which a message refers to a job or a schedule. */
 const JOB = /the whileLeader job(?: "(?:[^"\\]|\\.)*")?|schedule "(?:[^"\\]|\\.)*"/;
@@ -71,8 +69,7 @@ export class StderrFallback {
   #admit(code: string, job: string, cause: string): boolean {
     const jobs = this.#printed.get(code) ?? new Map<string, Set<string>>();
     const causes = jobs.get(job) ?? new Set();
-    if (causes.has(cause) || causes.size >= (job === '' ? MAX_PRINTED_PER_CODE : MAX_PRINTED_PER_JOB))
-      return false;
+    if (causes.has(cause) || causes.size >= MAX_CAUSES_PER_JOB) return false;
     if (causes.size === 0 && jobs.size >= MAX_JOBS_PER_CODE) return false;
     this.#printed.set(code, jobs.set(job, causes.add(cause)));
     return true;

@@ -40,8 +40,8 @@ test.each([
     raft.emit('error', new RaftError('JOB_FAILED', `${job} failed: ${reason}`));
   for (let id = 0; id < 150; id++) fail(noisy, `"order-${id}" has no address`);
   fail(quiet, 'the disk is full');
-  expect(lines.slice(9)).toEqual([
-    expect.stringContaining('order-9'),
+  expect(lines.slice(99)).toEqual([
+    expect.stringContaining('order-99'),
     expect.stringContaining('disk is full'),
   ]);
 });
