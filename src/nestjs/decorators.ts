@@ -1,7 +1,7 @@
 import type { LeaderContext } from '../runtime/jobs/types.js';
 import type { ScheduleContext } from '../schedule/options.js';
 import { expectModule } from './missing-module.js';
-import type { LeaderCronOptions } from './options.js';
+import type { ScheduledMethodOptions } from './options.js';
 
 /**
  * A decorator for a method that takes a `Context` or no argument. With two signatures, it is also assignable to
@@ -24,7 +24,7 @@ export interface JobDecorator<Context> {
 export interface Mark {
   readonly key: string | symbol;
   /** Absent for `@WhileLeader`. */
-  readonly schedule?: Timing & { readonly options: LeaderCronOptions };
+  readonly schedule?: Timing & { readonly options: ScheduledMethodOptions };
 }
 
 /** When a method runs, as given to `@LeaderCron` or `@LeaderInterval`. */
@@ -52,7 +52,10 @@ const MARKS = Symbol.for('raftbeat: NestJS jobs');
  * }
  * ```
  */
-export function LeaderCron(cron: string, options: LeaderCronOptions = {}): JobDecorator<ScheduleContext> {
+export function LeaderCron(
+  cron: string,
+  options: ScheduledMethodOptions = {},
+): JobDecorator<ScheduleContext> {
   return marking({ schedule: { cron, options } });
 }
 
@@ -75,17 +78,17 @@ export function LeaderCron(cron: string, options: LeaderCronOptions = {}): JobDe
  * }
  * ```
  */
-export function LeaderInterval(ms: number, options?: LeaderCronOptions): JobDecorator<ScheduleContext>;
+export function LeaderInterval(ms: number, options?: ScheduledMethodOptions): JobDecorator<ScheduleContext>;
 /** Runs a method on the leader every `ms` milliseconds, as the schedule `name`. */
 export function LeaderInterval(
   name: string,
   ms: number,
-  options?: Omit<LeaderCronOptions, 'name'>,
+  options?: Omit<ScheduledMethodOptions, 'name'>,
 ): JobDecorator<ScheduleContext>;
 export function LeaderInterval(...args: unknown[]): JobDecorator<ScheduleContext> {
   const name = typeof args[0] === 'string' && args.length > 1 ? args[0] : undefined;
   const [intervalMs, options = {}] = name === undefined ? args : args.slice(1);
-  return marking({ schedule: { intervalMs, name, options: options as LeaderCronOptions } });
+  return marking({ schedule: { intervalMs, name, options: options as ScheduledMethodOptions } });
 }
 
 /**

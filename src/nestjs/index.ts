@@ -11,4 +11,10 @@ export type { ScheduleContext } from '../schedule/options.js';
 export { type JobDecorator, LeaderCron, LeaderInterval, WhileLeader } from './decorators.js';
 export { ELECTOR } from './elector.js';
 export { RaftbeatModule } from './module.js';
-export type { CronDefaults, LeaderCronOptions, RaftbeatOptions, SharedOptions } from './options.js';
+export type {
+  CronDefaults,
+  LeaderCronOptions,
+  RaftbeatOptions,
+  ScheduledMethodOptions,
+  SharedOptions,
+} from './options.js';

@@ -32,15 +32,19 @@ export interface LeaderCronOptions extends CronDefaults {
    * @default `Class.method`
    */
   readonly name?: string | undefined;
+  /** Registers no schedule. Any instance can lead, so use the same value on all of them. */
+  readonly disabled?: boolean | undefined;
+  /** Runs never overlap, so `true` has no effect, and `false` fails the bootstrap. */
+  readonly waitForCompletion?: boolean | undefined;
+}
+
+/** {@link LeaderCronOptions}, plus the option that cannot be shared with `schedules` or `schedule`. */
+export interface ScheduledMethodOptions extends LeaderCronOptions {
   /**
    * A record for this method's state, in place of `schedules.record`. Use it for a method that runs every few
    * seconds. A function receives the instance of the method's class, and is called only if the module is enabled.
    */
   readonly record?: SharedRecord | ((instance: never) => SharedRecord) | undefined;
-  /** Registers no schedule. Any instance can lead, so use the same value on all of them. */
-  readonly disabled?: boolean | undefined;
-  /** Runs never overlap, so `true` has no effect, and `false` fails the bootstrap. */
-  readonly waitForCompletion?: boolean | undefined;
 }
 
 /** The options that `elector` should pass on to `fromEnv`, `RaftNode` or `Replica`. */

@@ -1,8 +1,8 @@
 import {
   LeaderCron,
-  type LeaderCronOptions,
   type RaftbeatOptions,
   type ScheduleContext,
+  type ScheduledMethodOptions,
 } from 'raftbeat/nestjs';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
@@ -10,7 +10,7 @@ import { findRegistration } from '../../../src/schedule/registration.js';
 import { fail, START } from '../../support/schedules/schedule-cluster.js';
 import { Application, EVERY_TEN_SECONDS, reports } from './application.js';
 
-async function registered(options?: LeaderCronOptions, schedules?: RaftbeatOptions['schedules']) {
+async function registered(options?: ScheduledMethodOptions, schedules?: RaftbeatOptions['schedules']) {
   const app = new Application();
   await app.boot({ providers: [reports([LeaderCron('0 3 * * *', options)])] }, { schedules });
   return findRegistration(app.raft, options?.name ?? 'Reports.send');

@@ -1,11 +1,24 @@
-import { LeaderCron, LeaderInterval, WhileLeader } from 'raftbeat/nestjs';
-import { expectTypeOf, test } from 'vitest';
+import {
+  LeaderCron,
+  type LeaderCronOptions,
+  LeaderInterval,
+  type RaftbeatOptions,
+  WhileLeader,
+} from 'raftbeat/nestjs';
+import type { ScheduleOptions } from 'raftbeat/schedule';
+import { assertType, expectTypeOf, test } from 'vitest';
 
 test('the decorators can be composed like @Cron, and share an object of options', () => {
   const options = { timeZone: 'UTC', waitForCompletion: true };
   expectTypeOf(LeaderCron('@daily', options)).toExtend<MethodDecorator>();
   expectTypeOf(LeaderInterval('sync', 1_000, options)).toExtend<MethodDecorator>();
   expectTypeOf(WhileLeader()).toExtend<MethodDecorator>();
+});
+
+test('the options of a method can be shared with the module and with schedule()', () => {
+  const common: LeaderCronOptions = { maxAttempts: 3 };
+  assertType<RaftbeatOptions>({ schedules: common });
+  assertType<ScheduleOptions>({ ...common, name: 'report', cron: '@daily' });
 });
 
 test('a method must take the context or nothing', () => {
