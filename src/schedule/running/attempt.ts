@@ -97,7 +97,7 @@ export class Attempt {
     this.checkLeadership();
     if (this.#leader === leader) return true;
     const isLeaseLost = this.#hang !== null && this.#run.result !== 'timedOut';
-    return this.isLeased && !isLeaseLost && (this.leasedRun ?? this.unsaved) !== null;
+    return this.#lease?.isFresh === true && !isLeaseLost && (this.leasedRun ?? this.unsaved) !== null;
   }
 
   /** Returns the write that stores this attempt again, or null unless the state was deleted or restored. */

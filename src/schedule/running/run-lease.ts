@@ -52,7 +52,12 @@ export class RunLease {
   }
 
   get hasExpired(): boolean {
-    return this.#state === 'detached' && this.#ageMs >= this.#durationMs;
+    return this.#state === 'detached' && !this.isFresh;
+  }
+
+  /** Whether the last renewal still keeps other instances from taking over, even if the attempt has ended. */
+  get isFresh(): boolean {
+    return this.#ageMs < this.#durationMs;
   }
 
   /** How long the event loop was blocked since the last renewal, or null if that is too little to blame. */

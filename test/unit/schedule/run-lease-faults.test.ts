@@ -55,6 +55,22 @@ describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))("a former leader's 
     expect(service.leader.status.lastRun).toMatchObject({ result: 'succeeded', attempt: 2 });
   });
 
+  test('is not repeated by a holder that returns after the retry, a later run and deleteState()', async () => {
+    let starts = 0;
+    const job: Job = (_, instance) => starts++ === 0 && instance.work(10_000).then(fail);
+    const { service, holder } = await detached(kind, job);
+    await service.runTo(14.9);
+    holder.isDisconnected = true;
+    await service.runTo(24);
+    await service.finish(service.leader.control.runNow());
+    await service.runTo(26);
+    await service.finish(service.leader.control.deleteState());
+    await service.runTo(27);
+    holder.isDisconnected = false;
+    await service.runTo(39);
+    expect(service.starts.map(({ attempt }) => attempt)).toEqual([1, 2, 1]);
+  });
+
   test('holds back a run that became due before deleteState(), and that run is not lost', async () => {
     const { service } = await detached(
       kind,
