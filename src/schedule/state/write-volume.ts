@@ -1,5 +1,5 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { State } from './state.js';
+import type { Run, State } from './state.js';
 
 const MAX_BYTES_PER_DAY = 500e6;
 const DAY_MS = 86_400_000;
@@ -29,7 +29,7 @@ export class WriteVolume {
     if (this.#hasWarned) return;
     const dueMs = new Map<string, number>();
     for (const { name, state } of updates)
-      if (state?.run && state.run.isManual !== true) dueMs.set(name, state.run.scheduledAtMs);
+      if (state?.run && isRegular(state.run)) dueMs.set(name, state.run.scheduledAtMs);
     this.#writes = [...this.#writes.filter((write) => write.at > at - WINDOW_MS), { at, bytes, dueMs }];
     if (perDay(this.#writes) <= MAX_BYTES_PER_DAY) return;
     const frequent = this.#frequentSchedules();
@@ -48,7 +48,7 @@ export class WriteVolume {
 
   /**
    * Returns the schedules whose runs in the window span at least a minute, the most frequent first. A burst does
-   * not qualify: it has one run of each schedule, or the missed runs of a schedule that is rarely due.
+   * not qualify, because it has one run of each schedule.
    */
   #frequentSchedules(): readonly string[] {
     const times = new Map<string, Set<number>>();
@@ -63,6 +63,11 @@ export class WriteVolume {
       .sort(([, a], [, b]) => b.size - a.size)
       .map(([name]) => name);
   }
+}
+
+/** Whether a run shows how often its schedule is due. A manual run does not, nor does a missed one. */
+function isRegular(run: Run): boolean {
+  return run.isManual !== true && run.startedAtMs - run.scheduledAtMs < MINUTE_MS;
 }
 
 function perDay(writes: readonly Write[]): number {

@@ -45,6 +45,7 @@ test.each([
   ['a success between such failures', ['fail', 'fail', 'ok', 'fail'], 19, 0],
   ['one failing schedule beside a healthy one', ['fail', 'ok'], 60, 1],
   ['many failing schedules', ['fail', 'fail', 'fail', 'fail'], 60, 1],
+  ['many failing schedules beside a healthy one', ['fail', 'fail', 'fail', 'ok'], 60, 1],
 ])('%s: %j causes, by %d s, %d warnings', async (_, jobs, seconds, count) => {
   const service = await elected('replicas');
   for (const [at, job] of jobs.entries())
@@ -53,6 +54,14 @@ test.each([
     );
   await service.runTo(seconds);
   expect(service.messages(CODE)).toHaveLength(count);
+});
+
+test('a schedule that always fails does not hide the streak of another one', async () => {
+  const service = await elected('replicas');
+  service.add({ name: 'buggy', maxAttempts: 1 }, fail);
+  service.add({ maxAttempts: 1 }, () => service.world.now > 45_000 && fail());
+  const countAt = (seconds: number) => service.runTo(seconds).then(() => service.messages(CODE).length);
+  expect([await countAt(45), await countAt(75), await countAt(200)]).toEqual([1, 2, 2]);
 });
 
 test('timeouts count as failures', async () => {

@@ -11,6 +11,7 @@ interface Run {
   readonly name: string;
   readonly second: number;
   readonly dueSecond?: number;
+  readonly startSecond?: number;
   readonly isManual?: true;
 }
 
@@ -22,9 +23,11 @@ function warningsFor(kB: number, runs: readonly Run[]): [second: number, message
   const warnings: [number, string][] = [];
   let now = 0;
   const volume = new WriteVolume(({ message }) => warnings.push([now, message]));
-  for (const { name, second, dueSecond = second, isManual } of runs.toSorted((a, b) => a.second - b.second)) {
+  const sorted = runs.toSorted((a, b) => a.second - b.second);
+  for (const { name, second, dueSecond = second, startSecond = second, isManual } of sorted) {
     now = second;
-    const run = { ...storedRun(0), scheduledAtMs: dueSecond * 1_000, ...(isManual && { isManual }) };
+    const times = { scheduledAtMs: dueSecond * 1_000, startedAtMs: startSecond * 1_000 };
+    const run = { ...storedRun(0), ...times, ...(isManual && { isManual }) };
     for (const _ of [1, 2]) volume.add(second * 1_000, kB * 1_000, [{ name, state: { ...INITIAL, run } }]);
   }
   return warnings;
@@ -54,13 +57,21 @@ describe('the warning about the volume of writes', () => {
     { length: 200 },
     (_, at): Run => ({ name: `daily ${at}`, second: 100 + at, dueSecond: 100 }),
   );
+  const missed = (seconds: number): Run[] =>
+    every(1, 'outbox', 50).map((run) => ({ ...run, dueSecond: (run.second - 49) * seconds }));
+  const longRuns: Run[] = [
+    { name: 'import', second: 3_590, dueSecond: 0, startSecond: 0 },
+    { name: 'import', second: 3_600 },
+  ];
   test.each<[string, number, Run[]]>([
     ['460 MB a day', 2.7, every(1)],
     ['a run every minute at 430 MB a day', 150, every(60)],
     ['a burst at midnight', 100, midnight],
     ['that burst beside a run every minute', 100, [...midnight, ...every(60)]],
     ['a run every second during one minute', 100, every(1, 'outbox', 60)],
-    ['missed hourly runs', 100, every(1).map((run) => ({ ...run, dueSecond: run.second * 3_600 }))],
+    ['the missed runs of an hourly schedule', 100, missed(3_600)],
+    ['the missed runs of a schedule that is due every minute', 100, missed(60)],
+    ['the end of one long run and the start of the next', 300, longRuns],
     ['manual runs', 100, every(1).map((run) => ({ ...run, isManual: true }))],
   ])('does not come for %s', (_, kB, runs) => {
     expect(warningsFor(kB, runs)).toEqual([]);
