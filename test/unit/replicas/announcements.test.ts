@@ -108,6 +108,16 @@ describe('the log of a follower says why the lease ended', () => {
     },
   );
 
+  test('after a crash, if the successor acts before the lease has expired for the follower', async () => {
+    const { world, leader, reasons } = await withFollowers();
+    leader.pausedUntil = Infinity;
+    await world.run(0.6 * TIMEOUT);
+    const entry = JSON.parse(world.record.value ?? '');
+    world.record.value = JSON.stringify({ ...entry, writer: 'w', label: 'next', term: entry.term + 1 });
+    await world.run(2 * HEARTBEAT);
+    expect(reasons).toEqual(Array(3).fill('its lease has expired'));
+  });
+
   test.each([
     [null, 'the shared record was deleted'],
     [
