@@ -58,6 +58,8 @@ export interface Watch {
   readonly startupWaitMs?: () => number;
   /** Whether this node has a failed `retry` job that has not succeeded since. */
   readonly hasFailedJob?: () => boolean;
+  /** Whether a failed or hung job makes this node a poor choice as the leader. */
+  readonly hasJobFault?: () => boolean;
   /** Called with the id and sender of each `peer` request. */
   readonly asked?: (id: number | undefined, sender?: string) => void;
 }
@@ -175,7 +177,8 @@ export class RaftController {
   }
 
   #withJobState(reply: BeatReply): BeatReply {
-    return this.#watch?.hasFailedJob?.() === true ? { ...reply, jobFailed: true } : reply;
+    const noted = this.#watch?.hasFailedJob?.() === true ? { ...reply, jobFailed: true } : reply;
+    return this.#watch?.hasJobFault?.() === true ? { ...noted, jobFault: true } : noted;
   }
 
   get #nacosRegistry(): NacosRegistry {

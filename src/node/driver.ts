@@ -267,7 +267,7 @@ export class NodeDriver extends Mailbox {
   }
 
   protected override peerHasJobFault(ip: string): boolean {
-    return this.peerHasFailedJob(ip);
+    return this.#dispatcher.peersWithJobFault.has(ip);
   }
 
   protected override lastTransfer(): Promise<RaftError | null> {

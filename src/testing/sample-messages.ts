@@ -145,7 +145,7 @@ const SAMPLES: Samples = {
       },
     },
     {
-      ...{ ...peer, ...identity, requestTerm: term, sentAt: ms, jobFailed: true },
+      ...{ ...peer, ...identity, requestTerm: term, sentAt: ms, jobFailed: true, jobFault: true },
       data: { ok: true, match: revision, base: revision, last: revision },
     },
   ],

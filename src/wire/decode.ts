@@ -156,6 +156,7 @@ export function decodeBeatReply(raw: unknown): BeatReply {
   if (fields.has('learner')) reply.learner = fields.integer('learner');
   if (fields.has('store')) reply.store = fields.integer('store');
   if (fields.has('jobFailed')) reply.jobFailed = fields.boolean('jobFailed');
+  if (fields.has('jobFault')) reply.jobFault = fields.boolean('jobFault');
   return reply;
 }
 

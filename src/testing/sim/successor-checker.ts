@@ -120,7 +120,7 @@ function isRejection(reply: RaftReply): boolean {
     'code' in reply ||
     'learner' in reply ||
     'faulty' in reply ||
-    'jobFailed' in reply ||
+    'jobFault' in reply ||
     ('refused' in reply && reply.refused.length > 0)
   );
 }

@@ -1,5 +1,5 @@
 import type { Member } from 'raftbeat';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { HostCluster, leads } from '../../support/virtual/host-cluster.js';
 import { LOSE } from '../../support/virtual/network.js';
@@ -117,22 +117,40 @@ describe.each([
     expect(await successor()).toBe(BACKUP);
   });
 
-  test.each([
-    ['stop()', ({ service }: Setup) => service(LEADER).stop()],
-    ['resign()', ({ elector }: Setup) => elector(LEADER).resign()],
-  ])('is not, after %s, a preferred voter whose job has failed', async (_call, handOver) => {
+  /** Lets a job fail once on `PREFERRED`, and gives leadership back to `LEADER`. */
+  async function afterFailedJob(retry: boolean) {
     const setup = await start(create());
     const { cluster, elector } = setup;
-    void elector(PREFERRED).whileLeader(() => Promise.reject(new Error('no database')), { retry: true });
+    const job = vi.fn().mockRejectedValueOnce(new Error('no database'));
+    elector(PREFERRED)
+      .whileLeader(job, { retry })
+      .catch(() => {});
     void elector(LEADER).resign();
     await cluster.advance(2 * L);
     if (elector(BACKUP).isLeader()) void elector(BACKUP).resign(LEADER);
     await cluster.advance(L / 2);
     expect(elector(LEADER).isLeader()).toBe(true);
-    const asked = cluster.network.sent.length;
-    void handOver(setup);
-    await cluster.advance(H / 10);
-    expect(transferTargets(setup, asked)).toEqual([BACKUP]);
+    return setup;
+  }
+
+  describe.each([false, true])('(retry: %s)', (retry) => {
+    test.each([
+      ['stop()', ({ service }: Setup) => service(LEADER).stop()],
+      ['resign()', ({ elector }: Setup) => elector(LEADER).resign()],
+    ])('is not, after %s, a preferred voter whose job has failed', async (_call, handOver) => {
+      const setup = await afterFailedJob(retry);
+      const asked = setup.cluster.network.sent.length;
+      void handOver(setup);
+      await setup.cluster.advance(H / 10);
+      expect(transferTargets(setup, asked)).toEqual([BACKUP]);
+    });
+  });
+
+  test('is the preferred voter again once its health shows no fault', async () => {
+    const { cluster, elector, successor } = await afterFailedJob(true);
+    await cluster.advance(45 * L);
+    void elector(LEADER).resign();
+    expect(await successor()).toBe(PREFERRED);
   });
 });
 
