@@ -21,7 +21,7 @@ export function restoredState(schedule: Registration, state: State, cursorMs: nu
  * registered the schedule. The lost state may have had the same expression and time zone with an earlier
  * `firstSeenAtMs`. That earlier time is then used instead.
  */
-export function countsFromMs({ calendar, seen }: Registration): number {
-  const [current] = seen.beforeReset.definitions;
-  return Math.min(seen.registeredAtMs, current?.id === calendar.id ? current.firstSeenAtMs : Infinity);
+export function countsFromMs({ calendar, clock, seen }: Registration): number {
+  const { definitions } = withDefinition(seen.beforeReset, calendar.id, Infinity, clock.wallNow());
+  return Math.min(seen.registeredAtMs, definitions[0]?.firstSeenAtMs ?? Infinity);
 }

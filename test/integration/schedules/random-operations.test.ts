@@ -17,6 +17,9 @@ test.each([371, 389, 742])(
   (seed) => new Operations('nodes', seed, undefined, { usesRecord: false }).check(),
 );
 
+test('if the state is deleted while two versions take turns, every lost run is still reported', () =>
+  new Operations('nodes', 75_178).check());
+
 describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
   test.each(SEEDS)(
     'during random deploys and faults, every dropped scheduled run is reported (seed %d)',

@@ -139,7 +139,12 @@ export class Operations {
       service.problems.some(
         (problem) => problem.instance === instance && /OVERDUE|NOT_RUNNING/.test(problem.code),
       );
-    if (!service.instances.some(isReporting))
+    // The retries of earlier runs can outlast the wait. The final check accounts for the runs behind them.
+    const hasBacklog = service.starts.some(
+      ({ scheduledAt, attempt, at }) =>
+        attempt > 1 && scheduledAt.getTime() <= since && at > service.world.now - 4_000,
+    );
+    if (!hasBacklog && !service.instances.some(isReporting))
       expect(pending, 'runs that are late without a report').toEqual([]);
   }
 

@@ -91,7 +91,11 @@ export class VirtualProcess implements Clock {
     if (this.#isStalled) return Number.POSITIVE_INFINITY;
     if (this.#checks.length > 0) return Number.NEGATIVE_INFINITY;
     let next = Number.POSITIVE_INFINITY;
-    for (const { due } of this.#timers) next = Math.min(next, due + this.#lostMs);
+    for (const { due } of this.#timers) next = Math.min(next, due);
+    const due = next;
+    next += this.#lostMs;
+    // After rounding, this process's clock could otherwise stay just short of the timer for good.
+    if (next - this.#lostMs < due) next += 1e-6;
     for (const { at } of this.#mail) next = Math.min(next, at);
     return next;
   }
