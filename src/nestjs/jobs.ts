@@ -106,7 +106,7 @@ function ownRecordOf({ schedule, instance, place }: Job): ScheduleOptions['recor
   try {
     // Falling back to the shared record would silently start the schedule with another state.
     const record: ScheduleOptions['record'] = given(instance as never);
-    checkOption('record', record !== undefined, 'a function that returns a SharedRecord');
+    checkOption('record', Boolean(record), 'a function that returns a SharedRecord');
     return record;
   } catch (error) {
     throw invalidJob(place, reasonOf(error));

@@ -40,9 +40,13 @@ export class WriteVolume {
       return;
     this.#hasWarned = true;
     this.#writes = [];
+    const remedy =
+      frequent.length === 1
+        ? 'Give this schedule a record of its own'
+        : 'Other schedules are frequent too. Give this one a record of its own, or split them over several records';
     this.#warn({
       code: 'LARGE_RECORD',
-      message: `schedule ${JSON.stringify(frequent[0])} runs so often that its record is written at more than ${MAX_BYTES_PER_DAY / 1e6} MB a day. Each run rewrites the other schedules in the record twice (${Math.ceil(bytes / 1_000)} kB each time), which fills the database's WAL or binary log. Give this schedule a record of its own; see "Frequent schedules" in scheduling.md`,
+      message: `schedule ${JSON.stringify(frequent[0])} runs so often that its record is written at more than ${MAX_BYTES_PER_DAY / 1e6} MB a day. Each run rewrites the other schedules in the record twice (${Math.ceil(bytes / 1_000)} kB each time), which fills the database's WAL or binary log. ${remedy}; see "Frequent schedules" in scheduling.md`,
     });
   }
 

@@ -51,6 +51,7 @@ test('a method can have its own record, which a function gets from its instance'
 
 test.each([
   [() => undefined, /^Reports.send in AppModule: record: expected a function that returns/],
+  [() => null, /^Reports.send in AppModule: record: expected a function that returns/],
   [() => ({}), /^Reports.send in AppModule: record: expected a SharedRecord/],
 ])("the bootstrap fails if a method's record function is %s", async (record, problem) => {
   await expect(registered({ record: record as never }, { record: new MemoryRecord() })).rejects.toThrow(

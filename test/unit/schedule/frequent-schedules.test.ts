@@ -50,7 +50,7 @@ describe('the warning about the volume of writes', () => {
 
   test('names the most frequent schedule', () => {
     const runs = [...every(30, 'slower'), ...every(2), ...every(20, 'slow')];
-    expect(warningsFor(30, runs)[0]?.[1]).toMatch(/^schedule "outbox".*30 kB/);
+    expect(warningsFor(30, runs)[0]?.[1]).toMatch(/^schedule "outbox".*30 kB.*frequent too.* split them/);
   });
 
   const midnight = Array.from(
