@@ -111,7 +111,7 @@ export class Planner {
   async next(state: State): Promise<Transition | Wait> {
     const { calendar, seen } = this.#schedule;
     const now = this.#clock.wallNow();
-    if (seen.resetAtMs !== null) return this.#restore(state, seen.resetAtMs);
+    if (seen.resetAtMs !== null) return this.#restore(state, seen.resetAtMs, now);
     const after = resumeAfter(state, calendar.id);
     if (after === null) return this.#redefine(state, now);
     const { run, requestedRunAtMs } = state;
@@ -131,23 +131,31 @@ export class Planner {
   #redefine(state: State, now: number): Transition {
     const { calendar, seen } = this.#schedule;
     const write = { state: withDefinition(state, calendar.id, seen.registeredAtMs, now) };
+    return this.#skipOtherDefinition(write, state, now, 'the schedule has changed since');
+  }
+
+  /** Extends `write` to skip the runs that are still due in `state`, if it has another definition than this node. */
+  #skipOtherDefinition(write: Transition, state: State, now: number, reason: string): Transition {
+    const { calendar, seen } = this.#schedule;
     const previous = Calendar.fromId(state.definitions[0]?.id);
-    if (previous === null) return write;
-    const resumesAfter = resumeAfter(write.state, calendar.id) ?? now;
+    if (previous === null || previous.id === calendar.id) return write;
+    const resumesAfter =
+      resumeAfter(withDefinition(state, calendar.id, seen.registeredAtMs, now), calendar.id) ?? now;
     const missed = missedRuns(
       { calendar: previous, after: resumeAfter(state, previous.id) ?? now },
       { calendar, after: resumesAfter },
       Math.max(resumesAfter, seen.registeredAtMs),
     );
-    return missed === null ? write : this.#skipRuns(write, missed, 'the schedule has changed since');
+    return missed === null ? write : this.#skipRuns(write, missed, reason);
   }
 
   /** Reports the run that was unfinished when the state was lost, and the runs that may have started since. */
-  #restore(state: State, cursorMs: number): Transition {
+  #restore(state: State, cursorMs: number, now: number): Transition {
     const { calendar, seen } = this.#schedule;
     const { unfinishedMs } = seen;
     const reason = 'its state was deleted, so the outcome is unknown';
-    const write = { state: restoredState(this.#schedule, state, cursorMs) };
+    const restored = { state: restoredState(this.#schedule, state, cursorMs) };
+    const write = this.#skipOtherDefinition(restored, seen.beforeReset, now, reason);
     const unseen = calendar.next(Math.max(seen.recordedUntilMs, countsFromMs(this.#schedule)));
     if (unfinishedMs === null) return this.#skip(write, unseen, cursorMs, reason);
     if (unseen <= cursorMs && calendar.next(unfinishedMs) === unseen)

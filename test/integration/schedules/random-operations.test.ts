@@ -17,8 +17,10 @@ test.each([371, 389, 742])(
   (seed) => new Operations('nodes', seed, undefined, { usesRecord: false }).check(),
 );
 
-test('if the state is deleted while two versions take turns, every lost run is still reported', () =>
-  new Operations('nodes', 75_178).check());
+test.each([75_178, 75_432])(
+  'if the state is deleted while the cron expression changes, every lost run is still reported (seed %d)',
+  (seed) => new Operations('nodes', seed).check(),
+);
 
 describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
   test.each(SEEDS)(
