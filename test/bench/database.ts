@@ -69,10 +69,11 @@ async function measure(system: string, start: () => Promise<Database>): Promise<
   try {
     await Promise.race([once(service, 'message'), exited]);
     if (service.exitCode !== null) throw new Error(`${system} did not start`);
-    await delay(WARM_UP_MS);
-    const [before, logBefore] = [{ ...meter.bytes }, await database.logBytes()];
     let runs = 0;
     service.on('message', () => runs++);
+    await delay(WARM_UP_MS);
+    const [before, logBefore] = [{ ...meter.bytes }, await database.logBytes()];
+    runs = 0;
     await delay(Number(values.minutes) * 60_000);
     if (runs === 0) throw new Error(`${system} ran nothing`);
     const perDay = (bytes: number): number =>
