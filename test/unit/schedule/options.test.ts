@@ -1,7 +1,7 @@
 import { Replica } from 'raftbeat/replicas';
 import { type ScheduleOptions, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { A, B, C } from '../../support/constants.js';
 import { ScheduleCluster } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
@@ -94,6 +94,7 @@ test('schedule() on a replica requires the `record` option, and the error does n
 
 test('an unknown option is also a warning of the elector: a misspelling for each schedule, any other field once', async () => {
   const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => emitWarning.mockRestore());
   const cluster = new ScheduleCluster();
   for (const name of ['a', 'b']) void cluster.add({ name, runLeaseMS: 60_000, owner: 'me' } as never);
   expect(cluster.warned('UNKNOWN_OPTION')).toEqual([
