@@ -48,9 +48,10 @@ describe('the node:cluster program of shutdown.md', () => {
   });
 
   test.each([
-    ['has no handler', "['SIGTERM', 'SIGINT']", '[]'],
-    ['does not wait', 'worker.process.kill(signal);', '$& process.exit();'],
+    ['has no handler', ".on('SIGTERM', passOn)", ''],
+    ['does not wait', 'worker?.process.kill(signal);', '$& process.exit();'],
   ])('warns in the worker, which exits at once, if the primary %s', async (_what, text, replacement) => {
+    expect(recipe.code).toContain(text);
     const endless = recipe.code
       .replace('200', '3_600_000')
       .replace('stopOnSignals', 'handoverMs: 3_600_000, $&');
