@@ -1,7 +1,7 @@
 import type { LeaderContext } from '../runtime/jobs/types.js';
 import type { ScheduleContext } from '../schedule/options.js';
 import { expectModule } from './missing-module.js';
-import type { ScheduledMethodOptions } from './options.js';
+import type { LeaderCronOptions, ScheduledMethodOptions } from './options.js';
 
 /**
  * A decorator for a method that takes a `Context` or no argument. With two signatures, it is also assignable to
@@ -52,6 +52,9 @@ const MARKS = Symbol.for('raftbeat: NestJS jobs');
  * }
  * ```
  */
+export function LeaderCron(cron: string, options?: ScheduledMethodOptions): JobDecorator<ScheduleContext>;
+/** The signature that `Parameters` infers. Without `record`, its options also fit `schedules` and `schedule`. */
+export function LeaderCron(cron: string, options?: LeaderCronOptions): JobDecorator<ScheduleContext>;
 export function LeaderCron(
   cron: string,
   options: ScheduledMethodOptions = {},
@@ -84,6 +87,12 @@ export function LeaderInterval(
   name: string,
   ms: number,
   options?: Omit<ScheduledMethodOptions, 'name'>,
+): JobDecorator<ScheduleContext>;
+/** The signature that `Parameters` infers. Without `record`, its options also fit `schedules` and `schedule`. */
+export function LeaderInterval(
+  name: string,
+  ms: number,
+  options?: Omit<LeaderCronOptions, 'name'>,
 ): JobDecorator<ScheduleContext>;
 export function LeaderInterval(...args: unknown[]): JobDecorator<ScheduleContext> {
   const name = typeof args[0] === 'string' && args.length > 1 ? args[0] : undefined;
