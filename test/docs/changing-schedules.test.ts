@@ -5,7 +5,7 @@ import { delay, ScheduleCluster } from '../support/schedules/schedule-cluster.js
 import { ScheduleRecord } from '../support/schedules/stored-state.js';
 import { recipesOf } from './documents.js';
 
-const { code } = recipesOf('src/docs/scheduling.md')('function apply(');
+const { code } = recipesOf('src/docs/operating-schedules.md')('function apply(');
 const functions = code.slice(code.indexOf('const active'), code.indexOf('apply(new Map'));
 const load = new Function('{ raft, schedule, controlSchedule, console }', `${functions} return apply;`);
 

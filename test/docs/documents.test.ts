@@ -1,6 +1,6 @@
 // Programs that keep running or need a server are tested in test/integration/docs.
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, test } from 'vitest';
@@ -33,15 +33,23 @@ test.concurrent.for(sweep(snippetsOfKind('script', 'commonjs')))(
   },
 );
 
-test('the README has at most 160 lines, and opens with one line of text and a short program', () => {
+test('the README has at most 155 lines, and opens with one line of text and a short program', () => {
   expect(readme.text).toMatch(/^# raftbeat\n\n.+\n\n```js cluster\n(?:.*\n){1,10}```/);
-  expect(readme.text.trimEnd().split('\n').length).toBeLessThanOrEqual(160);
+  expect(readme.text.trimEnd().split('\n').length).toBeLessThanOrEqual(155);
 });
 
 test("the README's table lists every page of the manual", () => {
   const [, table = ''] = readme.text.split('\n## Documentation\n');
   for (const { path } of DOCUMENTS.filter((document) => document.path.startsWith('src/docs/')))
     expect(table).toContain(`](${path})`);
+});
+
+test('the sections that messages refer to exist', () => {
+  const sources = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.ts'))
+    .map((path) => readFileSync(join(ROOT, 'src', path), 'utf8'));
+  for (const [, heading, page] of sources.join().matchAll(/see "(.+?)" in ([\w-]+\.md)/g))
+    expect(readDocument(`src/docs/${page}`).text).toContain(`# ${heading}\n`);
 });
 
 describe.each(DOCUMENTS)('$path', (document) => {

@@ -9,7 +9,8 @@ export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
  *
  * - `script` (the default) and `commonjs`: it prints something and exits.
  * - `service`: it runs until SIGTERM, and prints "job" or "report" once its job runs.
- * - `postgres`, `mysql` and `mongodb`: a service that needs `DATABASE_URL`.
+ * - `postgres`, `mysql` and `mongodb`: a service that needs `DATABASE_URL`. On PostgreSQL, the page's
+ *   `sql setup` block runs first.
  * - `pod`: a service that needs a Kubernetes service account.
  * - `cluster`: a service that is started three times, with the variables that its page gives.
  * - `express`: a node with its own transport, which `express-transport.test.ts` runs under faults.
@@ -88,6 +89,19 @@ export function recipesOf(path: string): (text: string, replacement?: string) =>
     if (snippet === undefined) throw new Error(`no program in ${path} contains ${text}`);
     return { ...snippet, code: snippet.code.replace(text, replacement) };
   };
+}
+
+/** Returns the SQL that prepares the database for a page's programs. */
+export function setupOf({ page }: Snippet): string {
+  return /^```sql setup\n([\s\S]*?)^```/m.exec(page)?.[1] ?? '';
+}
+
+/** Returns the `typescript` block of a page that contains `text`. Such a block is not a whole program. */
+export function fragmentOf(path: string, text: string): string {
+  const blocks = [...readDocument(path).text.matchAll(/^```typescript\n([\s\S]*?)^```/gm)];
+  const code = blocks.map(([, block = '']) => block).find((block) => block.includes(text));
+  if (code === undefined) throw new Error(`no block in ${path} contains ${text}`);
+  return code;
 }
 
 /** Returns a document's local links and images, with paths relative to the repository root. */

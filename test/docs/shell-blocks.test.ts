@@ -22,8 +22,8 @@ test("the runbook's setup enables comments in zsh", () => {
   expect(blocksOf(readDocument('src/docs/recovery.md').text)[0]).toContain('setopt interactive_comments');
 });
 
-test.each(['README.md', 'src/docs/start.md'])('%s sets the same variables in PowerShell', (path) => {
-  const { text } = readDocument(path);
+test('the quick start sets the same variables in PowerShell', () => {
+  const { text } = readDocument('src/docs/start.md');
   for (const name of ['RAFTBEAT_MEMBERS', 'RAFTBEAT_ADDRESS']) {
     const value = new RegExp(`${name}=(\\S+)`).exec(blocksOf(text).join(''))?.[1];
     expect(text).toContain(`$env:${name}='${value}'`);

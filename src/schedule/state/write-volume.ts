@@ -46,7 +46,7 @@ export class WriteVolume {
         : 'Other schedules are frequent too. Give this one a record of its own, or split them over several records';
     this.#warn({
       code: 'LARGE_RECORD',
-      message: `schedule ${JSON.stringify(frequent[0])} runs so often that its record is written at more than ${MAX_BYTES_PER_DAY / 1e6} MB a day. Each run rewrites the other schedules in the record twice (${Math.ceil(bytes / 1_000)} kB each time), which fills the database's WAL or binary log. ${remedy}; see "Frequent schedules" in scheduling.md`,
+      message: `schedule ${JSON.stringify(frequent[0])} runs so often that its record is written at more than ${MAX_BYTES_PER_DAY / 1e6} MB a day. Each run rewrites the other schedules in the record twice (${Math.ceil(bytes / 1_000)} kB each time), which fills the database's WAL or binary log. ${remedy}; see "Frequent schedules" in operating-schedules.md`,
     });
   }
 

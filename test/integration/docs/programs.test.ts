@@ -1,8 +1,9 @@
 // Runs the documented programs that are too slow for `npm test`. The CI matrix runs these programs and the
 // faster ones on Node 20, 22 and 24.
 import { join } from 'node:path';
+import pg from 'pg';
 import { type ExpectStatic, test } from 'vitest';
-import { ROOT, type Snippet, snippetsOfKind } from '../../docs/documents.js';
+import { ROOT, type Snippet, setupOf, snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { until } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
@@ -52,9 +53,12 @@ test.concurrent.for(snippetsOfKind('cluster'))(
 
 test.skipIf(!(await hasPostgres())).concurrent.for(snippetsOfKind('postgres'))(
   '$name runs its job with PostgreSQL and shuts down cleanly',
-  async (snippet, { expect }) => {
+  async (snippet, { expect, onTestFinished }) => {
     const postgres = await startPostgres();
-    await checkService(expect, snippet, { DATABASE_URL: postgres.url }).finally(() => postgres.end());
+    onTestFinished(() => postgres.end());
+    const pool = new pg.Pool({ connectionString: postgres.url });
+    await pool.query(setupOf(snippet)).finally(() => pool.end());
+    await checkService(expect, snippet, { DATABASE_URL: postgres.url });
   },
 );
 

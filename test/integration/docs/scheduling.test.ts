@@ -1,17 +1,19 @@
-// Runs the programs of scheduling.md in the situations that they are meant for.
+// Runs the programs of the two pages on schedules in the situations that they are meant for.
+import pg from 'pg';
 import { describe, onTestFinished, test } from 'vitest';
-import { recipesOf } from '../../docs/documents.js';
+import { recipesOf, setupOf } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { until } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
 const recipe = recipesOf('src/docs/scheduling.md');
+const operating = recipesOf('src/docs/operating-schedules.md');
 
 test('the admin route starts a manual run, and answers a request too many with an error', async ({
   expect,
 }) => {
   await using workspace = await Workspace.create();
-  const { code, ...snippet } = recipe('runNow(');
+  const { code, ...snippet } = operating('runNow(');
   // The manual run never ends, so the second request has to wait.
   const slow = code.replace(
     "for', scheduledAt);",
@@ -49,7 +51,7 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     // Only the application's queries fail. raftbeat does not use `pool.query()`.
     const broken =
       "process.on('SIGUSR2', () => { pool.query = () => Promise.reject(new Error('pool is dead')); });";
-    const file = workspace.add(recipe('async function checkPool', `${broken}\nasync function checkPool`));
+    const file = workspace.add(operating('async function checkPool', `${broken}\nasync function checkPool`));
     const env = await emptyDatabase();
     const first = workspace.run([file], env);
     await first.says(/sending the report/);
@@ -57,6 +59,26 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     first.signal('SIGUSR2');
     await second.says(/sending the report/);
     expect(first.stderr).toMatch(/checkPool.*pool is dead/);
+  });
+
+  test('a due row is sent once, beside a row that fails and one that is not due', async ({ expect }) => {
+    await using workspace = await Workspace.create();
+    const snippet = recipe('FROM subscriptions');
+    const env = await emptyDatabase();
+    const pool = new pg.Pool({ connectionString: env.DATABASE_URL });
+    onTestFinished(() => pool.end());
+    await pool.query(`${setupOf(snippet)}
+      INSERT INTO subscriptions VALUES ('bob', 'often', 'UTC', now()), ('carol', '* * * * *', 'UTC', NULL)`);
+    const run = workspace.run([workspace.add(snippet)], env);
+    await run.says(/JOB_FAILED.*bob: /);
+
+    await pool.query("UPDATE subscriptions SET cron = '@yearly' WHERE id = 'bob'");
+    await run.says(/report to bob/);
+    expect(run.stdout.match(/(?<=report to )\w+/g)).toEqual(['alice', 'bob']);
+    const { rows } = await pool.query(`
+      SELECT to_char(due AT TIME ZONE time_zone, 'Dy HH24:MI') AS next FROM subscriptions
+      WHERE id = 'alice' AND due > now()`);
+    expect(rows).toEqual([{ next: 'Mon 08:00' }]);
   });
 
   test('three instances of the idempotent job start together', async ({ expect }) => {

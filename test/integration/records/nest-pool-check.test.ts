@@ -1,15 +1,12 @@
 // Runs the manual's check of an instance in two NestJS processes, whose own pool can be closed with SIGUSR2.
 import { transformSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
-import { readDocument } from '../../docs/documents.js';
+import { fragmentOf } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { findMariadb, startMysql } from '../../support/servers/mysql.js';
 
 const product = await findMariadb();
-const [, check] =
-  /```typescript\n(@Injectable\(\)\nexport class PoolCheck[\s\S]*?)```/.exec(
-    readDocument('src/docs/frameworks.md').text,
-  ) ?? [];
+const check = fragmentOf('src/docs/frameworks.md', 'class PoolCheck');
 
 const PROGRAM = `
 import 'reflect-metadata';
