@@ -77,7 +77,7 @@ test.each([
   ['heartbeat', 'Choosing a timeout'],
   ['idempotent', 'Jobs'],
   ['autoscaling', 'Replicas and autoscaling'],
-  ['cron', 'Scheduling with cron'],
+  ['cron', 'Writing cron schedules'],
   ['secret rotation', 'Security'],
   ['RaftNode', 'raftbeat.RaftNode'],
 ])('searching for "%s" lists "%s" among the first three results', async (query, title) => {
