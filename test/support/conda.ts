@@ -3,12 +3,13 @@ import { existsSync, mkdirSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
+import { reportSkip } from './skips.js';
 
 const CACHE = join(homedir(), '.cache/raftbeat/conda');
 
 /**
  * Installs conda-forge packages if necessary, and returns the directory that contains their programs. If
- * `micromamba` is missing, prints a skip notice and returns null.
+ * `micromamba` is missing, reports a skip and returns null.
  */
 export async function condaPrograms(name: string, ...packages: readonly string[]): Promise<string | null> {
   const prefix = join(CACHE, name);
@@ -16,9 +17,7 @@ export async function condaPrograms(name: string, ...packages: readonly string[]
   if (existsSync(marker)) return join(prefix, 'bin');
   const run = promisify(execFile);
   if (process.platform !== 'linux' || !(await run('micromamba', ['--version']).catch(() => false))) {
-    process.stderr.write(
-      `skipped: tests that need ${name}, because they need Linux and micromamba to install it\n`,
-    );
+    reportSkip(`tests that need ${name}, because they need Linux and micromamba to install it`);
     return null;
   }
   mkdirSync(CACHE, { recursive: true });

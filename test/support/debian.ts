@@ -1,10 +1,11 @@
 import { execFile } from 'node:child_process';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { reportSkip } from './skips.js';
 
 /**
  * Returns whether a program is available. If the program is missing and `CI` is set, installs its Debian
- * package. Prints a skip notice if the program is still missing.
+ * package. Reports a skip if the program is still missing.
  *
  * @throws Error if the installed package does not provide the program
  */
@@ -12,9 +13,7 @@ export async function isInstalled(program: string, packageName: string = program
   const isProvided = process.env['CI'] !== undefined && (await installIfMissing(program, packageName));
   if (await isOnPath(program)) return true;
   if (isProvided) throw new Error(`the Debian package ${packageName} does not provide ${program}`);
-  process.stderr.write(
-    `skipped: tests that need ${program}, which is not installed (apt-get install ${packageName})\n`,
-  );
+  reportSkip(`tests that need ${program}, which is not installed (apt-get install ${packageName})`);
   return false;
 }
 
@@ -37,9 +36,11 @@ function installIfMissing(program: string, packageName: string): Promise<boolean
   const install = 'apt-get -o DPkg::Lock::Timeout=300 install -y "$1"';
   const script = `command -v "$0" || ${install} || { apt-get update && ${install}; }`;
   const lock = join(tmpdir(), 'raftbeat-apt.lock');
+  // A package that asks a question would wait forever for the answer.
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   return new Promise((resolve) => {
     // Without `--close`, a service that the package starts would inherit the lock.
-    execFile('flock', ['--close', lock, 'sh', '-c', script, program, packageName], (error) =>
+    execFile('flock', ['--close', lock, 'sh', '-c', script, program, packageName], { env }, (error) =>
       resolve(error === null),
     );
   });

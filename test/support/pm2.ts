@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { NPM_ENV } from './extra-certificates.js';
+import { reportSkip } from './skips.js';
 
 const PREFIX = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/pm2', import.meta.url));
 export const PM2: string = join(PREFIX, 'node_modules/pm2/bin/pm2');
@@ -18,7 +19,7 @@ export async function hasPm2(): Promise<boolean> {
     await promisify(execFile)('flock', args, { env: { ...process.env, ...NPM_ENV } });
   }
   if (existsSync(PM2)) return true;
-  console.warn(`skipped: tests that need pm2, which is not installed (npm ${install.join(' ')})`);
+  reportSkip(`tests that need pm2, which is not installed (npm ${install.join(' ')})`);
   return false;
 }
 

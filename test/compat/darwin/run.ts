@@ -1,6 +1,7 @@
 // Runs the store tests on an imitation of macOS; see `imitate.cjs`. Arguments are passed on to Vitest.
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { reportSkip } from '../../support/skips.js';
 
 const preload = JSON.stringify(fileURLToPath(new URL('imitate.cjs', import.meta.url)));
 const vitest = [
@@ -22,4 +23,4 @@ if (process.platform === 'linux') {
     stdio: 'inherit',
   });
   process.exitCode = status ?? 1;
-} else console.error('skipped: the imitation of macOS, which needs Linux');
+} else reportSkip('the imitation of macOS, which needs Linux');

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { FileGroupStore, FileStore } from 'raftbeat/file';
 import { expect, test } from 'vitest';
+import { reportSkip } from '../../support/skips.js';
 import { cleanups, raftbeat } from './kit.js';
 
 /**
@@ -70,6 +71,8 @@ test("`raftbeat recover` rejects another node's store, and a store in use", asyn
   expect([inUse.code, inUse.stderr]).toEqual([1, expect.stringContaining(`${process.pid}`)]);
   expect(stored?.term).toBe(1);
 });
+
+if (process.geteuid?.() !== 0) reportSkip('the file ownership test of `raftbeat recover`, which needs root');
 
 test.runIf(process.geteuid?.() === 0)(
   '`raftbeat recover` preserves file ownership when run as root',

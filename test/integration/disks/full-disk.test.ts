@@ -1,12 +1,12 @@
-import { execFile, spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { compiled } from '../../support/compiled.js';
+import { canUnshare } from '../../support/namespaces.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
-const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0;
-if (!canMount) process.stderr.write('skipped: full disks, which need Linux and permission to mount\n');
+const canMount = canUnshare('tests of full disks', '--mount');
 
 /**
  * The free space in each run. The small amounts make `open` fail at different steps, and the larger ones make

@@ -1,18 +1,18 @@
 // Runs the manual's Express transport in three processes, on the packed package.
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { transformSync } from 'esbuild';
 import { expect, test } from 'vitest';
 import { ROOT, snippetsOfKind } from '../../docs/documents.js';
 import { cleanups } from '../../support/cleanups.js';
+import { canUnshare } from '../../support/namespaces.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, until } from '../../support/runs.js';
 import { tarball } from '../../support/tarball.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
-const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0;
-if (!canMount) process.stderr.write('skipped: a full disk, which needs Linux and permission to mount\n');
+const canMount = canUnshare('tests of full disks', '--mount');
 
 const PEER_TOKEN = 'a token for this test';
 

@@ -1,11 +1,14 @@
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import type { StateReply } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { reportSkip } from '../../support/skips.js';
 import { commandsBelow, SECRET, Site } from './site.js';
 
 /** The test timeout is longer than the commands' own timeouts, so that a failing test still cleans up. */
 const LONG_TIMEOUT = { timeout: 600_000 };
 const NAMES = ['billing-0', 'billing-1', 'billing-2'];
+
+if (process.platform !== 'linux') reportSkip('the runbook procedures, which need Linux');
 
 async function stateOf(site: Site, name: string): Promise<StateReply> {
   return (await site.ask(name, { type: 'state' })) as StateReply;

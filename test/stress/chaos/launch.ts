@@ -6,6 +6,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Patch } from '../../support/bundled.js';
 import { areInstalled } from '../../support/debian.js';
+import { reportSkip } from '../../support/skips.js';
 import type { ChaosReport, DriverSettings } from './chaos-run.js';
 import { check, type Findings, type Journals } from './check.js';
 import { run } from './commands.js';
@@ -60,7 +61,7 @@ export interface ChaosResult extends Findings {
 /** Whether chaos tests can run on this machine. If not, prints why. */
 export async function canRunChaos(): Promise<boolean> {
   if (process.platform === 'linux' && process.getuid?.() === 0) return areInstalled(PROGRAMS);
-  process.stderr.write('skipped: chaos tests need Linux, and root for network namespaces and file systems\n');
+  reportSkip('chaos tests, which need Linux, and root for network namespaces and file systems');
   return false;
 }
 

@@ -12,6 +12,7 @@ import { domainToASCII } from 'node:url';
 import { inKubernetes } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { reportToleratedSkip } from '../../support/skips.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
 const call = { signal: new AbortController().signal };
@@ -19,6 +20,7 @@ const LEASE = { metadata: { name: 'billing', annotations: { 'raftbeat/record': '
 const hasIpv6 = Object.values(networkInterfaces()).some((all) =>
   all?.some(({ address }) => address === '::1'),
 );
+if (!hasIpv6) reportToleratedSkip('tests that need the IPv6 loopback address');
 
 const pem = (...files: readonly string[]) =>
   files
