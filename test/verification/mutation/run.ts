@@ -33,10 +33,17 @@ const NEEDS_SERVER =
 // Some mutants are killed only by a case that `npm test` leaves to the `sweeps` part.
 process.env['SWEEPS'] ??= 'all';
 
-const { values } = parseArgs({ options: { mutate: { type: 'string' } } });
+const { values } = parseArgs({ options: { mutate: { type: 'string' }, part: { type: 'string' } } });
 const wanted = values.mutate?.split(',') ?? sourceFiles();
 
-for (const part of Object.keys(PARTS) as readonly Part[]) {
+const names = Object.keys(PARTS) as readonly Part[];
+const chosen = names.filter((name) => values.part === undefined || name === values.part);
+if (chosen.length === 0) {
+  console.error(`unknown part "${values.part}"; the parts are ${names.join(', ')}`);
+  process.exitCode = 2;
+}
+
+for (const part of chosen) {
   const mutants = await runPart(part);
   // Mutants that fail type checking do not count.
   report(
