@@ -5,6 +5,11 @@ on:
     branches: [main]
   pull_request:
   workflow_call:
+    inputs:
+      full:
+        description: Run every seed and version.
+        type: boolean
+        default: false
 permissions:
   contents: read
 jobs:
@@ -13,13 +18,21 @@ jobs:
       fail-fast: false
       matrix:
         node: [20, 22, 24]
+        group: [basics, packaging, programs, servers, records]
     runs-on: ubuntu-latest
-    # Debian as root, with nothing but Node: `.ci/run` installs the packages that it needs.
-    container: node:${{ matrix.node }}-bookworm
-    timeout-minutes: 45
+    container:
+      # Debian as root. The tests install the servers that they need.
+      image: node:${{ matrix.node }}-bookworm
+      # Without --init, an orphaned process remains a zombie, and the tests that wait for its exit time out.
+      # The full-disk and DNS tests need --privileged for their mount and network namespaces.
+      options: --init --privileged
+    env:
+      FAIL_ON_SKIP: '1'
+    timeout-minutes: ${{ inputs.full && 90 || 45 }}
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-      - run: .ci/run
+      - run: .github/install-micromamba.sh
+      - run: .ci/run ${{ inputs.full && '--full' || '' }} ${{ matrix.group }}
   laptops:
     strategy:
       fail-fast: false

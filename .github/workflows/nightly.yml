@@ -7,26 +7,42 @@ on:
 permissions:
   contents: read
 jobs:
+  checks:
+    uses: ./.github/workflows/ci.yml
+    with:
+      full: true
   verify:
     strategy:
       fail-fast: false
       matrix:
-        part:
-          - coverage
-          - seeded-bugs
-          - mutation
-          - nacos
-          - chaos
-          - benchmarks
-          # `.ci/run` runs these with `--brief`.
-          - simulation install frameworks schedules upgrades replicas
+        part: [coverage, seeded-bugs, nacos, chaos, benchmarks]
     runs-on: ubuntu-latest
     container:
       image: node:24-bookworm
-      # Chaos tests need their own network namespaces and file systems.
-      options: --privileged
-    timeout-minutes: 180
+      # See ci.yml.
+      options: --init --privileged
+      # The chaos tests mount loop devices. The container's own /dev lacks those that are created after it starts.
+      volumes: ['/dev:/dev']
+    env:
+      FAIL_ON_SKIP: '1'
+    timeout-minutes: 60
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - run: .github/install-micromamba.sh
       - run: npm ci
       - run: npm run verify -- ${{ matrix.part }}
+  # One job per part, because together they take many hours.
+  mutation:
+    strategy:
+      fail-fast: false
+      matrix:
+        part: [core, node, jobs, operations, auth, schedule, replicas, env, nestjs]
+    runs-on: ubuntu-latest
+    timeout-minutes: 360
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npx tsx test/verification/mutation/run.ts --part ${{ matrix.part }}

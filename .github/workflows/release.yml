@@ -8,21 +8,12 @@ permissions: {}
 jobs:
   checks:
     uses: ./.github/workflows/ci.yml
+    with:
+      full: true
     permissions:
       contents: read
-  # `.ci/run` runs these parts with `--brief`.
-  full:
-    runs-on: ubuntu-latest
-    container: node:24-bookworm
-    timeout-minutes: 90
-    permissions:
-      contents: read
-    steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-      - run: npm ci
-      - run: npm run verify -- simulation install frameworks schedules upgrades replicas
   pack:
-    needs: [checks, full]
+    needs: checks
     runs-on: ubuntu-latest
     permissions:
       contents: read
@@ -52,6 +43,7 @@ jobs:
     steps:
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
         with:
+          # Trusted publishing needs npm 11.5.1 or later. Node 22 includes npm 10.
           node-version: 24
       - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:

@@ -68,10 +68,11 @@ test('the CI publish job runs no dev dependencies, and every GitHub action is pi
 
 test('a release is published only after .ci/run and the macOS and Windows jobs have passed', () => {
   const { checks, pack, publish } = parse(read('.github/workflows/release.yml')).jobs;
-  expect([publish.needs, pack.needs]).toEqual(['pack', ['checks', 'full']]);
+  expect([publish.needs, pack.needs]).toEqual(['pack', 'checks']);
+  expect(checks.with).toEqual({ full: true });
   const { on, jobs } = parse(read(checks.uses));
   expect(on).toHaveProperty('workflow_call');
-  expect(jobs.run.steps).toContainEqual({ run: '.ci/run' });
+  expect(jobs.run.steps).toContainEqual({ run: expect.stringMatching(/^\.ci\/run /) });
   expect(jobs.laptops.strategy.matrix.os).toEqual(['windows-latest', 'macos-latest']);
   expect(jobs.laptops.steps).toContainEqual({ run: 'npm test' });
 });

@@ -1,0 +1,90 @@
+// The workflows repeat names that `.ci/run`, `verify.ts` and the mutation runner define.
+import { spawnSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import { delimiter, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { describe, expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { cleanups } from '../../support/cleanups.js';
+import { makeDirectory } from '../../support/temp-directory.js';
+
+const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
+const jobsOf = (workflow: string) =>
+  parse(readFileSync(join(ROOT, `.github/workflows/${workflow}.yml`), 'utf8')).jobs;
+const [ci, nightly] = [jobsOf('ci'), jobsOf('nightly')];
+const GROUPS: readonly string[] = ci.run.strategy.matrix.group;
+const VERIFY = 'run --silent verify -- ';
+
+const tsx = (...args: readonly string[]) =>
+  spawnSync(process.execPath, ['--import', 'tsx', ...args], { cwd: ROOT, encoding: 'utf8' });
+
+/** Runs `.ci/run` with an `npm` that only prints its arguments. */
+async function dryRun(...args: readonly string[]) {
+  const [directory, remove] = await makeDirectory();
+  cleanups.push(remove);
+  writeFileSync(join(directory, 'npm'), '#!/bin/sh\necho "npm $*"\n', { mode: 0o755 });
+  const env = { ...process.env, PATH: `${directory}${delimiter}${process.env['PATH']}` };
+  const { status, stdout } = spawnSync(join(ROOT, '.ci/run'), args, { env, encoding: 'utf8' });
+  const commands: readonly string[] = stdout.match(/(?<=^npm ).+/gm) ?? [];
+  const words = commands.flatMap((line) => line.split(VERIFY)[1]?.split(' ') ?? []);
+  return {
+    status,
+    commands: commands.filter((line) => !line.startsWith(VERIFY)),
+    parts: words.filter((word) => word !== '--brief'),
+    isBrief: words.includes('--brief'),
+  };
+}
+
+describe('.ci/run', () => {
+  test("runs the same checks as the ci workflow's jobs together", async () => {
+    const whole = await dryRun();
+    const jobs = await Promise.all(GROUPS.map((group) => dryRun(group)));
+    for (const { status, commands } of [whole, ...jobs]) expect([status, commands[0]]).toEqual([0, 'ci']);
+    expect(jobs.flatMap(({ parts }) => parts).sort()).toEqual(whole.parts.toSorted());
+    expect(new Set(jobs.flatMap(({ commands }) => commands))).toEqual(new Set(whole.commands));
+  });
+
+  test('is brief unless --full is given', async () => {
+    const brief = await dryRun('records');
+    expect(brief.isBrief).toBe(true);
+    expect(await dryRun('--full', 'records')).toEqual({ ...brief, isBrief: false });
+  });
+
+  test.each([['record'], ['records', 'servers']])('rejects unknown arguments (%s)', async (...args) => {
+    expect(await dryRun(...args)).toMatchObject({ status: 2, commands: [], parts: [] });
+  });
+});
+
+test('the workflows run every part of npm run verify, except windows', async () => {
+  const existing = tsx('test/verify.ts').stdout.match(/(?<=^ {2})[\w-]+/gm) ?? [];
+  const run = [...(await dryRun()).parts, ...nightly.verify.strategy.matrix.part, 'mutation'];
+  expect(run.sort()).toEqual(existing.filter((part) => part !== 'windows').sort());
+});
+
+test('the nightly workflow runs every part of mutation testing', () => {
+  const { status, stderr } = tsx('test/verification/mutation/run.ts', '--part', 'none');
+  expect(status).toBe(2);
+  expect(nightly.mutation.strategy.matrix.part).toEqual(/the parts are (.+)/.exec(stderr)?.[1]?.split(', '));
+});
+
+test.each([
+  ['ci', ci.run],
+  ['nightly', nightly.verify],
+])('the containers of the %s workflow can run every test, and fail on a skip', (_, job) => {
+  expect(job.container.options.split(' ')).toEqual(expect.arrayContaining(['--init', '--privileged']));
+  expect(job.steps).toContainEqual({ run: '.github/install-micromamba.sh' });
+  expect(job.env).toEqual({ FAIL_ON_SKIP: '1' });
+});
+
+test.each([
+  ['reportSkip', '', 0, 'skipped: some tests\n'],
+  ['reportSkip', '1', 1, 'Error: FAIL_ON_SKIP forbids skipping some tests\n'],
+  ['reportToleratedSkip', '1', 0, 'skipped: some tests\n'],
+])('%s with FAIL_ON_SKIP="%s" exits with %i', (name, value, status, text) => {
+  const program = `(await import('./test/support/skips.ts')).${name}('some tests')`;
+  const setting = `process.env.FAIL_ON_SKIP = '${value}'`;
+  expect(tsx('--input-type=module', '--eval', `${setting}; ${program}`)).toMatchObject({
+    status,
+    stderr: expect.stringContaining(text),
+  });
+});
