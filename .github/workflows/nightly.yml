@@ -31,14 +31,14 @@ jobs:
       - run: .github/install-micromamba.sh
       - run: npm ci
       - run: npm run verify -- ${{ matrix.part }}
-  # One job per part, because together they take many hours.
+  # One job per part, because the larger parts have thousands of mutants each.
   mutation:
     strategy:
       fail-fast: false
       matrix:
         part: [core, node, jobs, operations, auth, schedule, replicas, env, nestjs]
     runs-on: ubuntu-latest
-    timeout-minutes: 360
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
