@@ -118,6 +118,14 @@ describe('the log of a follower says why the lease ended', () => {
     expect(reasons).toEqual(Array(3).fill('its lease has expired'));
   });
 
+  test('after another replica overwrites the lease in the same term', async () => {
+    const { world, reasons } = await withFollowers();
+    const entry = JSON.parse(world.record.value ?? '');
+    world.record.value = JSON.stringify({ ...entry, writer: 'w', label: 'next' });
+    await world.run(2 * HEARTBEAT);
+    expect(reasons).toEqual(Array(3).fill('another replica holds the lease'));
+  });
+
   test.each([
     [null, 'the shared record was deleted'],
     [

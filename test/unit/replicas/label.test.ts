@@ -31,3 +31,8 @@ test("a stopped replica's resign() rejects with a message that omits the replica
 test('the default label of a replica is the host name and the process id', () => {
   expect(new Replica({ record: new MemoryRecord() }).label).toBe(`${hostname()}/${process.pid}`);
 });
+
+test('a label can have 1,000 characters', () => {
+  const label = 'a'.repeat(1_000);
+  expect(new Replica({ record: new MemoryRecord(), label }).label).toBe(label);
+});

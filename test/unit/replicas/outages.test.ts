@@ -1,6 +1,7 @@
 import { describe, expect, test, vi } from 'vitest';
 import { replicaHealth } from '../../../src/replicas/health.js';
 import { encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
+import { gate, outcome } from '../../support/promises.js';
 import { type Fate, ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
 
 const OTHER: LeaseEntry = {
@@ -55,6 +56,19 @@ describe('a replica that cannot reach the database', () => {
     expect(replica.metrics().health.ok).toBe(true);
   });
 
+  test('stops reporting an outage that began before start(), even while an election is pending', async () => {
+    const world = new ReplicaCluster();
+    world.record.value = encodeEntry({ ...OTHER, candidate: true });
+    const process = world.create();
+    process.once({ fails: 'before' });
+    await Promise.all([process.replica.start(), world.run(10)]);
+    expect(process.replica.metrics().health.text).toContain('ECONNRESET');
+    await world.run(TIMEOUT / 4);
+    expect(process.replica.metrics().health.text).toBe(
+      'There is no leader; waiting for a replica to acquire the lease',
+    );
+  });
+
   test("forgets the leader when the leader's lease expires, even while a read hangs", async () => {
     const { world, process, replica } = await follow({ timeoutMs: TIMEOUT / 2 });
     process.link = () => ({ requestMs: Infinity });
@@ -79,6 +93,18 @@ describe('a replica that cannot reach the database', () => {
     const schedule = vi.spyOn(world.scheduler, 'after');
     await world.run(TIMEOUT);
     expect(schedule.mock.calls.length).toBeLessThan(100);
+  });
+
+  test('rejects resign() with the cause, and does not blame itself', async () => {
+    const world = new ReplicaCluster();
+    const [leader] = await world.pair();
+    leader.link = () => ({ fails: 'before' });
+    const [error] = await Promise.all([leader.replica.resign().catch(Object), world.run(TIMEOUT)]);
+    expect(error).toMatchObject({
+      code: 'UNREACHABLE',
+      ip: undefined,
+      message: expect.stringContaining('ECONNRESET'),
+    });
   });
 
   test('tries only once to release its lease when it stops', async () => {
@@ -109,6 +135,29 @@ describe('a leading replica', () => {
     expect(leader.replica.leader).toBeNull();
   });
 
+  test('reports a database outage that begins during its handover', async () => {
+    const world = new ReplicaCluster();
+    const [leader] = await world.pair();
+    const job = gate();
+    void leader.replica.whileLeader(() => job.shut);
+    await world.run(10);
+    const resigned = leader.replica.resign();
+    await world.run(10);
+    expect(leader.replica.metrics().health.text).toMatch(/^replica-0 is handing over leadership\. It is/);
+
+    leader.link = () => ({ fails: 'before' });
+    await world.run(TIMEOUT / 4);
+    expect(leader.replica.metrics().health).toMatchObject({
+      ok: false,
+      text: expect.stringContaining(
+        'handing over leadership; cannot use the shared record: ECONNRESET. It is',
+      ),
+    });
+    leader.link = () => ({});
+    job.open();
+    await Promise.all([resigned, world.run(TIMEOUT)]);
+  });
+
   test('emits an error event when a job with `retry` fails', async () => {
     const world = new ReplicaCluster();
     const [{ replica }] = await world.pair();
@@ -126,6 +175,23 @@ describe('a following replica', () => {
     world.record.value = encodeEntry({ ...OTHER, label: 'scheduler' });
     await world.run(TIMEOUT / 4);
     expect(replica.leader?.ip).toBe('scheduler');
+  });
+
+  test('resolves waitForLeader() at once if the leader has a longer election timeout and renews rarely', async () => {
+    const { world, replica } = await follow();
+    await world.run(3 * TIMEOUT);
+    const leader = replica.waitForLeader();
+    expect(await outcome(leader)).toBe('resolved');
+    expect(await leader).toMatchObject({ ip: 'other' });
+  });
+
+  test('describes itself in events as a follower that has not voted', async () => {
+    const { world, replica } = await follow();
+    const listener = vi.fn();
+    replica.on('makeLeader', listener);
+    world.record.value = encodeEntry({ ...OTHER, term: 6 });
+    await world.run(TIMEOUT / 4);
+    expect(listener.mock.calls).toMatchObject([[{ local: { state: 'FOLLOWER', term: 6, voteFor: null } }]]);
   });
 
   test("adopts the winner's term after losing an election", async () => {
