@@ -1,4 +1,5 @@
 // `postgres.test.ts` tests replacements and slow logins through a fake driver.
+import { getEventListeners } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { ConnectionOwner, type ConnectionRunner } from '../../../src/replicas/connection-owner.js';
 import { RecordClient } from '../../../src/replicas/record-client.js';
@@ -164,6 +165,12 @@ test('calls take turns, and aborting a waiting call leaves the running one alone
   await vi.advanceTimersByTimeAsync(500);
   await first;
   expect([work.mock.calls, server.logins, server.countOpen()]).toEqual([[], [0], 1]);
+});
+
+test('a finished call leaves no listener on its signal', async () => {
+  const { signal } = new AbortController();
+  await new ConnectionOwner(fakeServer().connector).run(signal, async () => {});
+  expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
 describe('a connection that nobody closes', () => {

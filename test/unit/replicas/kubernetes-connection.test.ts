@@ -3,14 +3,15 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:https';
-import type { AddressInfo } from 'node:net';
+import type { AddressInfo, Socket } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import tls from 'node:tls';
+import tls, { type TLSSocket } from 'node:tls';
 import { domainToASCII } from 'node:url';
 import { inKubernetes } from 'raftbeat/replicas';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import { Connection } from '../../../src/replicas/kubernetes/connection.js';
 import { cleanups } from '../../support/cleanups.js';
 import { reportToleratedSkip } from '../../support/skips.js';
 import { makeDirectory } from '../../support/temp-directory.js';
@@ -48,14 +49,14 @@ async function start({
     request.resume();
     response.writeHead(statuses.shift() ?? 200).end(JSON.stringify(LEASE));
   });
-  await once(server.listen(0, host.includes(':') ? '::1' : '127.0.0.1'), 'listening');
+  await once(server.listen(0, host.includes(':') ? '::1' : host), 'listening');
   const [directory, remove] = await makeDirectory();
   cleanups.push(remove, () => server.close().closeAllConnections());
   writeFileSync(join(directory, 'ca.crt'), pem(...ca));
   writeFileSync(join(directory, 'token'), 'token');
   vi.stubEnv('KUBERNETES_SERVICE_HOST', host);
   vi.stubEnv('KUBERNETES_SERVICE_PORT', `${(server.address() as AddressInfo).port}`);
-  return { record: inKubernetes('billing', { directory, namespace: 'shop' }), ports };
+  return { record: inKubernetes('billing', { directory, namespace: 'shop' }), ports, server };
 }
 
 describe("the API server's certificate", () => {
@@ -81,8 +82,18 @@ describe("the API server's certificate", () => {
   });
 });
 
+test.each([
+  ['localhost', 'localhost'],
+  ['127.0.0.1', false],
+])('with the service host %s, the TLS server name is %s', async (host, servername) => {
+  const { record, server } = await start({ host });
+  const names: unknown[] = [];
+  server.on('secureConnection', (socket: TLSSocket) => names.push(socket.servername));
+  expect([await record.read(call), names]).toEqual(['a', [servername]]);
+});
+
 describe.runIf(hasIpv6)('with an IPv6 service host', () => {
-  test.each(['::1', '0:0:0:0:0:0:0:1', '::1%0'])(
+  test.each(['::1', '0:0:0:0:0:0:0:1', '::1%0', '::1%00'])(
     'the certificate matches %s even if Node treats the address as a domain name',
     async (host) => {
       const { checkServerIdentity } = tls;
@@ -137,4 +148,30 @@ test('aborting a call while its response is being read raises no uncaught error'
   }
   expect(await record.read(call)).toBe('a');
   expect(uncaught).not.toHaveBeenCalled();
+});
+
+test('aborting a call during the TLS handshake closes its socket', async () => {
+  const { record } = await start();
+  const connect = vi.spyOn(tls, 'connect');
+  const controller = new AbortController();
+  const read = record.read(controller);
+  expect(connect.mock.results).toMatchObject([{ value: { destroyed: false } }]);
+  controller.abort(new Error('timeout'));
+  await expect(read).rejects.toThrow('timeout');
+  expect(connect.mock.results[0]?.value.destroyed).toBe(true);
+});
+
+test('a call fails if the server drops the connection, and the next call reconnects', async () => {
+  const { record, server } = await start();
+  server.prependOnceListener('request', ({ socket }: { socket: Socket }) => socket.destroy());
+  await expect(record.read(call)).rejects.toMatchObject({ code: 'ECONNRESET' });
+  expect(await record.read(call)).toBe('a');
+});
+
+test('a request on a closed connection fails instead of hanging', async () => {
+  const { port } = (await start()).server.address() as AddressInfo;
+  const endpoint = { host: '127.0.0.1', port, ca: pem('cluster.crt') };
+  const connection = await Connection.open(endpoint, new AbortController().signal);
+  connection.close();
+  await expect(connection.request({}, undefined)).rejects.toThrow('the connection was closed');
 });

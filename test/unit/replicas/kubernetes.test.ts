@@ -307,6 +307,7 @@ describe('inKubernetes', () => {
     ['billing', { namespace: 'a.b' }, /^namespace: /],
     ['billing', { namespace: '' }, /^namespace: /],
     ['billing', { namespace: 7 }, /^namespace: /],
+    ['billing', { namespace: ['shop'] }, /^namespace: /],
     ['billing', { namespace: 'a'.repeat(64) }, /^namespace: /],
     ['billing', { nameSpace: 'shop' }, /did you mean "namespace"/],
     ['billing', { directory: 7 }, /^directory: /],

@@ -133,6 +133,13 @@ test.each([
   });
 });
 
+test('a network error that mentions authentication is passed on as an outage', async () => {
+  const { record, updateOne } = fake();
+  const error = serverError(undefined, 'Socks5 Authentication failed');
+  updateOne.mockRejectedValue(error);
+  await expect(record.swap('a', 'b', call)).rejects.toBe(error);
+});
+
 describe('the collation of a swap', () => {
   const sent = ({ mock }: Mock) => mock.calls.map(([, , options]) => 'collation' in options);
 

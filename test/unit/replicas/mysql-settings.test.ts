@@ -74,10 +74,12 @@ test.each<[string, unknown, RegExp]>([
   ['hostname for host', { hostname: 'db' }, /pass hostname as host/],
   ['socket for socketPath', { socket: 'db.sock' }, /pass socket as socketPath/],
   ['a number as the database', { uri, database: 2027 }, /database to be a string/],
+  ['a number as the user', { uri, user: 1001 }, /user to be a string/],
   ['a list of hosts', { uri, host: ['a', 'b'] }, /host to be a string/],
   ['a password function', { uri, password: () => 'hunter2' }, /password to be a string, got function/],
   ['a single stream', { uri, stream: {} }, /stream to be a function/],
   ["another client's TLS parameter", `${uri}?sslaccept=strict`, /without TLS.*sslaccept/],
+  ['a certificate path without the ssl option', `${uri}?ssl-ca=/ca`, /without TLS.*ssl-ca/],
 ])('inMysql rejects %s without showing the password', (_, argument, message) =>
   expectRejected(() => inMysql(argument as string, 'billing'), message),
 );

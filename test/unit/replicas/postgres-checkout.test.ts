@@ -2,6 +2,7 @@
 import { EventEmitter } from 'node:events';
 import { inPostgres } from 'raftbeat/replicas';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { settle } from '../../support/promises.js';
 import { type FakeClient, LendingPool } from './fake-pg.js';
 
 beforeEach(() => {
@@ -22,8 +23,8 @@ class WrappingPool extends LendingPool {
   }
 }
 
-const swap = (pool: WrappingPool) =>
-  inPostgres(pool, 'row', { schema: 'public' }).swap('a', 'b', new AbortController());
+const swap = (pool: WrappingPool, call = new AbortController()) =>
+  inPostgres(pool, 'row', { schema: 'public' }).swap('a', 'b', call);
 
 test('a write resolves after the commit, and leaves no listener on the client', async () => {
   const pool = new WrappingPool();
@@ -48,6 +49,15 @@ test.each<[string, (client: FakeClient, pool: WrappingPool) => unknown]>([
   pool.onRelease = (client) => afterCommit(Object.assign(client, { status: 'I' }), pool);
   await swap(pool);
   expect([pool.requests, pool.logins]).toEqual([2, 0]);
+});
+
+test('an aborted write stops waiting for the commit, and leaves no listener on the client', async () => {
+  const [pool, call] = [new WrappingPool(), new AbortController()];
+  await swap(pool);
+  pool.onRelease = () => call.abort(new Error('timeout'));
+  await expect(swap(pool, call)).rejects.toThrow('timeout');
+  await settle();
+  expect(pool.clients[0]?.eventNames()).toEqual([]);
 });
 
 test('a transaction that is still open a second after release() has leaked', async () => {

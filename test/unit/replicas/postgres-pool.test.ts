@@ -4,7 +4,7 @@ import { type DedicatedRecord, inPostgres, Replica, type SharedRecord } from 'ra
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { PoolBorrower } from '../../../src/replicas/postgres/pool-borrower.js';
 import { cleanups } from '../../support/cleanups.js';
-import { type FakeClient, FakePool, failing, LendingPool, never } from './fake-pg.js';
+import { FakeClient, FakePool, failing, LendingPool, never } from './fake-pg.js';
 
 const call = { signal: new AbortController().signal };
 const READ_ONLY = '25006';
@@ -115,6 +115,30 @@ describe('a PostgreSQL adapter that uses pooled connections', () => {
     await pooled(pool).read(call);
     pool.emit('acquire', other);
     expect([other.listenerCount('error'), pool.listenerCount('acquire')]).toEqual([0, 1]);
+  });
+
+  test('adds no listener to a client that the application acquires after the call', async () => {
+    const pool = new LendingPool();
+    await pooled(pool).read(call);
+    const other = new pool.Client({});
+    pool.emit('acquire', other);
+    expect(other.eventNames()).toEqual([]);
+  });
+
+  test('adds only one `acquire` listener, however many wrappers the pool has', async () => {
+    const pool = new LendingPool();
+    for (const _ of [1, 2, 3]) await pooled(new Proxy(pool, {})).read(call);
+    expect(pool.listenerCount('acquire')).toBe(1);
+  });
+
+  test('bypasses an aborted transaction if the driver cannot report the transaction status', async () => {
+    const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+    const pool = new LendingPool();
+    const aborted = Object.assign(new pool.Client({}), { status: null });
+    pool.idle.push(aborted);
+    pool.answer = (client) => client === aborted && failing('25P02')();
+    expect(await inPostgres(pool, 'schedules', { schema: 'public' }).read(new AbortController())).toBeNull();
+    expect(emitWarning.mock.calls).toMatchObject([[expect.any(String), { code: 'LEAKED_TRANSACTION' }]]);
   });
 
   test.each<[string, (client: FakeClient, pool: LendingPool) => unknown]>([
@@ -272,6 +296,12 @@ describe('a connection outside the pool', () => {
     expect(steps).toEqual(['onConnect', 'connect', 'verify', 'read', 'remove']);
   });
 
+  test("rolls back a transaction that one of the pool's hooks has left open, before it writes", async () => {
+    const pool = new FakePool({ onConnect: (client: FakeClient) => Object.assign(client, { status: 'T' }) });
+    await inPostgres(pool, 'schedules', { schema: 'public' }).swap('a', 'b', new AbortController());
+    expect(pool.clients[0]?.queries).toEqual(['ROLLBACK', expect.stringContaining('UPDATE')]);
+  });
+
   test('does not emit `remove` after a failed login', async () => {
     const onRemove = vi.fn();
     const pool = new FakePool().on('remove', onRemove);
@@ -390,6 +420,21 @@ describe('PostgreSQL errors', () => {
       expect(await errorOfRead(code, message)).toMatchObject({ code, message });
     },
   );
+
+  test.each([
+    ['0A000', 'is repeated without it'],
+    ['22023', 'is repeated without it'],
+    ['42883', 'is repeated without it'],
+    ['XX000', 'is repeated without it'],
+    ['57014', 'fails'],
+  ])('after the error %s, a read that compares a digest %s', async (code, result) => {
+    const value = 'a'.repeat(2_000);
+    const query = async (text: string) => (text.includes('sha256') ? failing(code)() : { rows: [{ value }] });
+    vi.spyOn(FakeClient.prototype, 'query').mockImplementation(query);
+    const record = inPostgres(new LendingPool(), 'schedules', { schema: 'public' });
+    await record.read(call);
+    expect(await record.read(call).catch((error) => error.code)).toBe(result === 'fails' ? code : value);
+  });
 
   test('a missing-table error makes the adapter look for the table again', async () => {
     const pool = new LendingPool();
