@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { declareClassPlugin, PluginKind } from '@stryker-mutator/api/plugin';
 import {
@@ -24,21 +24,25 @@ const TESTS = {
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
   schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/unreadable-state)\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
-  replicas: /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/every-elector)\.test\.ts$/,
+  replicas:
+    /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/every-elector|schedule\/misused-records)\.test\.ts$/,
   env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,
   nestjs: /^unit\/nestjs\/(?!missing-module).*\.test\.ts$/,
 };
 
 /** Tests run in tiers by duration, fastest first, because most mutants die early. */
-const ROUNDS_MS = [1, 10, Number.POSITIVE_INFINITY];
+const ROUNDS_MS = [1, 3, 10, 30, 100, Number.POSITIVE_INFINITY];
+
+/** The file in the sandbox that passes the tests' durations from the dry run to later runner processes. */
+const DURATIONS = 'durations.json';
 
 /** Runs Vitest tests in this process, reusing loaded modules between mutants. */
 class Runner {
   #paths = readdirSync('test', { recursive: true })
     .filter((path) => TESTS[process.env.MUTATION_PART].test(path))
     .map((path) => resolve('test', path));
-  /** For each mutated file, the loaded test bundle and the object that selects the active mutant. */
-  #mutated = new Map();
+  /** The file being mutated: its loaded test bundle, the object that selects the active mutant, and its `killers`. */
+  #loaded;
   /** How long each test took, by its id. */
   #ms = new Map();
 
@@ -50,6 +54,7 @@ class Runner {
     // Ignore uncaught exceptions, so that a late error from one mutant cannot fail the tests of the next
     // mutant.
     process.on('uncaughtException', () => {});
+    if (existsSync(DURATIONS)) this.#ms = new Map(JSON.parse(readFileSync(DURATIONS, 'utf8')));
   }
 
   async dryRun() {
@@ -62,6 +67,7 @@ class Runner {
       this.#ms.set(test.id, test.result.duration);
       mutantCoverage.perTest[test.id] = takeHits(hits);
     });
+    writeFileSync(DURATIONS, JSON.stringify([...this.#ms]));
     return { status: DryRunStatus.Complete, tests: results, mutantCoverage };
   }
 
@@ -71,7 +77,7 @@ class Runner {
     if (!isKept || (await this.#passes(options.sandboxFileName, result.killedBy))) return result;
     // The test also fails without the mutant, so an earlier mutant has corrupted shared state. Reload the
     // tests and try again.
-    this.#mutated.delete(options.sandboxFileName);
+    this.#loaded = undefined;
     return this.#runWith(options);
   }
 
@@ -105,12 +111,13 @@ class Runner {
   }
 
   async #with(path) {
-    if (!this.#mutated.has(path)) {
+    if (this.#loaded?.path !== path) {
       const compiled = await bundle(this.#paths, path);
       const mutation = {};
-      this.#mutated.set(path, { compiled, mutation, tests: await load(compiled, this.#paths, mutation) });
+      const tests = await load(compiled, this.#paths, mutation);
+      this.#loaded = { path, compiled, mutation, tests, killers: new Set() };
     }
-    return this.#mutated.get(path);
+    return this.#loaded;
   }
 
   async #verdict(tests, mutation) {
@@ -120,12 +127,21 @@ class Runner {
       if (test.result.state === 'pass') this.#ms.set(test.id, test.result.duration);
       return test.result.state !== 'pass';
     };
-    const rounds = ROUNDS_MS.map(() => []);
-    for (const test of tests)
-      rounds[ROUNDS_MS.findIndex((ms) => (this.#ms.get(test.id) ?? 0) < ms)].push(test);
-    for (const round of rounds) if (await run(round, isFailed)) break;
+    for (const round of this.#roundsOf(tests)) if (await run(round, isFailed)) break;
+    const failed = results.find(({ status }) => status === TestStatus.Failed);
+    if (failed !== undefined) this.#loaded.killers.add(failed.id);
     if (mutation.hits > mutation.hitLimit) return { status: MutantRunStatus.Timeout };
     return toMutantRunResult({ status: DryRunStatus.Complete, tests: results });
+  }
+
+  /** A test that has killed a mutant of this file is likely to kill the next, so it counts as 30 times faster. */
+  #roundsOf(tests) {
+    const rounds = ROUNDS_MS.map(() => []);
+    for (const test of tests) {
+      const cost = (this.#ms.get(test.id) ?? 0) / (this.#loaded.killers.has(test.id) ? 30 : 1);
+      rounds[ROUNDS_MS.findIndex((ms) => cost < ms)].push(test);
+    }
+    return rounds.filter((round) => round.length > 0);
   }
 }
 
