@@ -84,6 +84,25 @@ test('follow() removes a follower that has been missing from lookups for `remove
   expect(voters(leader.ip).split(',')).toContain(leader.ip);
 });
 
+test('follow() restarts the countdown of `removeAfterMs` when a missing member returns', async () => {
+  const everyone = ['a', 'b', 'c', 'd'];
+  const { nodes, source, voters } = await cluster(everyone, 1_000);
+  const leader = await until(() => [...nodes.values()].find((node) => node.isLeader()));
+  // If an early removal succeeded, follow() could add and remove the member in an endless loop.
+  const removePeer = vi.spyOn(leader, 'removePeer').mockRejectedValue(new Error('too early'));
+  const away = everyone.find((ip) => ip !== leader.ip);
+  const others = everyone.filter((ip) => ip !== away);
+  // Each absence is shorter than `removeAfterMs`, but together they are longer.
+  for (const peers of [others, everyone, others]) {
+    source.peers = peers;
+    await vi.advanceTimersByTimeAsync(900);
+    expect(removePeer).not.toHaveBeenCalled();
+  }
+  removePeer.mockRestore();
+  await vi.advanceTimersByTimeAsync(200);
+  expect(voters(leader.ip)).toBe(others.join());
+});
+
 test('follow() removes no members by default', async () => {
   const { nodes, source, start, voters } = await cluster(['a', 'b', 'c']);
   await start('d', []);
