@@ -4,9 +4,18 @@ import { Replica } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
+import { encodeEntry } from '../../../src/replicas/lease-entry.js';
+import { PATIENCE_MS } from '../../support/patience.js';
 import { gate, settle } from '../../support/promises.js';
 
-const TIMING = { leaderTimeoutMs: 100 };
+/** Only the real clock enables the warning, so the lease and the handover must outlast a pause of this process. */
+const TIMING = { leaderTimeoutMs: PATIENCE_MS, handoverMs: PATIENCE_MS };
+
+/** Creates a replica whose lease is marked as released, so that it need not wait for an election timeout. */
+function newReplica(label: string): Replica {
+  const value = encodeEntry({ state: 'released', writer: 'w', sequence: 1, label, term: 1, timeoutMs: 1 });
+  return new Replica({ record: Object.assign(new MemoryRecord(), { value }), label, ...TIMING });
+}
 
 /**
  * Starts a job on `raft`, and calls `stop()`. The returned function lets the job end, and waits for the stop.
@@ -53,7 +62,7 @@ test('a process prints a warning on exit only if a handover is still waiting for
 test.each<[string, () => RaftNode | RaftHost | Replica]>([
   ['node', () => new RaftNode({ ip: 'a', ...TIMING })],
   ['host', () => new RaftHost({ ip: 'a', ...TIMING })],
-  ['replica', () => new Replica({ record: new MemoryRecord(), label: 'a', leaderTimeoutMs: 400 })],
+  ['replica', () => newReplica('a')],
 ])('a %s prints a warning on exit while stop() waits for a leased run', async (_, create) => {
   const exit = watchExit();
   const listeners = process.listenerCount('exit');
@@ -97,9 +106,7 @@ test('a process prints one warning on exit for each unfinished handover', async 
 
 test('when a process exits during a handover, the warning identifies the replica by its `label` option', async () => {
   const exit = watchExit();
-  const finish = await stopDuringJob(
-    new Replica({ record: new MemoryRecord(), label: 'web 1', leaderTimeoutMs: 400 }),
-  );
+  const finish = await stopDuringJob(newReplica('web 1'));
   expect(exit()).toEqual(['web 1']);
   await finish();
 });
