@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Clock } from 'raftbeat';
+import { cleanups } from './cleanups.js';
 
 /** The size of each clock step. */
 const STEP_MS = 10;
@@ -10,14 +11,19 @@ const STEP_MS = 10;
  */
 export class PatientClock implements Clock {
   readonly #timers = new Set<{ readonly due: number; readonly run: () => void }>();
+  readonly #wallStart: number;
   #now = 0;
+
+  constructor(wallStart = 0) {
+    this.#wallStart = wallStart;
+  }
 
   now(): number {
     return this.#now;
   }
 
   wallNow(): number {
-    return this.#now;
+    return this.#wallStart + this.#now;
   }
 
   setTimer(run: () => void, ms: number): () => void {
@@ -49,4 +55,23 @@ export class PatientClock implements Clock {
     await this.until(() => isSettled);
     return promise;
   }
+}
+
+let running: PatientClock | null = null;
+
+/**
+ * Returns the `PatientClock` that the nodes of the current test share. It starts at today's date and advances
+ * by itself, a little slower than real time, but a pause of the process counts as only one step.
+ *
+ * The clock stops after the cleanups that the test registers later, so concurrent tests cannot use it.
+ */
+export function runningClock(): PatientClock {
+  if (running !== null) return running;
+  const clock = new PatientClock(Date.now());
+  running = clock;
+  void clock.until(() => running !== clock);
+  cleanups.push(() => {
+    running = null;
+  });
+  return clock;
 }

@@ -6,8 +6,10 @@ import { Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { onTestFinished, test } from 'vitest';
+import { cleanups } from '../../support/cleanups.js';
 import { expectWorkingDashboard, TOKEN } from '../../support/dashboard/mounted.js';
 import { listen } from '../../support/dashboard/proxy.js';
+import { runningClock } from '../../support/patient-clock.js';
 
 function inExpress(jobs: Dashboard): Promise<string> {
   const app = express();
@@ -29,8 +31,8 @@ test.each([
 ])('%s serves the dashboard behind a proxy', async (_, mount) => {
   const [lease, record] = [new MemoryRecord(), new MemoryRecord()];
   const origins = ['a', 'b', 'c'].map(async (label) => {
-    const raft = new Replica({ record: lease, label, leaderTimeoutMs: 1_000 });
-    onTestFinished(() => raft.stop());
+    const raft = new Replica({ record: lease, label, leaderTimeoutMs: 1_000, clock: runningClock() });
+    cleanups.push(() => raft.stop());
     await raft.start();
     void schedule(raft, { name: 'report', cron: '@yearly', record }, () => {});
     return mount(dashboard(raft, { token: TOKEN, controls: true }));

@@ -5,6 +5,7 @@ import type { Receive } from '../../../src/runtime/transport.js';
 import { blockEventLoop } from '../../support/block.js';
 import { testContract } from '../../support/contract-tests.js';
 import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { MEDIUMS, type Medium } from '../../support/servers/brokers.js';
 import { Server } from '../../support/servers/server.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
@@ -194,6 +195,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
           transport,
           registry: true,
           leaderTimeoutMs: STEADY_TIMEOUT_MS,
+          clock: runningClock(),
         });
         node.on('makeLeader', () => {
           if (nodes.filter((each) => each.isLeader()).length > 1) overlaps++;

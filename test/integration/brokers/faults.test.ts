@@ -10,6 +10,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { blockEventLoop } from '../../support/block.js';
 import { isInstalled } from '../../support/debian.js';
 import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddress } from '../../support/ports.js';
 import { NATS, type Program, REDIS, Server } from '../../support/servers/server.js';
 import { answerPeer, cleanups, PEER, rejection, SNAPSHOT } from '../../support/transports/http.js';
@@ -97,6 +98,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
             members,
             registry: true,
             leaderTimeoutMs: STEADY_TIMEOUT_MS,
+            clock: runningClock(),
             transport: transportOf(client(), subscriber()),
           }),
       );

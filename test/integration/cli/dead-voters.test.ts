@@ -3,6 +3,7 @@ import { Discovery, follow } from 'raftbeat/discovery';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test, vi } from 'vitest';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { cleanups, raftbeat, SECRET } from './kit.js';
 
@@ -16,7 +17,8 @@ test('the command that follow() prints by default removes the dead voter', async
   const address = (id: string) => peers.find(({ ip }) => ip === id)?.address ?? '';
   const start = async (ip: string, members: readonly string[]) => {
     const transport = new HttpTransport({ address, secret: SECRET });
-    const node = new RaftNode({ ip, members, transport, registry: true, leaderTimeoutMs: 2_000 });
+    const clock = runningClock();
+    const node = new RaftNode({ ip, members, transport, clock, registry: true, leaderTimeoutMs: 2_000 });
     cleanups.push(() => node.stop());
     await node.start();
     void follow(node, discovery);

@@ -1,6 +1,7 @@
 import { RaftNode, type RaftRequest, type RequestOptions } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { cleanups, raftbeat } from './kit.js';
 
@@ -21,7 +22,8 @@ test("`raftbeat state` fails and prints the leader's health while the leader's r
   }
   async function start(ip: string): Promise<RaftNode> {
     const transport = new LossyTransport({ remoteOrders: true });
-    const node = new RaftNode({ ip, members, transport, registry: true, leaderTimeoutMs: 2_000 });
+    const clock = runningClock();
+    const node = new RaftNode({ ip, members, transport, clock, registry: true, leaderTimeoutMs: 2_000 });
     cleanups.push(() => node.stop());
     await node.start();
     return node;

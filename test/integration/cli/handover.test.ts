@@ -2,13 +2,14 @@ import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { gate } from '../../support/promises.js';
 import { cleanups, raftbeat } from './kit.js';
 
 test('`raftbeat state` succeeds during a handover, and says what the leader is waiting for', async () => {
   const members = await freeAddresses(3);
-  const options = { members, leaderTimeoutMs: 2_000, handoverMs: PATIENCE_MS };
+  const options = { members, leaderTimeoutMs: 2_000, handoverMs: PATIENCE_MS, clock: runningClock() };
   const nodes = members.map((ip) => new RaftNode({ ip, transport: new HttpTransport(), ...options }));
   const step = gate();
   for (const node of nodes)

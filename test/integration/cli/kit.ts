@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { cleanups } from '../../support/cleanups.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run } from '../../support/runs.js';
 
@@ -12,19 +13,14 @@ export { cleanups } from '../../support/cleanups.js';
 
 export const SECRET = 'a secret of some length';
 
-/**
- * Starts three nodes for this test and waits for a leader. The long election timeout keeps the
- * lease valid on a busy machine.
- */
+/** Starts three nodes for this test and waits for a leader. */
 export async function cluster(
   options: HttpTransportOptions = {},
   { registry = false }: { readonly registry?: boolean } = {},
 ) {
   const members = await freeAddresses(3);
-  const nodes = members.map(
-    (ip) =>
-      new RaftNode({ ip, members, transport: new HttpTransport(options), leaderTimeoutMs: 2_000, registry }),
-  );
+  const shared = { members, registry, leaderTimeoutMs: 2_000, clock: runningClock() };
+  const nodes = members.map((ip) => new RaftNode({ ip, transport: new HttpTransport(options), ...shared }));
   cleanups.push(() => Promise.all(nodes.map((node) => node.stop())));
   await Promise.all(nodes.map((node) => node.start()));
   await Promise.all(nodes.map((node) => node.waitForLeader()));

@@ -2,6 +2,7 @@ import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
 import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Previous } from '../../support/previous-release.js';
 import { until } from '../../support/runs.js';
@@ -13,7 +14,7 @@ test('`raftbeat members` can contact any member to add, promote or remove a node
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
   const [ip = ''] = await freeAddresses(1);
   const transport = new HttpTransport({ secret: SECRET });
-  const joiner = new RaftNode({ ip, members: [], transport, registry: true });
+  const joiner = new RaftNode({ ip, members: [], transport, registry: true, clock: runningClock() });
   cleanups.push(() => joiner.stop());
   await joiner.start();
   const change = (...args: readonly string[]) => raftbeat(['members', followers[0].ip, ...args], WITH_SECRET);
@@ -74,6 +75,7 @@ test('`raftbeat members --add` waits for a node that has not started yet', async
     members: [],
     transport: new HttpTransport({ secret: SECRET }),
     registry: true,
+    clock: runningClock(),
   });
   cleanups.push(() => joiner.stop());
   const add = (asked: string, timeout: string) =>
@@ -95,6 +97,7 @@ test('`raftbeat members --remove` warns if no remaining voter can become the lea
         transport: new HttpTransport({ secret: SECRET }),
         registry: true,
         leaderTimeoutMs: STEADY_TIMEOUT_MS,
+        clock: runningClock(),
       }),
   );
   for (const node of nodes) cleanups.push(() => node.stop());
@@ -109,7 +112,13 @@ test('`raftbeat members --remove` warns if no remaining voter can become the lea
 async function addWithPriority(Node = RaftNode, Transport = HttpTransport) {
   const [first = '', second = ''] = await freeAddresses(2);
   const create = (ip: string, members: string[]) =>
-    new Node({ ip, members, transport: new Transport({ secret: SECRET }), registry: true });
+    new Node({
+      ip,
+      members,
+      transport: new Transport({ secret: SECRET }),
+      registry: true,
+      clock: runningClock(),
+    });
   const [leader, joiner] = [create(first, [first]), create(second, [])];
   cleanups.push(() => Promise.all([leader.stop(), joiner.stop()]));
   await Promise.all([leader.elect(), joiner.start()]);

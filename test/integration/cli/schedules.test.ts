@@ -14,6 +14,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddress, freeAddresses } from '../../support/ports.js';
 import { Previous } from '../../support/previous-release.js';
 import { makeDirectory } from '../../support/temp-directory.js';
@@ -42,7 +43,13 @@ async function mounted({
   error = 'mail server is down',
   ...options
 }: DashboardOptions & { name?: string; error?: string } = {}) {
-  const replica = new Replica({ label: 'web-1', record: new MemoryRecord(), leaderTimeoutMs: 1_000, logger });
+  const replica = new Replica({
+    label: 'web-1',
+    record: new MemoryRecord(),
+    leaderTimeoutMs: 1_000,
+    clock: runningClock(),
+    logger,
+  });
   cleanups.push(() => replica.stop());
   const job = vi.fn<(context: ScheduleContext) => unknown>().mockRejectedValueOnce(new Error(error));
   void schedule(replica, { ...RARELY, name, record: new MemoryRecord() }, job);
@@ -84,7 +91,7 @@ describe('raftbeat schedules with the secret', () => {
         ...WITH_SECRET,
       };
       for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
-      const node = fromEnv({ registry: true, leaderTimeoutMs: 2_000, logger });
+      const node = fromEnv({ registry: true, leaderTimeoutMs: 2_000, clock: runningClock(), logger });
       void schedule(node, RARELY, job);
       return node;
     });

@@ -5,6 +5,7 @@ import { MemoryStore, RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run } from '../../support/runs.js';
 import { send } from '../../support/transports/http.js';
@@ -54,6 +55,7 @@ test.each([
           store,
           transport: new Transport({ secret }),
           leaderTimeoutMs: 2_000,
+          clock: runningClock(),
         });
         nodes.set(ip, node);
         cleanups.push(() => node.stop());

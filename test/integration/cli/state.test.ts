@@ -7,6 +7,7 @@ import { MemoryGroupStore, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport, type HttpTransportOptions } from 'raftbeat/http';
 import { expect, test } from 'vitest';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { cleanups, cluster, raftbeat } from './kit.js';
 
@@ -16,7 +17,12 @@ const pem = (name: string): string =>
 /** Starts a single-node cluster for this test. */
 async function single(options: HttpTransportOptions = {}): Promise<string> {
   const [ip = ''] = await freeAddresses(1);
-  const node = new RaftNode({ ip, transport: new HttpTransport(options), registry: true });
+  const node = new RaftNode({
+    ip,
+    transport: new HttpTransport(options),
+    registry: true,
+    clock: runningClock(),
+  });
   cleanups.push(() => node.stop());
   await node.start();
   await node.waitForLeader();

@@ -4,6 +4,7 @@ import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
 import { voterProblems } from '../../../src/cli/voters.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Previous } from '../../support/previous-release.js';
 import { cleanups, raftbeat } from './kit.js';
@@ -17,7 +18,7 @@ async function start(
   Node = RaftNode,
   Transport = HttpTransport,
 ): Promise<RaftNode> {
-  const node = new Node({ leaderTimeoutMs, transport: new Transport(), ...options });
+  const node = new Node({ leaderTimeoutMs, clock: runningClock(), transport: new Transport(), ...options });
   cleanups.push(() => node.stop());
   await node.start();
   return node;
@@ -83,7 +84,8 @@ test('`raftbeat state --voters` fails while a voter is down or has just restarte
 test('`raftbeat state --voters` succeeds on a `RaftHost` cluster until one host stops', async () => {
   const members = await freeAddresses(3);
   const hosts = members.map(
-    (ip) => new RaftHost({ ip, members, leaderTimeoutMs, transport: new HttpTransport() }),
+    (ip) =>
+      new RaftHost({ ip, members, leaderTimeoutMs, clock: runningClock(), transport: new HttpTransport() }),
   );
   cleanups.push(() => Promise.all(hosts.map((host) => host.stop())));
   await Promise.all(hosts.map((host) => host.start()));
@@ -102,7 +104,13 @@ test.each(['ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const)(
     const members = await freeAddresses(3);
     const [a = '', b = '', c = ''] = members;
     const run = async (ip: string, groups: readonly string[], Host = RaftHost, Transport = HttpTransport) => {
-      const host = new Host({ ip, members, leaderTimeoutMs: 1_000, transport: new Transport() });
+      const host = new Host({
+        ip,
+        members,
+        leaderTimeoutMs: 1_000,
+        clock: runningClock(),
+        transport: new Transport(),
+      });
       host.on('warning', () => {});
       cleanups.push(() => host.stop());
       for (const name of groups) host.group(name);

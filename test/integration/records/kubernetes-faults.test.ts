@@ -7,6 +7,7 @@ import { schedule } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { cleanups } from '../../support/cleanups.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { Run } from '../../support/runs.js';
 import { ALL_VERBS } from '../../support/servers/kubernetes.js';
 import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
@@ -28,7 +29,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
   async function expectSameTerm(leader: Replica, disturb: () => Promise<unknown>): Promise<void> {
     const { signal } = await leader.elect();
     await disturb();
-    await delay(leader.metrics().leaderTimeoutMs);
+    await new Promise<void>((resolve) => runningClock().setTimer(resolve, leader.metrics().leaderTimeoutMs));
     expect(signal.aborted).toBe(false);
   }
 

@@ -7,6 +7,7 @@ import { L } from '../../support/constants.js';
 import { expectToPass } from '../../support/expect-to-pass.js';
 import { HANDOVER_MS } from '../../support/jobs/clusters.js';
 import { jobSuite } from '../../support/jobs/suite.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { withoutVirtualTime } from '../../support/promises.js';
 import { Operations } from '../../support/schedules/operations.js';
 import { World } from '../../support/virtual/time.js';
@@ -36,7 +37,8 @@ export function connected(url: string): Records {
 /** Creates a replica in this process, which is stopped when the test ends. */
 export function newReplica(record: SharedRecord, leaderTimeoutMs = TIMEOUT) {
   const warnings: string[] = [];
-  const replica = new Replica({ record, leaderTimeoutMs, label: `replica-${crypto.randomUUID()}` });
+  const label = `replica-${crypto.randomUUID()}`;
+  const replica = new Replica({ record, leaderTimeoutMs, label, clock: runningClock() });
   replica.on('warning', ({ code, message }) => warnings.push(`${code}: ${message}`));
   cleanups.push(() => replica.stop());
   return Object.assign(replica, { warnings });

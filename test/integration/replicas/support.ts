@@ -10,6 +10,7 @@ import {
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { FaultyProxy } from './proxy.js';
 
@@ -71,6 +72,7 @@ export function newReplica(
     record: inPostgres(pool, name, options),
     label: crypto.randomUUID(),
     leaderTimeoutMs,
+    clock: runningClock(),
   });
   const warnings: RaftWarning[] = [];
   cleanups.push(() => replica.stop());

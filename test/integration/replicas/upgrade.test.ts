@@ -2,6 +2,7 @@ import type pg from 'pg';
 import * as current from 'raftbeat/replicas';
 import { afterAll, describe, expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
+import { runningClock } from '../../support/patient-clock.js';
 import { Previous } from '../../support/previous-release.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
 import { poolOn, schemas, sharedServer } from './support.js';
@@ -30,10 +31,8 @@ describe.skipIf(!(await hasPostgres())).each(VERSIONS)(
       let overlaps = 0;
       const start = async ({ Replica, inPostgres }: typeof current): Promise<current.Replica> => {
         const record = inPostgres(poolOn(server.port, config), "it's 名");
-        const replica = new Replica({ record, label: String(all.length), leaderTimeoutMs: 2_000 }).on(
-          'warning',
-          () => {},
-        );
+        const options = { record, label: String(all.length), leaderTimeoutMs: 2_000, clock: runningClock() };
+        const replica = new Replica(options).on('warning', () => {});
         cleanups.push(() => replica.stop());
         all.push(replica);
         void replica.whileLeader(({ fencingToken }) => {
