@@ -71,8 +71,9 @@ export class ExitSignals {
   #explainRepeat(name: string): void {
     const owner = this.#owner;
     if (owner === undefined) return;
-    this.#explainsFrom ??= owner.clock.now() + REPEAT_AFTER_MS;
-    if (owner.clock.now() < this.#explainsFrom) return;
+    const now = owner.clock.now();
+    this.#explainsFrom ??= now + REPEAT_AFTER_MS;
+    if (now < this.#explainsFrom) return;
     this.#explainsFrom = Infinity;
     const { pid, platform } = ownProcess() as Process;
     const command = platform === 'win32' ? `taskkill /F /PID ${pid}` : `kill -9 ${pid}`;

@@ -49,6 +49,13 @@ describe.each([
     return { ...setup, service, raft };
   }
 
+  test('the first signal is not taken for a repeat, even if the process is paused while handling it', async () => {
+    const { options, signalAfter } = await start();
+    let now = options.clock.now();
+    vi.spyOn(options.clock, 'now').mockImplementation(() => (now += 3_000));
+    expect(await signalAfter(0)).not.toContainEqual(expect.stringContaining('is ignored'));
+  });
+
   test('the first signal that comes a second after the first says what it waits for, and how to end it', async () => {
     const { world, service, raft, signalAfter } = await start();
     for (const _shutdown of ['first', 'second']) {
