@@ -1,5 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { RaftController, withoutAdminCommands } from '../../../src/node/controller.js';
+import { A, B } from '../../support/constants.js';
+import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 test.each([{ type: 'resign' }, { type: 'members' }, { type: 'resign', to: 7, v: 99 }])(
   'withoutAdminCommands rejects %j as unauthorized, even if the command is malformed',
@@ -34,3 +36,12 @@ test.each([
     expect(changes[action].mock.calls).toEqual([args]);
   },
 );
+
+test('a node without a registry rejects a members command, and names the missing option', async () => {
+  const cluster = new NodeCluster([A]);
+  await cluster.elect();
+  expect(await cluster.network.receive(A, { type: 'members', action: 'addPeer', ip: B })).toMatchObject({
+    code: 'UNSUPPORTED',
+    message: expect.stringContaining('the registry option'),
+  });
+});

@@ -72,6 +72,12 @@ describe("while the leader's removal is waiting for a lagging voter", () => {
     });
   });
 
+  test("a follower does not report the leader's heartbeats as those of an unknown peer", async () => {
+    const { cluster } = await withPendingRemoval();
+    await cluster.world.advance(2 * H);
+    expect(cluster.messages(C, 'STRANGER')).toEqual([]);
+  });
+
   slowTest('the removal commits and the warnings end when the voter catches up', async () => {
     const { cluster, heal, outcome } = await withPendingRemoval();
     await cluster.world.advance(6 * L);
@@ -168,11 +174,32 @@ slowTest('a removed voter with priority 0 advises adding it again with that prio
   );
 });
 
-test('after its only peer is removed, the leader does not suggest erasing its own store', async () => {
-  const cluster = await ledByA(2);
-  await cluster.settle(cluster.node(A).removePeer(B));
-  await cluster.world.advance(6 * L);
-  expect(cluster.messages(A, 'STRANGER')).toEqual([expect.not.stringContaining('members: []')]);
+describe('after its only peer is removed, the leader does not suggest erasing its own store', () => {
+  async function warningsAfterRemoval(cluster: Deployment) {
+    await cluster.world.advance(L);
+    await cluster.settle(cluster.node(A).removePeer(B));
+    await cluster.world.advance(6 * L);
+    return cluster.messages(A, 'STRANGER');
+  }
+
+  test('if both nodes founded the cluster', async () => {
+    const cluster = new Deployment({ members: [{ ip: A, priority: 9 }, B], registry: true });
+    await cluster.start([A, B]);
+    expect(await cluster.leader()).toBe(A);
+    expect(await warningsAfterRemoval(cluster)).toEqual([expect.not.stringContaining('members: []')]);
+  });
+
+  test('if it joined a cluster that the peer had founded', async () => {
+    const cluster = new Deployment({ registry: true });
+    await cluster.start([B], { members: [B] });
+    await cluster.leader();
+    await cluster.start([A], { members: [B, { ip: A, observer: true }] });
+    await cluster.settle(cluster.node(B).addPeer(A));
+    await cluster.world.advance(L);
+    await cluster.settle(cluster.node(B).promote(A));
+    await cluster.settle(cluster.node(B).resign(A));
+    expect(await warningsAfterRemoval(cluster)).toEqual([expect.not.stringContaining('members: []')]);
+  });
 });
 
 slowTest('if the successor catches up within five election timeouts, nobody warns', async () => {

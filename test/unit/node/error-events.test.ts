@@ -1,4 +1,5 @@
-import { describe, expect, test } from 'vitest';
+import { RaftError, type RaftStore, type Transport } from 'raftbeat';
+import { describe, expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
@@ -40,6 +41,28 @@ describe('the error event', () => {
       expect(cluster.node(A).term).toBe(1);
     },
   );
+
+  test('is emitted when the transport reports an error, and the node keeps leading', async () => {
+    const cluster = new NodeCluster([A]);
+    const { transport, errors } = cluster.peer(A);
+    const start = vi.spyOn(transport as Transport, 'start');
+    await cluster.elect();
+    const error = new RaftError('UNREACHABLE', 'the broker connection was closed');
+    start.mock.lastCall?.[2]?.(error);
+    await cluster.advance(H);
+    expect([errors, cluster.leaders]).toEqual([[error], [A]]);
+  });
+
+  test('is emitted when the store reports that it was lost, and the node stops', async () => {
+    const cluster = new NodeCluster([A]);
+    const { store, transport, errors } = cluster.peer(A);
+    const open = vi.spyOn(store as RaftStore, 'open');
+    await cluster.elect();
+    const error = new RaftError('STORE_FAILED', 'another process has taken over the store');
+    open.mock.lastCall?.[1]?.(error);
+    await cluster.advance(H);
+    expect([errors, cluster.leaders, transport.isServing]).toEqual([[error], [], false]);
+  });
 
   test('does not crash the process when no error listener is registered', async () => {
     const cluster = new NodeCluster([A, B, C], { listens: false });

@@ -73,6 +73,21 @@ describe('writes that a follower forwards to the leader', () => {
     expect(sentBy(cluster, follower)).toEqual([['0', '1'], ['2'], ['3'], ['4'], ['5']]);
   });
 
+  test("are split so that the reply fits the transport's limit even if every write conflicts", async () => {
+    const maxRequestBytes = 30_000;
+    const { cluster, leader, followers } = await registryCluster();
+    const [{ node, transport }] = followers;
+    Object.assign(transport, { maxRequestBytes });
+    // A conflict quotes the key, so each of these characters takes four bytes in the reply.
+    const key = '"'.repeat(128);
+    const writes = Array.from({ length: 70 }, () =>
+      node.publish(key, 1, { ifTimestamp: 7 }).catch(({ code }) => code),
+    );
+    expect(new Set(await cluster.settle(Promise.all(writes)))).toEqual(new Set(['CONFLICT']));
+    const sizes = cluster.answered(leader.ip, 'writes').map(({ reply }) => JSON.stringify(reply).length);
+    expect(Math.max(...sizes)).toBeLessThanOrEqual(maxRequestBytes);
+  });
+
   slowTest('are split into requests of at most 1,000 writes', async () => {
     const { cluster, followers } = await registryCluster();
     const [follower] = followers;

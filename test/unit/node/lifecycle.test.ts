@@ -4,6 +4,7 @@ import type { ExitSignals } from '../../../src/runtime/exit-signals.js';
 import { Lifecycle } from '../../../src/runtime/lifecycle.js';
 import { A, B, DEADLINE, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
+import { EVERY_MINUTE, elected } from '../../support/schedules/service.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 import { beat } from '../../support/virtual/requests.js';
@@ -418,4 +419,15 @@ test('when the Raft core throws unexpectedly, the node stops and emits an INTERN
   tick.mockRestore();
   expect(leader.errors).toMatchObject([{ code: 'INTERNAL', cause }]);
   expect(leader.transport.isServing).toBe(false);
+});
+
+test('stop() warns that it waits for a scheduled run with runLeaseMs, and resolves when the result is stored', async () => {
+  const service = await elected('nodes', { usesRecord: true });
+  service.add({ ...EVERY_MINUTE, runLeaseMs: 8_000 }, (_, instance) => instance.work(6_000));
+  const { control, process } = service.leader;
+  await service.finish(control.runNow());
+  await service.runTo(6);
+  await service.finish(process.stop());
+  expect(service.record.value).toContain('"succeeded"');
+  expect(service.messages('STOP_DELAYED')).toEqual([expect.stringContaining('Set timeoutMs')]);
 });

@@ -11,6 +11,7 @@ import { A, B, C, L } from '../../support/constants.js';
 import { PatientClock } from '../../support/patient-clock.js';
 import { freeAddress } from '../../support/ports.js';
 import { slowTest } from '../../support/sweeps.js';
+import { Deployment } from '../../support/virtual/deployment.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
 const OWN = '127.0.0.1:7001';
@@ -123,4 +124,12 @@ test('a duplicate node id is reported even if the other process takes seconds to
   await cluster.elect();
   await cluster.advance(5 * L);
   expect(cluster.peers[0]?.errors).toMatchObject([{ code: 'DUPLICATE_PEER', ip: A }]);
+});
+
+test('a single node without a registry does not attribute an unknown peer to a lost store', async () => {
+  const cluster = new Deployment({});
+  await cluster.start([A], { members: [A] });
+  await cluster.start([B], { members: [B, { ip: A, observer: true }] });
+  await cluster.world.advance(3 * L);
+  expect(cluster.messages(A, 'STRANGER')).toEqual([expect.stringMatching(/give all members the same list$/)]);
 });

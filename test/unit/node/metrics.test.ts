@@ -2,7 +2,7 @@ import { type RaftMetrics, RaftNode, type SentMetrics } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { RaftController } from '../../../src/node/controller.js';
 import { A, B, C, DEADLINE, H, L, LATENCY, LEASE } from '../../support/constants.js';
-import { forbidUnhandledRejections, settle } from '../../support/promises.js';
+import { forbidUnhandledRejections, gate, settle } from '../../support/promises.js';
 import { withLateMember } from '../../support/virtual/late-member.js';
 import { LOSE, type Treatment } from '../../support/virtual/network.js';
 import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.js';
@@ -192,6 +192,38 @@ describe('metrics()', () => {
     await node.start();
     await cluster.until(() => node.isLeader());
     expect(node.metrics()).toMatchObject({ isRunning: true, leaderChanges: 2, electionsWon: 2, term: 2 });
+  });
+});
+
+describe('the health in metrics()', () => {
+  test('gives a silent peer time to respond to a new leader before it reports the peer as missing', async () => {
+    const cluster = new NodeCluster([{ ip: A, priority: 2 }, B, C]);
+    cluster.network.treat((from, to) => (from === C || to === C ? LOSE : null));
+    await cluster.start();
+    await cluster.until(() => cluster.leaders.includes(A));
+    await cluster.advance(H);
+    expect(cluster.node(A).metrics().health.missing).toEqual([]);
+    await cluster.advance(L);
+    expect(cluster.node(A).metrics().health.missing).toEqual([C]);
+  });
+
+  test('says what a new cluster needs if members are missing at the first start', async () => {
+    const cluster = new NodeCluster([A, B, C], { stored: null });
+    await cluster.node(A).start();
+    await cluster.advance(5 * L);
+    expect(cluster.node(A).metrics().health.text).toContain('A new cluster needs every member running');
+  });
+
+  test('reports a handover only until the lease expires', async () => {
+    const { cluster, leader } = await electedCluster();
+    void leader.node.whileLeader(() => gate().shut, { name: 'poll' });
+    await cluster.advance(H);
+    void leader.node.stop();
+    await cluster.advance(H);
+    expect(leader.node.metrics().health.text).toContain('It is waiting for the whileLeader job "poll"');
+    cluster.network.isolate(leader.ip);
+    await cluster.advance(L);
+    expect(leader.node.metrics().health.text).toMatch(/^There is no leader/);
   });
 });
 

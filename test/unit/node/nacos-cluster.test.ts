@@ -285,3 +285,9 @@ test('under the Nacos rules, node.peers shows random timer values for a peer tha
     heartbeatDueMs: 0,
   });
 });
+
+test('under the Nacos rules, a node reports no startup wait', async () => {
+  const cluster = new NodeCluster([A, B, C], { rules: 'nacos' });
+  await cluster.node(A).start();
+  expect(await ask(cluster, A, { type: 'state' })).toMatchObject({ startupWaitMs: 0 });
+});

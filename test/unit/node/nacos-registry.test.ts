@@ -123,6 +123,11 @@ describe('a Nacos publish', () => {
       'rejected',
     ],
     ['fails without affecting the next write if the peers reject it', refused, 'pending'],
+    [
+      'fails without affecting the next write if the cause is not a timeout',
+      new RaftError('NOT_LEADER', ''),
+      'pending',
+    ],
   ])('%s', async (_what, error, next) => {
     const { nacos } = registry(A);
     const first = nacos.publish({ key, value });
@@ -137,6 +142,12 @@ describe('a Nacos publish', () => {
     const { nacos } = registry(A);
     for (let count = 0; count < 1_000; count++) void nacos.publish({ key, value });
     await expect(nacos.publish({ key, value })).rejects.toMatchObject({ code: 'BUSY' });
+  });
+
+  test('is accepted after 1,000 others have finished', async () => {
+    const { nacos } = registry(B);
+    await Promise.all(Array.from({ length: 1_000 }, () => nacos.publish({ key, value })));
+    await expect(nacos.publish({ key, value })).resolves.toBeUndefined();
   });
 
   test('fails with UNSUPPORTED under the raftbeat rules', async () => {

@@ -54,6 +54,8 @@ describe('the default options', () => {
       rejoin: 'majority',
       nacosDatums: null,
       registry: undefined,
+      readmit: true,
+      requireElectable: false,
       sendBeatOnly: false,
       releaseOnDisconnect: false,
       stopOnSignals: [],
@@ -516,18 +518,26 @@ describe('the registry option', () => {
 test.each([null, 0, 'true', {}])(
   'releaseOnDisconnect must be true or false, not %s',
   (releaseOnDisconnect) => {
-    expect(optionError({ ip: IP, releaseOnDisconnect }).message).toMatch(/^releaseOnDisconnect: expected/);
+    expect(optionError({ ip: IP, releaseOnDisconnect }).message).toMatch(
+      /^releaseOnDisconnect: expected true or false/,
+    );
   },
 );
 
 test('releaseOnDisconnect cannot be combined with the Nacos rules', () => {
   const options = { ip: IP, rules: 'nacos', releaseOnDisconnect: true };
-  expect(optionError(options).message).toMatch(/^releaseOnDisconnect: expected/);
+  expect(optionError(options).message).toMatch(/^releaseOnDisconnect: expected false with rules: 'nacos'/);
   expect(resolveOptions({ ip: IP, rules: 'nacos', releaseOnDisconnect: false }).rules).toBe('nacos');
 });
 
 test.each([null, 0, 'true', {}])('sendBeatOnly must be true or false, not %s', (sendBeatOnly) => {
   expect(optionError({ ip: IP, sendBeatOnly }).message).toMatch(/^sendBeatOnly: expected/);
+});
+
+test.each(['readmit', 'requireElectable'])('%s must be a boolean, not a string', (name) => {
+  expect(optionError({ ip: IP, [name]: 'false' }).message).toBe(
+    `${name}: expected true or false, got "false"`,
+  );
 });
 
 describe('the nacosDatums option', () => {

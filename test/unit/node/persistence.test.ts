@@ -1,5 +1,5 @@
 import { type PeerReply, RaftError } from 'raftbeat';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { A, B, C, H, L, LATENCY } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
 import { Deployment } from '../../support/virtual/deployment.js';
@@ -131,6 +131,19 @@ describe('while a node waits for its store to finish a save,', () => {
     expect(cluster.tooEarly).toEqual([]);
   });
 
+  test("a deposed leader aborts its job's signal without waiting for the save", async () => {
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    const { signal } = await leader.node.elect();
+    // Reading `signal.aborted` would check the lease, and abort the signal by itself.
+    const onAbort = vi.fn();
+    signal.addEventListener('abort', onAbort);
+    leader.store.hangs = true;
+    void cluster.network.receive(leader.ip, beat(followers[0].ip, 4));
+    await settle();
+    expect(onAbort).toHaveBeenCalledOnce();
+  });
+
   test('it starts no second save', async () => {
     const { cluster, own } = await voter();
     own.store.hangs = true;
@@ -211,6 +224,16 @@ describe('when a save to the store fails', () => {
     expect(own.node.leader).toBe(null);
     expect(own.events).toEqual([]);
     await expect(waiting).rejects.toMatchObject({ code: 'STORE_FAILED' });
+  });
+
+  test('a follower that was switching to a new leader still emits leaderLost for the old one', async () => {
+    const cluster = new NodeCluster();
+    const { leader, followers } = await cluster.elect();
+    const [own, other] = followers;
+    own.store.saveFault = { how: 'reject', cause: new Error('full') };
+    await cluster.network.receive(own.ip, beat(other.ip, 4));
+    await settle();
+    expect(own.events.at(-1)).toBe(`leaderLost ${leader.ip} 1`);
   });
 
   test('a leader steps down and emits leaderLost', async () => {

@@ -1,5 +1,6 @@
 import { RaftError, type RaftErrorCode } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
+import { ORIGINAL_STORE } from '../../../src/core/joining/store-binding.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, outcome, settle } from '../../support/promises.js';
 import { LOSE, type Treatment } from '../../support/virtual/network.js';
@@ -58,6 +59,8 @@ describe('addPeer()', () => {
     for (const [view, learner] of [
       [{ learner: 5, rejoinId: 6 }, 5],
       [{ rejoinId: 6 }, 6],
+      [{ store: 7 }, 7],
+      [{ store: ORIGINAL_STORE }, undefined],
     ] as const) {
       const { cluster, leader } = await newCluster(view);
       expect(await statusOf(cluster, leader.node.addPeer(D, { priority: 3 }))).toBe('done');
@@ -132,6 +135,19 @@ describe('membership changes', () => {
     expect(await statusOf(cluster, follower.node.promote(B))).toBe('NO_LEADER');
     expect(await statusOf(cluster, leader.node.stop())).toBe('done');
     expect(await statusOf(cluster, leader.node.promote(B))).toBe('NOT_RUNNING');
+  });
+
+  test("do not interrupt the leader's job if its removal was requested in an earlier term", async () => {
+    const { cluster, leader, follower } = await newCluster();
+    await cluster.settle(leader.node.resign(follower.ip));
+    const { signal } = await cluster.settle(follower.node.elect());
+    await cluster.advance(H);
+    const change = { action: 'remove', ip: follower.ip };
+    const request = { type: 'member', process: 5, number: 6, term: 1, change };
+    expect(await cluster.settle(cluster.network.receive(follower.ip, request))).toMatchObject({
+      code: 'OUTCOME_UNKNOWN',
+    });
+    expect(signal.aborted).toBe(false);
   });
 
   test('are rejected with UNSUPPORTED by a node that has no registry', async () => {

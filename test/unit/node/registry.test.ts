@@ -107,7 +107,10 @@ describe('publish()', () => {
     const named = (count: number) =>
       Object.fromEntries(Array.from({ length: count }, (_, at) => [`n${at}`, 1]));
     for (const { node } of [leader, followers[0]]) {
-      expect(await cluster.resultOf(node.publish('k', named(30_000)))).toBe('TOO_LARGE');
+      await expect(node.publish('k', named(30_000))).rejects.toMatchObject({
+        code: 'TOO_LARGE',
+        message: expect.stringContaining('too many property names'),
+      });
       expect(await cluster.resultOf(node.publish('k', named(15_000)))).toMatchObject({ key: 'k' });
     }
   });
@@ -143,6 +146,17 @@ describe('publish()', () => {
     expect(await cluster.resultOf(cluster.network.receive(leader.ip, request))).toMatchObject({
       outcomes: [{ code: 'TOO_LARGE' }, { timestamp: 1 }],
     });
+  });
+
+  test.each([
+    ['key is 6 characters long; the limit is 5', '123456', 1],
+    ['value is 902 characters long as JSON; the limit is 900', 'k', 'x'.repeat(900)],
+    ["key and value need 1207 bytes, which exceeds the transport's limit of 1000", 'k', '€'.repeat(400)],
+  ])('names the exceeded limit: %s', async (message, key, value) => {
+    const cluster = new NodeCluster([A], { registry: { maxKeyLength: 5, maxValueLength: 900 } });
+    Object.assign(cluster.peer(A).transport, { maxRequestBytes: MESSAGE_FRAME_BYTES + 1_000 });
+    const { node } = (await cluster.elect()).leader;
+    await expect(node.publish(key, value)).rejects.toMatchObject({ code: 'TOO_LARGE', message });
   });
 
   test.each(['leader', 'follower'])(
@@ -316,6 +330,23 @@ describe('registry reads:', () => {
     expect(await cluster.resultOf(followers[0].node.readDatum('k'))).toBe('TIMEOUT');
   });
 
+  test.each([
+    ['is not a string', undefined, 'BAD_REQUEST', /^key must be a string/],
+    ["exceeds the transport's limit", '€'.repeat(1_000), 'TOO_LARGE', /^key needs 3002 bytes/],
+  ])(
+    'readDatum on a follower rejects a key that %s, without forwarding it',
+    async (_, key, code, message) => {
+      const { cluster, followers } = await registryCluster();
+      const [{ ip, node, transport }] = followers;
+      Object.assign(transport, { maxRequestBytes: 3_000 });
+      await expect(node.readDatum(key as string)).rejects.toMatchObject({
+        code,
+        message: expect.stringMatching(message),
+      });
+      expect(cluster.sent(ip, 'read')).toEqual([]);
+    },
+  );
+
   test('keys() is sorted and can filter by prefix', async () => {
     const { cluster, leader } = await registryCluster();
     for (const key of ['b/2', 'a/1', 'b/1']) await cluster.resultOf(leader.node.publish(key, 1));
@@ -337,6 +368,13 @@ describe('registry reads:', () => {
 });
 
 describe('with a registry,', () => {
+  test('every store learns of committed writes, so that it can compact its log', async () => {
+    const { cluster, leader } = await registryCluster();
+    await cluster.settle(leader.node.publish('k', 1));
+    await cluster.advance(2 * H);
+    expect(cluster.peers.map(({ store }) => store.kept?.copy().tail)).toEqual([[], [], []]);
+  });
+
   test('acknowledged writes survive a full cluster restart', async () => {
     const { cluster, leader } = await registryCluster();
     for (let at = 0; at < 5; at++) await cluster.resultOf(leader.node.publish(`k${at}`, at));

@@ -1,5 +1,6 @@
-import { describe, expect, test } from 'vitest';
-import { A, B, C } from '../../support/constants.js';
+import type { StoredState } from 'raftbeat';
+import { describe, expect, test, vi } from 'vitest';
+import { A, B, C, IN_USE } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
@@ -19,12 +20,14 @@ describe('startup warnings:', () => {
   });
 
   test('EMPTY_STORE advises calling addPeer() only if the registry is enabled and automatic readmission is off', async () => {
-    for (const options of [{}, { registry: true }, { registry: true, readmit: false }]) {
+    for (const options of [{}, { readmit: false }, { registry: true }, { registry: true, readmit: false }]) {
       const cluster = new NodeCluster([A, B, C], { durable: true, stored: null, ...options });
       const messages: string[] = [];
       cluster.node(A).on('warning', ({ message }) => messages.push(message));
       await cluster.node(A).start();
-      expect(messages.map((message) => message.includes('addPeer'))).toEqual([options.readmit === false]);
+      expect(messages.map((message) => message.includes('addPeer'))).toEqual([
+        options.registry === true && options.readmit === false,
+      ]);
     }
   });
 
@@ -47,4 +50,14 @@ describe('startup warnings:', () => {
     await node.start();
     expect(errors).toMatchObject([{ code: 'LISTENER_FAILED' }]);
   });
+});
+
+test('a node explains its startup wait in the log only if its store is empty', async () => {
+  const logged = async (stored: StoredState | null) => {
+    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+    await new NodeCluster([A, B, C], { stored, logger }).node(A).start();
+    return logger.info.mock.calls.map(([, message]) => message);
+  };
+  expect(await logged(null)).toEqual([expect.stringContaining('found no earlier election')]);
+  expect(await logged(IN_USE)).toEqual([]);
 });

@@ -63,6 +63,13 @@ test.each<[string, (extra: object) => unknown]>([
   },
 );
 
+test('addPeer() names itself when it reports an unknown option or an invalid priority', async () => {
+  const warnings = processWarnings();
+  const added = (await registry()).addPeer('b', { priority: -1, weight: 1 } as object);
+  await expect(added).rejects.toThrow(/^addPeer/);
+  expect(warnings()).toEqual(['addPeer: ignoring unknown field "weight"']);
+});
+
 test.each(['secrt', 'Secret', 'secrets', 'secert', 'TLS', 'tsl', 'mtls', 'remote_order'])(
   'HTTP and WebSocket transports reject the option %s as a likely misspelling of a security option',
   (name) => {
@@ -117,8 +124,8 @@ test.each<[string, string, (node: RaftNode) => unknown]>([
   ],
   ['listen', 'prefix', (it) => it.listen({ prefx: 'a' } as never, () => {})],
   ['listen', 'listener: expected a function', (it) => it.listen('a', undefined as never)],
-  ['publish', 'ifTimestap', (it) => it.publish('a', 1, { ifTimestap: 0 } as object)],
-  ['remove', 'ifTimestap', (it) => it.remove('a', { ifTimestap: 0 } as object)],
+  ['publish', 'publish has no option "ifTimestap"', (it) => it.publish('a', 1, { ifTimestap: 0 } as object)],
+  ['remove', 'remove has no option "ifTimestap"', (it) => it.remove('a', { ifTimestap: 0 } as object)],
   ['addPeer', 'an integer from 0 to 1000, got NaN', (it) => it.addPeer('b', { priority: Number.NaN })],
   ['addPeer', 'an integer from 0 to 1000, got "2"', (it) => it.addPeer('b', { priority: '2' as never })],
 ])('%s() rejects an invalid argument with an error that contains %j', async (_name, what, call) => {
