@@ -109,9 +109,24 @@ describe('with a registry,', () => {
     ]);
   });
 
+  test.each([
+    ['a:1, b:1 (priority 2), c:1', [A, { ip: B, priority: 2 }, C]],
+    ['a:1, b:1 (observer), c:1', [A, { ip: B, observer: true }, C]],
+  ])('the MEMBERS_IGNORED warning shows a member whose settings differ: [%s]', async (shown, configured) => {
+    const cluster = new Deployment({ members, registry: true }).keepStores();
+    await cluster.start(members);
+    await cluster.leader();
+    await cluster.world.advance(L);
+    await cluster.start([C], { members: configured });
+    expect(cluster.messages(C, 'MEMBERS_IGNORED')).toEqual([
+      expect.stringContaining(`[${shown}] is ignored in favor of the registry's stored list [a:1, b:1, c:1]`),
+    ]);
+  });
+
   test.each<[string, Partial<RaftNodeOptions>, boolean]>([
     ['emitted for three nodes with memory stores', {}, true],
     ['emitted for a joining node with a memory store', { members: [] }, true],
+    ['emitted for a single voter with an observer', { members: [A, { ip: B, observer: true }] }, true],
     ['not emitted for a single node', { members: [A] }, false],
     ['not emitted for a durable store', { store: new TestStore(null, true) }, false],
     ['not emitted on a MemoryNetwork', { transport: new MemoryNetwork().transport() }, false],
@@ -122,9 +137,11 @@ describe('with a registry,', () => {
       stop: async () => {},
       request: () => Promise.reject(new Error('down')),
     };
-    const codes: string[] = [];
+    const messages: string[] = [];
     await using node = new RaftNode({ ip: A, members, registry: true, transport, ...options });
-    await node.on('warning', ({ code }) => codes.push(code)).start();
-    expect(codes.includes('VOLATILE_REGISTRY')).toBe(warns);
+    await node
+      .on('warning', ({ code, message }) => code === 'VOLATILE_REGISTRY' && messages.push(message))
+      .start();
+    expect(messages).toEqual(warns ? [expect.stringMatching(/no durable store.*Set the store option/)] : []);
   });
 });

@@ -1,14 +1,15 @@
-import { recoverCluster } from 'raftbeat';
+import { type Member, recoverCluster } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { Deployment } from '../../support/virtual/deployment.js';
+import { LOSE } from '../../support/virtual/network.js';
 
 forbidUnhandledRejections();
 
 const D = 'd:1';
 
-async function withData(members: readonly (string | { ip: string; priority: number })[], options = {}) {
+async function withData(members: readonly (string | Member)[], options = {}) {
   const cluster = new Deployment({ members, registry: true, ...options }).keepStores();
   await cluster.start([A, B, C]);
   await cluster.settle(cluster.node(await cluster.leader()).publish('k', 1));
@@ -189,6 +190,14 @@ test.each([A, B])(
     expect(await followAdvice(cluster, via)).toEqual(['k']);
   },
 );
+
+test('a node that removes the last voter with a priority above 0 warns even if its own member list lags', async () => {
+  const cluster = await withData([A, { ip: B, priority: 0 }, { ip: C, observer: true }]);
+  cluster.network.treat((_, to, { type }) => (to === C && type === 'beat' ? LOSE : null));
+  await cluster.settle(cluster.node(C).removePeer(A));
+  expect(cluster.node(C).members).toHaveLength(3);
+  expect(cluster.messages(C, 'NO_LEADER')).toEqual([expect.stringMatching(/^a:1 was the last voter/)]);
+});
 
 test('the health text advises recovery if no voter has a priority above 0', async () => {
   const cluster = await withData(ONE_ELECTABLE);

@@ -100,6 +100,18 @@ describe('Watchers.attach()', () => {
     expect(calls.toSorted()).toEqual(['b', 'c gone', 'd']);
   });
 
+  test('keeps the newer data visible while a restarted node catches up in several commits', () => {
+    const { listeners } = setUp();
+    listeners.attach(committed([put('a', 1)], [put('a', 2)], [put('a', 3)]));
+    const behind = new Datums(
+      { base: committed().view(), tail: [{ revision: { term: 1, seq: 1 }, ops: [put('a')] }] },
+      1_000,
+    );
+    listeners.attach(behind);
+    listeners.changed(behind.fold(1));
+    expect(listeners.visible.get('a')?.timestamp).toBe(3);
+  });
+
   test('notifies no listener if the node has no registry', () => {
     const { listeners, calls, listener } = setUp();
     listeners.add({ prefix: '' }, listener);
