@@ -4,8 +4,11 @@
  */
 export const PATIENCE_MS = 120_000;
 
+/** How long a loaded machine can pause every process. An upper bound on real time needs room for one pause. */
+export const PAUSE_MS = 3_200;
+
 /**
- * The election timeout for real-time tests in which the leader must keep its lease. A loaded machine can pause a
- * process for longer than the default of 500 ms.
+ * The election timeout for real-time tests in which the leader must keep its lease. The lease lasts 90% of the
+ * timeout and is renewed every 20%, so at least 3.5 s remain when a pause begins.
  */
-export const STEADY_TIMEOUT_MS = 3_000;
+export const STEADY_TIMEOUT_MS = 5_000;

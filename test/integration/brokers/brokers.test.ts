@@ -4,7 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vite
 import type { Receive } from '../../../src/runtime/transport.js';
 import { blockEventLoop } from '../../support/block.js';
 import { testContract } from '../../support/contract-tests.js';
-import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { PATIENCE_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { MEDIUMS, type Medium } from '../../support/servers/brokers.js';
 import { Server } from '../../support/servers/server.js';
@@ -194,7 +194,7 @@ function rules({ program, newClient, publishRaw }: Medium): void {
           members,
           transport,
           registry: true,
-          leaderTimeoutMs: STEADY_TIMEOUT_MS,
+          leaderTimeoutMs: 3_000,
           clock: runningClock(),
         });
         node.on('makeLeader', () => {

@@ -9,7 +9,7 @@ import { RedisTransport } from 'raftbeat/redis';
 import { describe, expect, test, vi } from 'vitest';
 import { blockEventLoop } from '../../support/block.js';
 import { isInstalled } from '../../support/debian.js';
-import { PATIENCE_MS, STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { PATIENCE_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddress } from '../../support/ports.js';
 import { NATS, type Program, REDIS, Server } from '../../support/servers/server.js';
@@ -97,7 +97,7 @@ describe.skipIf(!(await isInstalled('redis-server')))('The transport over Redis'
             ip,
             members,
             registry: true,
-            leaderTimeoutMs: STEADY_TIMEOUT_MS,
+            leaderTimeoutMs: 3_000,
             clock: runningClock(),
             transport: transportOf(client(), subscriber()),
           }),

@@ -1,7 +1,7 @@
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { PAUSE_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Previous } from '../../support/previous-release.js';
@@ -9,6 +9,8 @@ import { until } from '../../support/runs.js';
 import { cleanups, cluster, raftbeat, SECRET } from './kit.js';
 
 const WITH_SECRET = { RAFTBEAT_SECRET: SECRET };
+/** `--timeout` also limits each request, which must not time out because of a pause. */
+const SHORT_TIMEOUT = String(PAUSE_MS + 1_000);
 
 test('`raftbeat members` can contact any member to add, promote or remove a node', async () => {
   const { leader, followers } = await cluster({ secret: SECRET }, { registry: true });
@@ -60,7 +62,7 @@ test('`raftbeat members` waits for a leader until --timeout', async () => {
     () => 'the loss of the leader',
   );
   const change = ['members', asked.ip, '--remove', leader.ip];
-  const timedOut = await raftbeat([...change, '--timeout', '1000'], WITH_SECRET);
+  const timedOut = await raftbeat([...change, '--timeout', SHORT_TIMEOUT], WITH_SECRET);
   expect([timedOut.code, timedOut.stderr]).toEqual([1, expect.stringContaining('no leader')]);
   const done = raftbeat([...change, '--timeout', '50000'], WITH_SECRET);
   await other.start();
@@ -80,7 +82,8 @@ test('`raftbeat members --add` waits for a node that has not started yet', async
   cleanups.push(() => joiner.stop());
   const add = (asked: string, timeout: string) =>
     raftbeat(['members', asked, '--add', ip, '--timeout', timeout], WITH_SECRET);
-  for (const asked of [leader.ip, ip]) expect((await add(asked, '500')).stderr).toContain(`${ip}`);
+  const timedOut = await Promise.all([leader.ip, ip].map((asked) => add(asked, SHORT_TIMEOUT)));
+  for (const { stderr } of timedOut) expect(stderr).toContain(ip);
   const done = add(leader.ip, '50000');
   await joiner.start();
   expect(await done).toMatchObject({ code: 0 });
@@ -96,7 +99,7 @@ test('`raftbeat members --remove` warns if no remaining voter can become the lea
         members,
         transport: new HttpTransport({ secret: SECRET }),
         registry: true,
-        leaderTimeoutMs: STEADY_TIMEOUT_MS,
+        leaderTimeoutMs: 3_000,
         clock: runningClock(),
       }),
   );

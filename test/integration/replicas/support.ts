@@ -9,7 +9,6 @@ import {
 } from 'raftbeat/replicas';
 import { afterAll, beforeAll, beforeEach } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
-import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { type Postgres, startPostgres } from '../../support/servers/postgres.js';
 import { FaultyProxy } from './proxy.js';
@@ -65,7 +64,7 @@ export function dedicated(pool: pg.Pool, name: string, options?: PostgresOptions
 export function newReplica(
   pool: pg.Pool,
   name = 'lease',
-  leaderTimeoutMs = STEADY_TIMEOUT_MS,
+  leaderTimeoutMs = 3_000,
   options?: PostgresOptions,
 ): WatchedReplica {
   const replica = new Replica({
