@@ -7,10 +7,11 @@ import { schedule } from 'raftbeat/schedule';
 import { expect, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { cleanups } from '../../support/cleanups.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { Run } from '../../support/runs.js';
 import { ALL_VERBS } from '../../support/servers/kubernetes.js';
-import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
+import { expectFailover, Fleet } from '../replicas/fleet.js';
 import { describeOnKubernetes } from './cluster.js';
 import { connected, newReplica } from './suite.js';
 
@@ -22,7 +23,7 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     JSON.stringify({ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name } });
   const holderOf = (name: string) =>
     cluster().kubectl(`get lease ${name} -o jsonpath={.spec.holderIdentity}`);
-  const replicaOn = (name: string, url = account().url, timeoutMs = TIMEOUT) =>
+  const replicaOn = (name: string, url = account().url, timeoutMs?: number) =>
     newReplica(connected(url).open(name), timeoutMs);
 
   /** Asserts that a leader keeps its lease during `disturb`, and for a whole timeout afterwards. */
@@ -176,7 +177,9 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
 
   test('a client-go leader elector waits while a raftbeat replica holds the Lease, and vice versa', async () => {
     const name = newName();
-    const replica = replicaOn(name);
+    // The scheduler measures the replica's lease in real time.
+    const replica = replicaOn(name, account().url, STEADY_TIMEOUT_MS);
+    const longerThanEitherLeaseMs = 1.5 * STEADY_TIMEOUT_MS;
     const first = await replica.elect();
     const args = `--kubeconfig=${cluster().config} --secure-port=0 --leader-elect-resource-name=${name} --leader-elect-resource-namespace=default --leader-elect-lease-duration=6s --leader-elect-renew-deadline=4s --leader-elect-retry-period=500ms`;
     const scheduler = new Run(
@@ -188,17 +191,17 @@ describeOnKubernetes('replicas on a Kubernetes API server', ({ cluster, account 
     cleanups.push(() => scheduler[Symbol.asyncDispose]());
     const acquired = /successfully acquired lease/i;
     await scheduler.says(/attempting to acquire/i);
-    await delay(3 * TIMEOUT);
+    await delay(longerThanEitherLeaseMs);
     expect([first.signal.aborted, acquired.test(scheduler.output)]).toEqual([false, false]);
 
     await replica.resign();
     await scheduler.says(acquired);
     const holder = await holderOf(name);
-    await delay(3 * TIMEOUT);
+    await delay(longerThanEitherLeaseMs);
     expect([replica.leader?.ip, replica.metrics().electionsWon]).toEqual([holder, 1]);
 
-    scheduler.signal('SIGKILL');
     const killedAt = nowMs();
+    scheduler.signal('SIGKILL');
     expect((await replica.elect()).fencingToken).toBeGreaterThan(first.fencingToken);
     // The replica must wait for the scheduler's lease to expire. That takes 6 s, minus the time since the
     // scheduler's last renewal.

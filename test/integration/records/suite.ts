@@ -11,8 +11,9 @@ import { runningClock } from '../../support/patient-clock.js';
 import { withoutVirtualTime } from '../../support/promises.js';
 import { Operations } from '../../support/schedules/operations.js';
 import { World } from '../../support/virtual/time.js';
-import { expectFailover, Fleet, TIMEOUT } from '../replicas/fleet.js';
+import { expectFailover, Fleet } from '../replicas/fleet.js';
 import { checkUnderFaults } from '../schedules/faults.js';
+import { createReleasedLease } from './create.js';
 import { connect, type Records } from './open.js';
 
 /**
@@ -35,7 +36,7 @@ export function connected(url: string): Records {
 }
 
 /** Creates a replica in this process, which is stopped when the test ends. */
-export function newReplica(record: SharedRecord, leaderTimeoutMs = TIMEOUT) {
+export function newReplica(record: SharedRecord, leaderTimeoutMs = 2_500) {
   const warnings: string[] = [];
   const label = `replica-${crypto.randomUUID()}`;
   const replica = new Replica({ record, leaderTimeoutMs, label, clock: runningClock() });
@@ -68,6 +69,7 @@ export function recordSuite(
   describe('with real processes', () => {
     test('exactly one new leader is elected after each kill -9, pause, SIGTERM or deletion of the lease record', async () => {
       await using fleet = new Fleet(url());
+      await createReleasedLease(url(), fleet.settings.name);
       for (const wallOffsetMs of [-3_600_000, 0, 3_600_000, 0])
         await fleet.start(1, { wallOffsetMs, cleanupMs: 300 });
       let { pid: leader } = await fleet.nextLeader();

@@ -6,14 +6,12 @@ import { join } from 'node:path';
 import { type ExpectStatic, expect as globalExpect } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
 import { compiled } from '../../support/compiled.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { until } from '../../support/runs.js';
 import type { Entry, Settings } from './program.js';
 
-/**
- * The election timeout, in ms. It is long enough that scheduling delays on a busy machine stay within the
- * asserted bounds.
- */
-export const TIMEOUT = 2_500;
+/** The election timeout, in ms. */
+export const TIMEOUT = STEADY_TIMEOUT_MS;
 export const PROGRAM = await compiled(new URL('program.ts', import.meta.url));
 
 /**
@@ -98,7 +96,7 @@ export class Fleet implements AsyncDisposable {
 
 /**
  * Asserts that a new leader is elected after `faultAt` and within two election timeouts of `readyAt`. Returns
- * the new leader's pid.
+ * the new leader's pid. A failover takes up to 1.2 timeouts, which leaves room for a pause of the machine.
  */
 export async function expectFailover(fleet: Fleet, faultAt: number, readyAt = nowMs()): Promise<number> {
   const { at, pid } = await fleet.nextLeader(faultAt);

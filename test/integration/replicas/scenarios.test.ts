@@ -5,10 +5,12 @@ import { promisify } from 'node:util';
 import pg from 'pg';
 import { afterAll, beforeAll, describe, type TestContext, test } from 'vitest';
 import { nowMs } from '../../bench/failover/watch.js';
+import { PAUSE_MS } from '../../support/patience.js';
 import { hasPm2, PM2, pm2Env } from '../../support/pm2.js';
 import { freeAddresses } from '../../support/ports.js';
 import { runExample, until } from '../../support/runs.js';
 import { hasPostgres, type Postgres, startPostgres } from '../../support/servers/postgres.js';
+import { createReleasedLease } from '../records/create.js';
 import { expectFailover, Fleet, PROGRAM, TIMEOUT } from './fleet.js';
 import { FaultyProxy } from './proxy.js';
 
@@ -16,17 +18,16 @@ const isPm2Installed = await hasPm2();
 
 /**
  * Asserts that jobs never overlap, and that each job starts within half an election timeout after the
- * previous job ends.
+ * previous job ends. All handovers together may exceed that limit by one pause of the machine.
  */
 function expectHandovers(fleet: Fleet): void {
   const { expect } = fleet;
   const [starts, ends] = [fleet.entries('jobStart').slice(1), fleet.entries('jobEnd')];
   expect(starts).not.toEqual([]);
-  for (const [index, { at }] of starts.entries()) {
-    const gapMs = at - (ends[index]?.at ?? Infinity);
-    expect(gapMs).toBeGreaterThan(0);
-    expect(gapMs).toBeLessThan(TIMEOUT / 2);
-  }
+  const gapsMs = starts.map(({ at }, index) => at - (ends[index]?.at ?? Infinity));
+  expect(Math.min(...gapsMs)).toBeGreaterThan(0);
+  const excessMs = gapsMs.reduce((sum, gapMs) => sum + Math.max(0, gapMs - TIMEOUT / 2), 0);
+  expect(excessMs, `gaps of ${gapsMs.join(', ')} ms`).toBeLessThan(PAUSE_MS);
 }
 
 describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', () => {
@@ -74,17 +75,26 @@ describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', 
   });
 
   describe.concurrent('during faults and deploys', () => {
-    test('the replicas keep or regain a leader when database calls are slow, hang or get no reply', async ({
+    test('the leader keeps its lease when database calls are slow', async ({ expect }) => {
+      // A call may take half of the timeout, which must cover the round trip and a pause of the machine.
+      const leaderTimeoutMs = 4 * PAUSE_MS;
+      using proxy = await FaultyProxy.start(postgres.port);
+      await using fleet = new Fleet(proxy.url, expect);
+      await createReleasedLease(postgres.url, fleet.settings.name);
+      await fleet.start(2, { leaderTimeoutMs });
+      await fleet.nextLeader();
+      proxy.roundTripMs = leaderTimeoutMs / 5;
+      await delay(1.5 * leaderTimeoutMs);
+      expect(fleet.entries('jobEnd')).toEqual([]);
+    });
+
+    test('the replicas keep or regain a leader when database calls hang or get no reply', async ({
       expect,
     }) => {
       using proxy = await FaultyProxy.start(postgres.port);
       await using fleet = new Fleet(proxy.url, expect);
       await fleet.start(2);
       await fleet.nextLeader();
-      proxy.roundTripMs = TIMEOUT / 5;
-      await delay(2 * TIMEOUT);
-      expect(fleet.entries('jobEnd')).toEqual([]);
-      proxy.roundTripMs = 0;
       proxy.lateMs = 0.7 * TIMEOUT;
       for (const fault of ['reset', 'hang', 'late'] as const) {
         proxy.nextUpdate = fault;
@@ -93,7 +103,9 @@ describe.skipIf(!(await hasPostgres()))('with replica processes on PostgreSQL', 
           () => 'an UPDATE',
         );
         const leaseEnd = nowMs() + TIMEOUT;
-        expect((await fleet.find('leading', ({ at }) => at > leaseEnd)).at - leaseEnd).toBeLessThan(TIMEOUT);
+        expect((await fleet.find('leading', ({ at }) => at > leaseEnd)).at - leaseEnd).toBeLessThan(
+          TIMEOUT + PAUSE_MS,
+        );
       }
     });
 

@@ -2,8 +2,9 @@ import { type DedicatedRecord, Replica, type SharedRecord } from 'raftbeat/repli
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import type { ExpectStatic } from 'vitest';
-import { encodeEntry } from '../../../../src/replicas/lease-entry.js';
+import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
 import { FaultyProxy } from '../../replicas/proxy.js';
+import { createReleasedLease, RELEASED } from '../create.js';
 import { connect, type Records } from '../open.js';
 
 export type Use = 'lease' | 'schedules';
@@ -15,22 +16,6 @@ export interface UserOptions {
   readonly priority?: number;
   readonly runLeaseMs?: number;
   readonly loginMs?: number;
-}
-
-/** A released lease spares the first leader its wait. */
-const RELEASED = encodeEntry({
-  state: 'released',
-  writer: 'w',
-  sequence: 1,
-  label: 'old',
-  term: 1,
-  timeoutMs: 1,
-});
-
-/** Creates a record unless it exists. */
-export async function create(url: string, name: string, value: string): Promise<void> {
-  const records = connect(url);
-  await records.open(name).swap(null, value, new AbortController()).finally(records.close);
 }
 
 type Calls = Pick<SharedRecord, 'read' | 'swap'>;
@@ -68,7 +53,7 @@ export class RecordUser implements AsyncDisposable {
     proxy.loginMs = options.loginMs ?? 0;
     proxied.port = String(proxy.port);
     const { name = crypto.randomUUID() } = options;
-    if (use === 'lease') await create(url, name, RELEASED);
+    if (use === 'lease') await createReleasedLease(url, name);
     const user = new RecordUser(expect, use, name, proxy, connect(proxied.href), options);
     await user.replica.start();
     return user;
@@ -80,7 +65,7 @@ export class RecordUser implements AsyncDisposable {
     name: string,
     proxy: FaultyProxy,
     records: Records,
-    { leaderTimeoutMs = 5_000, priority, runLeaseMs }: UserOptions,
+    { leaderTimeoutMs = STEADY_TIMEOUT_MS, priority, runLeaseMs }: UserOptions,
   ) {
     [this.#expect, this.use, this.name, this.proxy, this.#records] = [expect, use, name, proxy, records];
     const record = this.#watched(records.open(name));

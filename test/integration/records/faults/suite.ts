@@ -6,8 +6,9 @@ import { readDocument } from '../../../docs/documents.js';
 import { compiled } from '../../../support/compiled.js';
 import { Run } from '../../../support/runs.js';
 import { FaultyProxy } from '../../replicas/proxy.js';
+import { create } from '../create.js';
 import { connect } from '../open.js';
-import { create, RecordUser, type Use, type UserOptions } from './record-user.js';
+import { RecordUser, type Use, type UserOptions } from './record-user.js';
 
 export interface FaultServer {
   /** Connects with an ordinary account, which works on both servers. */
