@@ -4,6 +4,7 @@ import pg from 'pg';
 import { dashboard } from 'raftbeat/dashboard';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 
 const { DATABASE_URL, LABEL = '', PORT, FAILS, CRON = '', RAFTBEAT_UI_TOKEN: token } = process.env;
 
@@ -11,7 +12,7 @@ const pool = new pg.Pool({ connectionString: DATABASE_URL });
 const raft = new Replica({
   record: inPostgres(pool, 'lease'),
   label: LABEL,
-  leaderTimeoutMs: 3_000,
+  leaderTimeoutMs: STEADY_TIMEOUT_MS,
   stopOnSignals: true,
   logger: console,
 });

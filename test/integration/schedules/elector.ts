@@ -6,10 +6,10 @@ import { connect } from '../records/open.js';
  * Starts a replica if DATABASE_URL is set, and otherwise a node with a registry. It prints `ready` once there
  * is a leader, and stops on SIGTERM.
  */
-export async function startElector() {
+export async function startElector(leaderTimeoutMs: number) {
   const url = process.env['DATABASE_URL'];
   const records = url ? connect(url) : undefined;
-  const options = { leaderTimeoutMs: 1_500, stopOnSignals: false };
+  const options = { leaderTimeoutMs, stopOnSignals: false };
   const raft = records
     ? new Replica({ ...options, record: records.open('lease') })
     : fromEnv({ ...options, registry: true });

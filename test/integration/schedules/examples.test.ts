@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, runExample } from '../../support/runs.js';
 import { Fleet, gapsIn } from './fleet.js';
@@ -23,6 +24,8 @@ test('the NestJS example survives two rolling deploys', async () => {
     runExample('nestjs/main.ts', [], {
       ...env,
       ...ENV,
+      // A run has only one attempt here, so a lost lease could lose the run.
+      RAFTBEAT_TIMEOUT_MS: String(STEADY_TIMEOUT_MS),
       PORT: apis[instance]?.split(':')[1],
       TSX_TSCONFIG_PATH: 'examples/nestjs/tsconfig.json',
     }),

@@ -15,7 +15,8 @@ export interface LogEntry {
 }
 
 const [directory = '', instance] = process.argv.slice(2);
-const { raft, records, record } = await startElector();
+// A short timeout is enough, because the checks hold however often the leader changes.
+const { raft, records, record } = await startElector(1_500);
 
 const lastRun = () => raft.metrics().schedules?.[0]?.lastRun;
 

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { compiled } from '../../support/compiled.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
@@ -29,7 +30,8 @@ test.runIf(await hasPostgres())(
 
 /** Runs a rolling deploy in the worst order, which always restarts the instance that is running the job. */
 async function checkDeploy(databaseUrl: string): Promise<void> {
-  const due = new Date(Date.now() + 10_000);
+  // The first election must be over by then, even after a slow start and a pause of the machine.
+  const due = new Date(Date.now() + 3 * STEADY_TIMEOUT_MS);
   const daily = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;
   const fleet: Fleet = new Fleet(
     await freeAddresses(3),

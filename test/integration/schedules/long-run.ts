@@ -4,10 +4,11 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { schedule } from 'raftbeat/schedule';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { startElector } from './elector.js';
 
 const [directory = '', cron = ''] = process.argv.slice(2);
-const { raft, records, record } = await startElector();
+const { raft, records, record } = await startElector(STEADY_TIMEOUT_MS);
 
 setInterval(() => {
   const run = raft.metrics().schedules?.[0]?.lastRun;

@@ -6,6 +6,7 @@ import type { Run as StoredRun } from '../../../../src/schedule/state/state.js';
 import { compiled } from '../../../support/compiled.js';
 import { PATIENCE_MS } from '../../../support/patience.js';
 import { Run, until } from '../../../support/runs.js';
+import { createReleasedLease } from '../../records/create.js';
 import { connect } from '../../records/open.js';
 import { type Event, RUN_LEASE_MS, type Settings } from './job.js';
 
@@ -34,6 +35,7 @@ export class Deployment implements AsyncDisposable {
 
   /** Starts process 0 and a run on it, and then process 1. */
   async startRun(holder: Partial<Settings> = {}): Promise<void> {
+    await createReleasedLease(this.#settings.url, this.#settings.service);
     await this.start(holder);
     await this.event('polling');
     this.process(0).signal('SIGUSR2');

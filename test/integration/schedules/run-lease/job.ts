@@ -3,11 +3,12 @@ import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ScheduleContext } from 'raftbeat/schedule';
+import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
 
-export const LEADER_TIMEOUT_MS = 2_000;
-export const RUN_LEASE_MS = 15_000;
+export const LEADER_TIMEOUT_MS = STEADY_TIMEOUT_MS;
+export const RUN_LEASE_MS = 3 * LEADER_TIMEOUT_MS;
 /** Long enough to cost the leader its lease, and less than half of the run lease. */
-export const FAULT_MS = 5_000;
+export const FAULT_MS = 1.2 * LEADER_TIMEOUT_MS;
 
 export interface Settings {
   readonly id: number;

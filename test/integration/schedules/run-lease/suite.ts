@@ -18,7 +18,7 @@ interface Database {
 export async function expectOneUndisturbedAttempt(
   expect: ExpectStatic,
   service: Deployment,
-  waitMs = RUN_LEASE_MS + 2 * LEADER_TIMEOUT_MS,
+  waitMs = RUN_LEASE_MS + LEADER_TIMEOUT_MS,
 ): Promise<void> {
   await sleep(waitMs);
   expect(await service.finishRun(), service.output).toMatchObject({ attempt: 1, result: 'succeeded' });
