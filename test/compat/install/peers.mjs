@@ -17,6 +17,8 @@ import { WebSocketTransport } from 'raftbeat/websocket';
 
 setTimeout(() => assert.fail('timed out'), 60_000).unref();
 
+// The default lease would not outlast a pause of a loaded machine.
+const preset = 'service';
 const members = process.argv.slice(2);
 const nodes = members.map(
   (ip) =>
@@ -24,7 +26,7 @@ const nodes = members.map(
       ip,
       members,
       registry: true,
-      leaderTimeoutMs: 2_000,
+      preset,
       transport: new WebSocketTransport({ secret: 'shared by all of them' }),
       store: new LmdbStore(`./data/${ip}`),
     }),
@@ -80,7 +82,7 @@ class App {
   }
 }
 WhileLeader()(App.prototype, 'poll');
-Module({ imports: [RaftbeatModule.forRoot({ elector: () => new RaftNode({ ip: 'nest' }) })] })(App);
+Module({ imports: [RaftbeatModule.forRoot({ elector: () => new RaftNode({ ip: 'nest', preset }) })] })(App);
 const app = await NestFactory.createApplicationContext(App, { logger: false });
 while (steps.length === 0) await delay(10);
 await app.close();

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { RaftNode } from 'raftbeat';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, runExample } from '../../support/runs.js';
 import { cleanups, raftbeat, SECRET } from './kit.js';
@@ -29,7 +30,7 @@ test('with a witness, the cluster survives the loss of either server', async () 
       RAFTBEAT_ADDRESS: ip,
       RAFTBEAT_MEMBERS,
       RAFTBEAT_DATA_DIR: folder,
-      RAFTBEAT_TIMEOUT_MS: '2000',
+      RAFTBEAT_TIMEOUT_MS: String(STEADY_TIMEOUT_MS),
     };
     return runExample('deployment/service.ts', [], { ...env, RAFTBEAT_SECRET: SECRET });
   };

@@ -7,6 +7,7 @@ import { expect, test } from 'vitest';
 import { ROOT, snippetsOfKind } from '../../docs/documents.js';
 import { cleanups } from '../../support/cleanups.js';
 import { canUnshare } from '../../support/namespaces.js';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
 import { freeAddresses } from '../../support/ports.js';
 import { Run, until } from '../../support/runs.js';
 import { tarball } from '../../support/tarball.js';
@@ -76,7 +77,7 @@ function viewOf(ip: string): Promise<View | null> {
     .catch(() => null);
 }
 
-async function startCluster({ hasSmallDisks = false } = {}) {
+async function startCluster({ hasSmallDisks = false, timeoutMs = STEADY_TIMEOUT_MS } = {}) {
   const [directory, remove] = await makeDirectory();
   const ips = await freeAddresses(3);
   const runs = new Map<string, Run>();
@@ -97,7 +98,7 @@ async function startCluster({ hasSmallDisks = false } = {}) {
       RAFTBEAT_ADDRESS: ip,
       RAFTBEAT_MEMBERS: ips.join(),
       RAFTBEAT_DATA_DIR: data,
-      RAFTBEAT_TIMEOUT_MS: '2000',
+      RAFTBEAT_TIMEOUT_MS: String(timeoutMs),
     };
     const mounted = ['--mount', 'sh', '-c', 'mount -t tmpfs -o size=4m tmpfs "$0" && exec "$@"', data];
     const run = hasSmallDisks
@@ -133,7 +134,8 @@ function expectEventsToMatch({ ownEvents, isLeader }: View): void {
 }
 
 test('subscribers agree with isLeader() after a deploy, kill -9 and a pause', async () => {
-  const { ips, start, agreedLeader, runOf } = await startCluster();
+  // A short timeout is enough, because the checks hold however often the leader changes.
+  const { ips, start, agreedLeader, runOf } = await startCluster({ timeoutMs: 2_000 });
   await agreedLeader();
 
   for (const ip of ips) {

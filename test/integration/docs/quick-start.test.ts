@@ -5,10 +5,13 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { assert, test, vi } from 'vitest';
 import { readDocument } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
+import { PAUSE_MS } from '../../support/patience.js';
 import { until } from '../../support/runs.js';
 
 /** The default election timeout of `fromEnv()`. */
 const TIMEOUT_MS = 5_000;
+/** The time limit for the first election, which allows for a pause of the machine. */
+const FIRST_JOB_MS = 1.5 * TIMEOUT_MS + PAUSE_MS;
 /** The time limit for a failover, which allows for several split votes. */
 const FAILOVER_MS = 4 * TIMEOUT_MS;
 const JOB = /running the job with token (\d+)/;
@@ -79,7 +82,7 @@ test.concurrent.for(TRIALS)(
     );
     leader.signal(signal);
     const signaledAt = performance.now();
-    expect.soft(signaledAt - listeningAt, 'ms until the first job').toBeLessThanOrEqual(1.5 * TIMEOUT_MS);
+    expect.soft(signaledAt - listeningAt, 'ms until the first job').toBeLessThanOrEqual(FIRST_JOB_MS);
 
     const successor = () => runs.find((run) => run !== leader && JOB.test(run.stdout));
     await until(() => successor() !== undefined || performance.now() - signaledAt > FAILOVER_MS, output);

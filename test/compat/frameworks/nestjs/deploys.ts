@@ -1,5 +1,6 @@
 import pg from 'pg';
 import { expect, onTestFinished, test } from 'vitest';
+import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
 import { freeAddresses } from '../../../support/ports.js';
 import { type Run, until } from '../../../support/runs.js';
 import type { Project } from '../project.js';
@@ -31,7 +32,7 @@ export function testDeploys(project: Project, databaseUrl: () => string): void {
       const processes: Run[] = [];
       const output = () => processes.map((run) => run.output).join('---\n');
       const start = async (address: string) => {
-        const run = project.start(['node', 'dist/cluster.js', elector], {
+        const run = project.start(['node', 'dist/cluster.js', elector, String(STEADY_TIMEOUT_MS)], {
           ...env,
           RAFTBEAT_ADDRESS: address,
         });

@@ -3,6 +3,7 @@ import { mkdtempSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { expectWorkingDashboard } from '../../../support/dashboard/mounted.js';
+import { STEADY_TIMEOUT_MS } from '../../../support/patience.js';
 import { freeAddresses } from '../../../support/ports.js';
 import { type Project, splitBy } from '../project.js';
 
@@ -100,7 +101,7 @@ export function testService(project: Project): void {
     const instances = await project.startCluster(['node', 'dist/copied.js'], {
       JEST_WORKER_ID: '1',
       NODE_ENV: 'test',
-      RAFTBEAT_TIMEOUT_MS: '4000',
+      RAFTBEAT_TIMEOUT_MS: String(STEADY_TIMEOUT_MS),
     });
     const [leader, others] = await splitBy(instances, /report sent/);
     expect(leader.run.output).toContain(`LOG [Raft] raftbeat: ${leader.ip} is now the leader`);

@@ -14,6 +14,8 @@ function newNode(ip) {
   return new RaftNode({
     ip,
     members,
+    // The default lease would not outlast a pause of a loaded machine.
+    preset: 'service',
     transport: new HttpTransport({ secret: 'shared by all of them' }),
     store,
   });

@@ -12,7 +12,7 @@ import {
 } from 'raftbeat/nestjs';
 import { inPostgres, Replica } from 'raftbeat/replicas';
 
-const TIMING = { leaderTimeoutMs: 3_000, handoverMs: 60_000 };
+const TIMING = { leaderTimeoutMs: Number(process.argv[3]), handoverMs: 60_000 };
 
 class Db {
   readonly pool = new Pool({ connectionString: process.env.DATABASE_URL });
