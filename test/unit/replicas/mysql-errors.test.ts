@@ -28,9 +28,9 @@ it("passes on an authentication plugin's reply, and turns its DOMException into 
     working: () => async () => token,
     failing: () => () => Promise.reject(cause),
   });
-  const logIn = async (name: string) => plugins[name]?.({} as never)(Buffer.alloc(0));
+  const logIn = async (name: string): Promise<unknown> => plugins[name]?.({} as never)(Buffer.alloc(0));
   expect(await logIn('working')).toBe(token);
-  const error = await logIn('failing').catch((thrown) => thrown);
+  const error = (await logIn('failing').catch((thrown) => thrown)) as { code?: string };
   // The driver assigns a code, which is read-only on a DOMException.
   error.code = 'AUTH_SWITCH_PLUGIN_ERROR';
   expect(error).toMatchObject({ message: expect.stringContaining('timed out'), cause });
