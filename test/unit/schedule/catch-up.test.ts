@@ -90,6 +90,19 @@ describe('a schedule on a single node', () => {
     expect(cluster.ticks()).toEqual([1, 4]);
   });
 
+  test('applies the `catchUp` limit to runs that wait for a late run that no failover delayed', async () => {
+    // Runs are due at -20, 4, 5, 9 and 10 s.
+    const cron = '0,24,25,29,30 * * * * *';
+    const definitions = [{ id: `${cron} UTC`, firstSeenAtMs: wallMs(-100), replacedAtMs: null }];
+    const { cluster } = singleNode(
+      { cron },
+      (_, peer) => delay(peer, cluster.attempts.length === 1 ? 7_500 : 3_000),
+      new ScheduleRecord().edit({ definitions, cursorMs: wallMs(-25) }),
+    );
+    await cluster.runTo(11);
+    expect(cluster.ticks()).toEqual([-20, 5, 10]);
+  });
+
   test('keeps skipped runs in the health report until the next regular run succeeds', async () => {
     const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(-20) }));
     await cluster.runTo(9);

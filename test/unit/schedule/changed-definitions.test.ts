@@ -180,6 +180,20 @@ describe('when a node replaces the stored cron expression,', () => {
     expect(cluster.faults()).toHaveLength(faults);
   });
 
+  test('a missed run is reported even if the new expression has the same time', async () => {
+    const definitions = [{ ...other, id: '*/5 * * * * * UTC' }];
+    const { cluster } = singleNode(
+      {},
+      undefined,
+      new ScheduleRecord().edit({ definitions, cursorMs: wallMs(-25) }),
+    );
+    await cluster.runTo(1);
+    expect(cluster.ticks()).toEqual([]);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([
+      expect.stringContaining(`runs from ${iso(-20)} through ${iso(0)};`),
+    ]);
+  });
+
   test('if the expression changes from A to B and back to A, only the runs missed under B are reported', async () => {
     const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit());
     const own = record.state.definitions.map((definition) => ({ ...definition, replacedAtMs: wallMs(12) }));

@@ -8,11 +8,11 @@ forbidUnhandledRejections();
 describe.each(kindsOr('replicas'))(
   "on %s, while a former leader's attempt overlaps with the retry,",
   (kind) => {
-    async function overlapping() {
+    async function overlapping(history: 'full' | 'none' = 'full') {
       const service = await elected(kind);
       const calls: { returns(value: unknown): void; throws(error: Error): void }[] = [];
       service.add(
-        { ...EVERY_MINUTE, history: 'full' },
+        { ...EVERY_MINUTE, history },
         () => new Promise((returns, throws) => calls.push({ returns, throws })),
       );
       await service.finish(service.leader.control.runNow());
@@ -67,6 +67,35 @@ describe.each(kindsOr('replicas'))(
       expect(service.leader.attempts).toMatchObject([{ error: 'error 1' }, { result: 'running' }]);
       expect(service.messages('SCHEDULE_INTERRUPTED')).toEqual([
         expect.stringContaining('another leader has taken over'),
+      ]);
+    });
+
+    test('a late failure does not give the retry its instance or error', async () => {
+      const { service, end } = await overlapping();
+      await end(1, 'throws', 2_000);
+      expect(service.leader.attempts.map(({ instance, error }) => [instance, error])).toEqual([
+        [service.starts[0]?.instance.ip, 'error 1'],
+        [service.leader.ip, undefined],
+      ]);
+    });
+
+    test('a late failure is not said to be made up for by the success of another run', async () => {
+      const { service, end } = await overlapping();
+      await end(2, 'returns');
+      await service.finish(service.leader.control.runNow());
+      await service.runTo(11);
+      await end(3, 'returns');
+      await end(1, 'throws', 2_000);
+      expect(service.messages('SCHEDULE_INTERRUPTED')).toEqual([
+        expect.stringContaining('another leader has taken over'),
+      ]);
+    });
+
+    test('a late success warns of the overlap even without a history', async () => {
+      const { service, end } = await overlapping('none');
+      await end(1, 'returns', 2_000);
+      expect(service.messages('SCHEDULE_INTERRUPTED')).toEqual([
+        expect.stringContaining('may have overlapped'),
       ]);
     });
 

@@ -61,6 +61,15 @@ describe.each(kindsOr('groups'))('for schedules on %s,', (kind) => {
   });
 });
 
+test('the last duration is that of the previous run while the next one is in progress', async () => {
+  const cluster = new ScheduleCluster();
+  void cluster.add({}, (_, peer) => delay(peer, 2_000));
+  await cluster.runTo(11);
+  expect(cluster.status).not.toHaveProperty('lastDurationMs');
+  await cluster.runTo(21);
+  expect(cluster.status).toMatchObject({ lastRun: { result: 'running' }, lastDurationMs: 2_000 });
+});
+
 test('a busy schedule does not hide the log entries of another one', async () => {
   const { entries, logger } = recordingLogger();
   const cluster = new ScheduleCluster([A], { logger });

@@ -150,3 +150,33 @@ test('the metrics show a lost run for five minutes, even if the next run succeed
   await cluster.runTo(320);
   expect(cluster.status).not.toHaveProperty('hasRecentLoss');
 });
+
+describe('the metrics', () => {
+  test.each([
+    ['forget a skipped run that is made up for', { cursorMs: wallMs(-20) }, -10, undefined],
+    ['still show a skipped run after a rerun of another time', { cursorMs: wallMs(-20) }, -30, true],
+    ['still show two skipped runs if only one is made up for', { cursorMs: wallMs(-30) }, -20, true],
+  ])('%s', async (_, state, seconds, hasRecentLoss) => {
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit(state));
+    await cluster.runTo(1);
+    expect(cluster.status?.hasRecentLoss).toBe(true);
+    await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(seconds)) }));
+    await cluster.runTo(2);
+    expect([cluster.ticks(), cluster.status?.hasRecentLoss]).toEqual([[0, seconds], hasRecentLoss]);
+  });
+
+  test('do not count a run that a pause has skipped as lost', async () => {
+    const record = new ScheduleRecord().edit({ cursorMs: wallMs(-20), resumedAtMs: wallMs(0) });
+    const { cluster } = singleNode({}, undefined, record);
+    await cluster.runTo(1);
+    expect(cluster.warned('SCHEDULE_SKIPPED')).toEqual([expect.stringContaining('was paused')]);
+    expect(cluster.status).not.toHaveProperty('hasRecentLoss');
+  });
+});
+
+test('a run that a former leader claimed but never started is not a fault', async () => {
+  const run = storedRun(0, { result: 'pending', attempt: 0, finishedAtMs: null, retryAtMs: wallMs(0) });
+  const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
+  await cluster.advance(100);
+  expect([cluster.status?.lastRun?.result, cluster.faults()]).toEqual(['pending', []]);
+});

@@ -63,7 +63,9 @@ test.each<[string, (namespace: 'one' | 'other', name: string) => SharedRecord]>(
   vi.stubEnv('KUBERNETES_SERVICE_HOST', '127.0.0.1');
   const warningsFor = async (record: SharedRecord) =>
     (await runWith(offline(open('one', 'billing')), offline(record))).warnings;
-  expect(await warningsFor(open('one', 'billing'))).toEqual([expect.stringContaining('same name')]);
+  expect(await warningsFor(open('one', 'billing'))).toEqual([
+    expect.stringContaining('schedule "a" has the same name'),
+  ]);
   expect(await warningsFor(open('one', 'billing-schedules'))).toEqual([]);
   expect(await warningsFor(open('other', 'billing'))).toEqual([]);
 });

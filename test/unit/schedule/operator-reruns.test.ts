@@ -57,6 +57,7 @@ describe('an operator cannot double a run that', () => {
 
   test.each([
     ['its retry is overdue', {}, 11.6, 'BUSY', [10, 10]],
+    ['its retry is overdue before it counts as hung', { retryDelaysMs: [100] }, 11, 'BUSY', [10, 10]],
     ['waits for a configured delay', { retryDelaysMs: [60_000] }, 11, 'accepted', [10, 10]],
     ['is reported as hung', { maxAttempts: 1 }, 16.5, 'BUSY', [10]],
   ])('has timed out but not returned, and %s', async (_, options, seconds, answer, ticks) => {
@@ -81,6 +82,33 @@ describe('an operator cannot double a run that', () => {
     await cluster.runTo(0.5);
     record.edit({ run: storedRun(0, { attempt: 2, result: 'running', finishedAtMs: null }) });
     await expect(runAgain(cluster, wallMs(0))).rejects.toMatchObject({ code: 'BUSY' });
+  });
+});
+
+describe('while there is no leader,', () => {
+  test.each(['latest', 'none'] as const)(
+    'a due run is refused, because the next leader will start it (catchUp: %s)',
+    async (catchUp) => {
+      const { cluster } = singleNode({ catchUp }, undefined, new ScheduleRecord().edit());
+      await cluster.advance(11_000);
+      await expect(runAgain(cluster, wallMs(10))).rejects.toMatchObject({
+        code: 'BUSY',
+        message: expect.stringContaining('wait for the leader'),
+      });
+      await cluster.start();
+      await cluster.runTo(13);
+      expect(cluster.ticks()).toEqual([10]);
+    },
+  );
+
+  test('the overdue retry of a failed run is not mistaken for a job that hangs', async () => {
+    const run = storedRun(0, { result: 'failed', retryAtMs: wallMs(1) });
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
+    await cluster.advance(2_000);
+    await runAgain(cluster, wallMs(-10));
+    await cluster.start();
+    await cluster.runTo(4);
+    expect(cluster.ticks()).toEqual([0, -10]);
   });
 });
 

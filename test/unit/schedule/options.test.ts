@@ -27,7 +27,7 @@ test.each(
     maxAttempts: [0, 1.5, '3'],
     catchUp: ['all', 'constructor', -1, Infinity, true],
     timeoutMs: [0, Number.NaN, '100'],
-    record: [{}, null],
+    record: [{}, null, { swap() {} }],
     signal: [new AbortController()],
   }).flatMap(([option, values]) => values.map((value) => [option, value] as const)),
 )('schedule() rejects an invalid option without waiting for a leader (%s: %j)', async (option, value) => {
@@ -49,6 +49,20 @@ test.each([
   expect(cluster.node(A).metrics().schedules).toMatchObject([
     { nextRunAtMs: Date.parse(next), lastRun: null },
   ]);
+});
+
+test('the error for a pool that is passed as `record` does not reveal its password', async () => {
+  await expect(new ScheduleCluster().add({ record: { password: 'hunter2' } as never })).rejects.toMatchObject(
+    {
+      code: 'BAD_OPTION',
+      message: 'record: expected a SharedRecord, such as the result of inPostgres(pool, name)',
+    },
+  );
+});
+
+test('the error for an invalid cron expression has the parse error as its cause', async () => {
+  const error = await new ScheduleCluster().add({ cron: '61 * * * *' }).catch((reason) => reason);
+  expect(error.message).toBe(`cron: cannot parse "61 * * * *": ${error.cause.message}`);
 });
 
 test('schedule() requires the `record` option if the node has no registry', async () => {

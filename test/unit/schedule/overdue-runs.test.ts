@@ -65,7 +65,9 @@ describe('when the leader has not registered a schedule, a follower', () => {
     const { cluster, record, leader } = await onFollower();
     record.edit({ run: storedRun(0, { result: 'running', term: termOf(leader.node.term) }) });
     await cluster.runTo(7);
-    expect(cluster.warned('SCHEDULE_OVERDUE')).toHaveLength(warnings);
+    expect(cluster.warned('SCHEDULE_OVERDUE')).toEqual(
+      Array(warnings).fill(expect.stringContaining('the leader lacks this schedule')),
+    );
   });
 
   test.each(['attempt', 'leader'])(

@@ -46,6 +46,7 @@ describe('with retryDelaysMs: [60_000, 600_000],', () => {
 
 test.each([
   ['the last delay repeats', { retryDelaysMs: [2_000, 5_000], maxAttempts: 4 }, [10, 12, 17, 22]],
+  ['a single delay repeats', { retryDelaysMs: [5_000], maxAttempts: 3 }, [10, 15, 20]],
   ['maxAttempts can cut the list short', { retryDelaysMs: [2_000, 5_000], maxAttempts: 2 }, [10, 12]],
   ['a delay may be shorter than the default', { retryDelaysMs: [0, 0, 0] }, [10, 10, 10, 10]],
   ['an empty list means no retry', { retryDelaysMs: [] }, [10]],

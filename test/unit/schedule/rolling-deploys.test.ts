@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import {
@@ -156,5 +157,22 @@ describe('for schedules on a single node,', () => {
     await cluster.runTo(2);
     expect(cluster.ticks()).toEqual(ticks);
     expect(cluster.errorMessages).toEqual(errors.map((error) => expect.stringMatching(error)));
+  });
+
+  test('a retry that only handovers had allowed is dropped once the next run is due', async () => {
+    const run = storedRun(-10, { result: 'interrupted', attempt: 3, handovers: 3, retryAtMs: wallMs(-9) });
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ cursorMs: wallMs(-10), run }));
+    await cluster.runTo(2);
+    expect(cluster.ticks()).toEqual([0]);
+    expect(cluster.errorMessages).toEqual([
+      expect.stringContaining(`gave up on the run for ${iso(-10)}; attempt 3 of 3 did not succeed`),
+    ]);
+  });
+
+  test('a schedule that has had nothing to store does not delay stop()', async () => {
+    const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit());
+    await cluster.runTo(1);
+    await cluster.finish(cluster.node(A).stop());
+    expect([cluster.now, cluster.warnings]).toEqual([1_000, []]);
   });
 });

@@ -1,4 +1,6 @@
+import type { RaftNode } from 'raftbeat';
 import type { SharedRecord } from 'raftbeat/replicas';
+import type { ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { fail, hang } from '../../support/schedules/schedule-cluster.js';
@@ -8,9 +10,9 @@ import { sweepOr } from '../../support/sweeps.js';
 forbidUnhandledRejections();
 
 /** Starts a manual run with a lease of 8 s at 5 s, moves leadership at 6 s, and returns at 8.5 s. */
-async function detached(kind: Kind, job: Job = hang) {
+async function detached(kind: Kind, job: Job = hang, options: Partial<ScheduleOptions> = {}) {
   const service = await elected(kind, { usesRecord: true });
-  service.add({ ...EVERY_MINUTE, runLeaseMs: 8_000 }, job);
+  service.add({ ...EVERY_MINUTE, runLeaseMs: 8_000, ...options }, job);
   const holder = service.leader;
   await service.finish(holder.control.runNow());
   await service.runTo(6);
@@ -98,6 +100,53 @@ test('a leased run is stored again in a fresh state from a leader that never saw
   service.record.value = JSON.stringify(document);
   await service.runTo(25);
   expect([signal.aborted, service.leader.status.lastRun?.result]).toEqual([false, 'succeeded']);
+});
+
+test('a leased run keeps its retry if it times out just after the state is deleted', async () => {
+  const job: Job = ({ attempt, signal }, instance) => attempt === 1 && instance.work(60_000, signal);
+  const { service } = await detached('replicas', job, { timeoutMs: 3_600 });
+  await service.eraseState();
+  await service.runTo(13);
+  expect(service.leader.status.lastRun).toMatchObject({ result: 'succeeded', attempt: 2 });
+});
+
+describe('after another instance has completed a leased run and a later run, deleteState() repeats neither', () => {
+  /** Starts a manual run at 5 s whose first attempt fails at 15 s, and moves leadership at 6 s. */
+  async function overtaken(holderOptions: Partial<ScheduleOptions>) {
+    const service = await elected('nodes', { usesRecord: true });
+    const holder = service.leader;
+    const options = { ...EVERY_MINUTE, runLeaseMs: 30_000, ...holderOptions };
+    service.add(options, () => service.starts.length === 1 && holder.work(10_000).then(fail), [holder]);
+    service.add(EVERY_MINUTE, undefined, service.followers);
+    await service.finish(holder.control.runNow());
+    await service.runTo(6);
+    await service.finish<unknown>(holder.raft.resign());
+    await service.runTo(11);
+    await service.finish(holder.control.runNow());
+    await service.runTo(14);
+    return { service, holder };
+  }
+
+  test('if the holder has lost its run lease', async () => {
+    const { service } = await overtaken({});
+    expect(service.starts[0]?.signal.reason).toMatchObject({
+      code: 'NOT_LEADER',
+      message: expect.stringContaining('another attempt has taken its place'),
+    });
+    await service.runTo(14.9);
+    await service.finish(service.leader.control.deleteState());
+    await service.runTo(20);
+    expect(service.starts.map(({ attempt }) => attempt)).toEqual([1, 2, 1]);
+  });
+
+  test('if the holder has timed out, and is the leader again', async () => {
+    const { service, holder } = await overtaken({ timeoutMs: 1_500 });
+    await service.finish((service.leader.raft as RaftNode).resign(holder.ip));
+    await service.runTo(14.5);
+    await service.finish(holder.control.deleteState());
+    await service.runTo(20);
+    expect([service.leader.ip, service.starts.map(({ attempt }) => attempt)]).toEqual([holder.ip, [1, 2, 1]]);
+  });
 });
 
 test('a run lease counts from when its renewal was sent, not from the reply', async () => {

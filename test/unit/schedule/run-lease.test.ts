@@ -146,6 +146,20 @@ test('a call that hangs does not use up a short run lease', async () => {
   expect(service.messages('RECORD_UNAVAILABLE')).toEqual([expect.stringContaining('within 1334 ms')]);
 });
 
+test('a stopped instance stores its result even if a call hangs for more than five seconds', async () => {
+  const { service, holder, stop, signal } = await running('replicas', longJob, { runLeaseMs: 60_000 });
+  vi.spyOn(holder.record as SharedRecord, 'swap').mockReturnValueOnce(new Promise(() => {}));
+  expect([await stop(), signal.aborted, service.codes]).toEqual([20, false, []]);
+  expect(service.record.value).toContain('"succeeded"');
+});
+
+test('a leased run leaves no timer that would keep a stopped process alive', async () => {
+  const { service, holder, stop } = await running('replicas', (_, instance) => instance.work(2_000));
+  await stop();
+  await service.world.advance(100);
+  expect(holder.clock.timers).toBe(0);
+});
+
 describe('a result that cannot be stored', () => {
   async function unsaved() {
     const started = await running('replicas', (_, instance) => instance.work(2_000), { maxAttempts: 1 });

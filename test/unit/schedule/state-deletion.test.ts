@@ -214,6 +214,24 @@ describe('the leader of a single-node cluster', () => {
   });
 });
 
+test('a backup that is restored during a failing run is not mistaken for another leader', async () => {
+  const aborter = new AbortController();
+  const record = new ScheduleRecord().edit({ run: storedRun(0) });
+  const backup = record.value;
+  const { cluster, done } = singleNode(
+    { signal: aborter.signal },
+    (_, peer) => delay(peer, 900).then(fail),
+    record,
+  );
+  await cluster.runTo(10.5);
+  aborter.abort();
+  await cluster.runTo(10.6);
+  record.value = backup;
+  await cluster.finish(done);
+  expect(cluster.warned('SCHEDULE_INTERRUPTED')).toEqual([expect.not.stringContaining('ignores the result')]);
+  expect(cluster.errorMessages).toEqual([expect.stringContaining(`gave up on the run for ${iso(10)}`)]);
+});
+
 describe('when a backup from the middle of a run is restored after the run has succeeded,', () => {
   const slow: Job = ({ attempt }, instance) => instance.work(2_000).then(() => attempt === 1 && fail());
 
