@@ -44,6 +44,12 @@ test.each([
   expect(historyAfter(run, [entry(20, RUNNING)])).toMatchObject([{ result, finishedAtMs }]);
 });
 
+test("this instance's own interrupted attempt keeps the time at which it ended", () => {
+  const run = storedRun(20, { result: 'interrupted', finishedAtMs: wallMs(25) });
+  const state = withRecent({ ...INITIAL, run, recent: [entry(20, RUNNING)] }, 'full', { instance: 'web-1' });
+  expect(recentOf(state)).toMatchObject([{ result: 'interrupted', finishedAtMs: wallMs(25) }]);
+});
+
 test('a run with many retries keeps its last two attempts beside five lost runs', () => {
   const lost = [10, 20, 30, 40, 50].map((seconds) => entry(seconds, { result: 'failed' }));
   const failed = [1, 2, 3].map((attempt) => entry(60, { result: 'failed', attempt }));

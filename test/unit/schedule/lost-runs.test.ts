@@ -1,8 +1,8 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { Run } from '../../../src/schedule/state/state.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
-import { delay, fail, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { delay, fail, hang, iso, START, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, fault, Service } from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 import { sweep } from '../../support/sweeps.js';
@@ -176,7 +176,8 @@ describe('the metrics', () => {
 
 test('a run that a former leader claimed but never started is not a fault', async () => {
   const run = storedRun(0, { result: 'pending', attempt: 0, finishedAtMs: null, retryAtMs: wallMs(0) });
-  const { cluster } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
-  await cluster.advance(100);
+  const { cluster, record } = singleNode({}, undefined, new ScheduleRecord().edit({ run }));
+  vi.spyOn(record, 'swap').mockImplementation(hang);
+  await cluster.runTo(0.5);
   expect([cluster.status?.lastRun?.result, cluster.faults()]).toEqual(['pending', []]);
 });

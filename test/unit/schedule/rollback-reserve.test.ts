@@ -2,6 +2,7 @@ import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
 import { recentOf } from '../../../src/schedule/state/recent.js';
 import { decodeDocument } from '../../../src/schedule/state/record-document.js';
+import { RollbackReserve } from '../../../src/schedule/state/rollback-reserve.js';
 import { elected } from '../../support/schedules/service.js';
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
@@ -48,4 +49,14 @@ test('a record that has left the reserve does not return to it', async () => {
   record.value = null;
   await service.runTo(61);
   expect([String(record.value).includes('"succeeded"'), entries()]).toEqual([true, []]);
+});
+
+test('the fullest document that was read inside the reserve sets the limit', () => {
+  const reserve = new RollbackReserve();
+  const states = new Map([['report', {}]]);
+  const limits = [800, 700, 900].map((bytes) => {
+    reserve.onRead({ text: 'x'.repeat(bytes), states }, 1_000);
+    return reserve.limitFor(states, 1_000);
+  });
+  expect(limits).toEqual([800, 800, 900]);
 });

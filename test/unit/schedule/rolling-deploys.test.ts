@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -175,4 +176,15 @@ describe('for schedules on a single node,', () => {
     await cluster.finish(cluster.node(A).stop());
     expect([cluster.now, cluster.warnings]).toEqual([1_000, []]);
   });
+});
+
+test('a leader that is handing over does not report the state in its registry as unreadable', async () => {
+  const service = await elected('nodes');
+  const { raft } = service.add({}, hang).leader;
+  await service.runTo(11);
+  const resigned = raft.resign();
+  await service.world.advance(100);
+  expect(raft.leader).toBeNull();
+  expect(SCHEDULING.of(raft).host.schedules.get('report')?.unreadable()).toBeNull();
+  await service.finish<unknown>(resigned);
 });

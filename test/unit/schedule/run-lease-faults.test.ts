@@ -5,6 +5,7 @@ import { describe, expect, test, vi } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { fail, hang } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Job, KINDS, type Kind } from '../../support/schedules/service.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 import { sweepOr } from '../../support/sweeps.js';
 
 forbidUnhandledRejections();
@@ -137,6 +138,7 @@ describe('after another instance has completed a leased run and a later run, del
     await service.finish(service.leader.control.deleteState());
     await service.runTo(20);
     expect(service.starts.map(({ attempt }) => attempt)).toEqual([1, 2, 1]);
+    expect(service.messages('JOB_FAILED')).toEqual([]);
   });
 
   test('if the holder has timed out, and is the leader again', async () => {
@@ -147,6 +149,13 @@ describe('after another instance has completed a leased run and a later run, del
     await service.runTo(20);
     expect([service.leader.ip, service.starts.map(({ attempt }) => attempt)]).toEqual([holder.ip, [1, 2, 1]]);
   });
+});
+
+test('a leased run is taken over even if the cluster has restarted with lower terms', async () => {
+  const run = storedRun(0, { result: 'running', finishedAtMs: null, term: 99 });
+  const { cluster } = singleNode({ runLeaseMs: 3_000 }, undefined, new ScheduleRecord().edit({ run }));
+  await cluster.runTo(9);
+  expect(cluster.attempts).toMatchObject([{ attempt: 2, at: 4_000 }]);
 });
 
 test('a run lease counts from when its renewal was sent, not from the reply', async () => {

@@ -143,7 +143,9 @@ test('a call that hangs does not use up a short run lease', async () => {
   const { service, holder, stop, signal } = await running('replicas');
   vi.spyOn(holder.record as SharedRecord, 'swap').mockReturnValueOnce(new Promise(() => {}));
   expect([await stop(), signal.aborted, service.starts.length]).toEqual([20, false, 1]);
-  expect(service.messages('RECORD_UNAVAILABLE')).toEqual([expect.stringContaining('within 1334 ms')]);
+  expect(service.messages('RECORD_UNAVAILABLE')).toEqual([
+    expect.stringContaining('did not respond within 1334 ms'),
+  ]);
 });
 
 test('a stopped instance stores its result even if a call hangs for more than five seconds', async () => {

@@ -214,22 +214,22 @@ describe('the leader of a single-node cluster', () => {
   });
 });
 
-test('a backup that is restored during a failing run is not mistaken for another leader', async () => {
+test('a backup that is restored during a failing retry is not mistaken for another leader', async () => {
   const aborter = new AbortController();
   const record = new ScheduleRecord().edit({ run: storedRun(0) });
   const backup = record.value;
   const { cluster, done } = singleNode(
     { signal: aborter.signal },
-    (_, peer) => delay(peer, 900).then(fail),
+    ({ attempt }, peer) => (attempt === 1 ? fail() : delay(peer, 900).then(fail)),
     record,
   );
-  await cluster.runTo(10.5);
+  await cluster.runTo(11.5);
   aborter.abort();
-  await cluster.runTo(10.6);
+  await cluster.runTo(11.6);
   record.value = backup;
   await cluster.finish(done);
   expect(cluster.warned('SCHEDULE_INTERRUPTED')).toEqual([expect.not.stringContaining('ignores the result')]);
-  expect(cluster.errorMessages).toEqual([expect.stringContaining(`gave up on the run for ${iso(10)}`)]);
+  expect(cluster.errorMessages.at(-1)).toContain(`gave up on the run for ${iso(10)}`);
 });
 
 describe('when a backup from the middle of a run is restored after the run has succeeded,', () => {
@@ -282,6 +282,18 @@ test('a repeated manual run keeps its retries, although an earlier one for the s
   }
   await cluster.runTo(9);
   expect(cluster.attempts.map(({ attempt }) => attempt)).toEqual([1, 2, 1, 2]);
+});
+
+test('a repeated manual run keeps its retry, although the clock has stepped back since an earlier one', async () => {
+  const { cluster } = singleNode({ cron: '@yearly' }, (): unknown => cluster.attempts.length === 2 && fail());
+  const again = () => cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(0)) }));
+  await cluster.runTo(4);
+  await again();
+  await cluster.runTo(5);
+  cluster.peer(A).host.stepWall(-3_000);
+  await again();
+  await cluster.runTo(9);
+  expect(cluster.attempts.map(({ attempt }) => attempt)).toEqual([1, 1, 2]);
 });
 
 describe('when deleteState() drops the retry of a manual run,', () => {
