@@ -118,3 +118,13 @@ test('an unknown option is also a warning of the elector: a misspelling for each
   ]);
   expect(emitWarning).toHaveBeenCalledOnce();
 });
+
+test.each([
+  ['retryDelaysMs', /uses the default backoff, because retryDelaysMs must be a list of delays/],
+  ['runLeaseMs', /has no run lease, because runLeaseMs must be a positive, finite number/],
+  ['history', /keeps its history without errors, because history must be 'full', 'no-errors' or 'none'/],
+])('the warning about an invalid %s says what the schedule does instead', (option, text) => {
+  const cluster = new ScheduleCluster();
+  void cluster.add({ [option]: 'off' });
+  expect(cluster.warned('UNKNOWN_OPTION')).toEqual([expect.stringMatching(text)]);
+});
