@@ -25,12 +25,12 @@ it('names a wrong password as a reason why the login needs a public key', () => 
 it("passes on an authentication plugin's reply, and turns its DOMException into a plain error", async () => {
   const [token, cause] = [Buffer.from('token'), new DOMException('timed out', 'TimeoutError')];
   const plugins = withPlainErrors({
-    working: () => async () => token,
-    failing: () => () => Promise.reject(cause),
+    working: () => async (): Promise<Buffer> => token,
+    failing: () => (): Promise<Buffer> => Promise.reject(cause),
   });
-  const logIn = async (name: string): Promise<unknown> => plugins[name]?.({} as never)(Buffer.alloc(0));
+  const logIn = async (name: string) => plugins[name]?.({} as never)(Buffer.alloc(0));
   expect(await logIn('working')).toBe(token);
-  const error = (await logIn('failing').catch((thrown) => thrown)) as { code?: string };
+  const error = await logIn('failing').catch((thrown) => thrown);
   // The driver assigns a code, which is read-only on a DOMException.
   error.code = 'AUTH_SWITCH_PLUGIN_ERROR';
   expect(error).toMatchObject({ message: expect.stringContaining('timed out'), cause });

@@ -185,6 +185,6 @@ test('a leader that is handing over does not report the state in its registry as
   const resigned = raft.resign();
   await service.world.advance(100);
   expect(raft.leader).toBeNull();
-  expect(SCHEDULING.of(raft).host.schedules.get('report')?.unreadable()).toBeNull();
+  expect(SCHEDULING.of(raft).host.schedules.get('report')?.unreadable?.()).toBeNull();
   await service.finish<unknown>(resigned);
 });
