@@ -4,6 +4,7 @@ import { RaftHost } from 'raftbeat/host';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { ExitSignals } from '../../../src/runtime/exit-signals.js';
 import { PATIENCE_MS } from '../../support/patience.js';
+import { gate } from '../../support/promises.js';
 
 // Reset the handlers that all copies of the package share.
 beforeEach(() => void vi.stubGlobal(Symbol.for('raftbeat: exits by signal'), undefined));
@@ -139,6 +140,43 @@ test('when the signal cannot be re-raised, as on Windows, the exit code is 128 p
     throw Object.assign(new Error('kill ENOSYS'), { code: 'ENOSYS' });
   };
   expect(await signal()).toEqual(['a stopped', 'b stopped', 'exit 143']);
+});
+
+test.each([
+  ['linux', 'kill -9 7'],
+  ['win32', 'taskkill /F /PID 7'],
+])('on %s, a repeated signal suggests `%s`', (platform, command) => {
+  const print = vi.spyOn(console, 'error').mockReturnValue();
+  const { fake } = newProcess();
+  let now = 0;
+  const owner = { clock: { now: () => now }, label: () => 'c', awaited: () => 'its store' };
+  const real = process;
+  vi.stubGlobal('process', Object.assign(fake, { platform }));
+  new ExitSignals(
+    ['SIGINT'],
+    () => gate().shut,
+    () => {},
+    owner,
+  ).listen();
+  for (now of [0, 1_000]) fake.emit('SIGINT', 'SIGINT');
+  vi.stubGlobal('process', real);
+  expect(print.mock.calls).toEqual([[expect.stringContaining(`run \`${command}\``)]]);
+});
+
+test('the error of a failed shutdown keeps its cause', async () => {
+  const { fake } = newProcess();
+  const cause = new Error('the socket is stuck');
+  const real = process;
+  const reported = new Promise((resolve) => {
+    vi.stubGlobal(
+      'process',
+      fake.on('SIGINT', () => {}),
+    );
+    new ExitSignals(['SIGINT'], () => Promise.reject(cause), resolve).listen();
+    fake.emit('SIGINT', 'SIGINT');
+    vi.stubGlobal('process', real);
+  });
+  expect(await reported).toMatchObject({ code: 'INTERNAL', cause });
 });
 
 /** Starts a node with stopOnSignals, and replaces `process.kill` with a spy. */

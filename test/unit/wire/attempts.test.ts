@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
-import { canRunAgain, progressOf, troubledRunsOf } from '../../../src/wire/attempts.js';
+import { canRunAgain, elapsedMsOf, progressOf, troubledRunsOf } from '../../../src/wire/attempts.js';
+import type { ScheduleAttempt } from '../../../src/wire/metrics-reply.js';
 import type { ScheduleReport } from '../../../src/wire/schedules.js';
 
 const attempt = (scheduledAtMs: number, result: string, more = {}) => ({
@@ -47,4 +48,13 @@ test.each([
   [attempt(40, 'succeeded'), [30, 10]],
 ])('after %j, the troubled runs are %j', (lastRun, times) => {
   expect(troubledRunsOf(runs({ lostRuns, lastRun }))).toEqual(times);
+});
+
+test.each([
+  ['is running', 'running', null, 25, 15],
+  ['has ended', 'failed', 14, 25, 4],
+  ['has no recorded end', 'interrupted', null, 25, null],
+  ['was started by a clock that is ahead', 'running', null, 5, 0],
+])('the elapsed time is reported for an attempt that %s', (_, result, finishedAtMs, nowMs, elapsedMs) => {
+  expect(elapsedMsOf(attempt(10, result, { finishedAtMs }) as ScheduleAttempt, nowMs)).toBe(elapsedMs);
 });

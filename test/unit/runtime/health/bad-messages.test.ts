@@ -246,6 +246,29 @@ test('a leader that denies its vote to the successor of an earlier transfer is n
   expect(lostFromExchange(request, { ...leaderOf(A, 3), granted: false, promiseMs: L })).toBeNull();
 });
 
+test('a voter that is bound by an earlier promise is not reported in an ordinary election', () => {
+  const request = { type: 'vote', peer: candidate(B, 2) } as const;
+  expect(lostFromExchange(request, { ...candidate(A, 1), granted: false, promiseMs: L })).toBeNull();
+});
+
+test('the receiver of a pre-vote reports a missing round', () => {
+  const request = {
+    type: 'vote',
+    peer: candidate(B, 2),
+    preVote: true,
+    revision: { term: 0, seq: 0 },
+  } as const;
+  expect(lostFromRequest(request)).toBe('request.round is missing');
+});
+
+test("a member's request of an unknown type is not blamed on the transport", async () => {
+  const cluster = new NodeCluster();
+  await cluster.start();
+  const { transport, events } = cluster.peer(A);
+  expect(await transport.receive?.({ type: 'fromTheFuture' }, B)).toMatchObject({ code: 'UNSUPPORTED' });
+  expect(events).toEqual([]);
+});
+
 test('a transport that loses the data of heartbeats is reported', async () => {
   const { cluster, leader } = await registryCluster();
   const warnings: string[] = [];
@@ -253,7 +276,9 @@ test('a transport that loses the data of heartbeats is reported', async () => {
   const alter = eachField((value, name) => (name === 'data' ? undefined : value));
   cluster.network.treat(() => ({ does: 'carry', alter }));
   await cluster.advance(H);
-  expect(warnings).toEqual(Array(2).fill(expect.stringContaining('reply.data is missing')));
+  expect(warnings).toEqual(
+    Array(2).fill(expect.stringMatching(/^a message to or from .*reply\.data is missing/)),
+  );
 });
 
 test.each([

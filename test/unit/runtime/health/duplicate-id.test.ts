@@ -10,7 +10,7 @@ type Probe = Extract<RaftRequest, { readonly type: 'peer' }>;
  * Returns a detector for the node id `a`. The `carry` callback simulates the network: it receives each probe
  * and returns the reply.
  */
-function setUp(carry: (probe: Probe) => unknown) {
+function setUp(carry: (probe: Probe) => unknown, isHost = false) {
   const found: RaftError[] = [];
   const asked: Probe[] = [];
   const transport = {
@@ -22,7 +22,7 @@ function setUp(carry: (probe: Probe) => unknown) {
     },
   };
   const options = { ip: 'a', transport, clock: new World().host(), random: () => 0.5 };
-  const detector = new DuplicateIdDetector(options, (error) => found.push(error));
+  const detector = new DuplicateIdDetector(options, (error) => found.push(error), isHost);
   return { detector, found, asked };
 }
 
@@ -74,4 +74,13 @@ test('DuplicateIdDetector neither probes nor reports after stop()', async () => 
   await settle();
   await detector.check();
   expect([found.length, asked.length]).toEqual([0, 1]);
+});
+
+test('a request for an unknown group does not hide a duplicate host', async () => {
+  const { detector, found } = setUp(() => {
+    detector.onUnknownGroup('billing');
+    return { replies: [{ code: 'UNKNOWN_GROUP', message: '' }] };
+  }, true);
+  await detector.check();
+  expect(found).toMatchObject([{ code: 'DUPLICATE_PEER' }]);
 });

@@ -106,3 +106,35 @@ test('EventLoopMonitor does not warn if it is stopped in the middle of a measure
   turns(50, 300);
   expect(warnings).toEqual([]);
 });
+
+test('EventLoopMonitor keeps reporting the worst delay until a minute has passed without any', () => {
+  const { monitor, turns, block } = setUp(1_000);
+  block(5_000);
+  const worst = monitor.delay;
+  block(1_500);
+  expect(monitor.delay).toEqual(worst);
+  turns(6_000, 10);
+  block(1_500);
+  expect(monitor.delay?.delayMs).toBeLessThanOrEqual(1_500);
+});
+
+test('EventLoopMonitor warns within four iterations if each takes longer than the election timeout', () => {
+  const { warnings, turns } = setUp(1_000);
+  turns(4, 1_500);
+  expect(warnings).toEqual([expect.stringContaining('1500 ms per turn')]);
+});
+
+test('EventLoopMonitor does not take one long stall among short iterations for a saturated event loop', () => {
+  const { warnings, turns } = setUp(1_000);
+  turns(200, 1);
+  turns(1, 5_000);
+  turns(1, 200);
+  turns(20, 1);
+  expect(warnings).toEqual([expect.stringContaining('blocked for at least 5000 ms')]);
+});
+
+test('EventLoopMonitor ignores timer jitter, even if the election timeout is very short', () => {
+  const { warnings, block } = setUp(30);
+  for (let time = 0; time < 20; time++) block(16);
+  expect(warnings).toEqual([]);
+});

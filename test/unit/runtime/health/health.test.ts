@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 import type { HealthInput } from '../../../../src/runtime/health/cluster-view.js';
 import { healthOf } from '../../../../src/runtime/health/health.js';
 import type { MemberStatus } from '../../../../src/runtime/health/member-status.js';
+import type { JobFault } from '../../../../src/wire/metrics-reply.js';
 import { A, B, C, L } from '../../../support/constants.js';
 import { forbidUnhandledRejections } from '../../../support/promises.js';
 import {
@@ -66,6 +67,53 @@ describe("a leader's health report", () => {
     },
   );
 
+  test.each<[string, readonly MemberStatus[]]>([
+    ['It is the only voter', [up('b', { observer: true })]],
+    ['2 of 3 voters can vote, so the cluster tolerates no more failures', [up('b'), down('c')]],
+    ['3 of 3 voters can vote, so the cluster tolerates 1 more failure', [up('b'), up('c')]],
+    ['5 of 5 voters can vote, so the cluster tolerates 2 more failures', [...'bcde'].map((ip) => up(ip))],
+  ])('ends with "%s"', (sentence, peers) => {
+    expect(assess({ peers }).text.split('. ').at(-1)).toBe(sentence);
+  });
+
+  test('does not advise readmission for a voter that is still checking its empty store', () => {
+    const { text } = assess({ peers: [up('b', { noVote: 'emptyStore' }), up('c')] });
+    expect(text).toContain('b has an empty store');
+    expect(text).not.toContain('readmission');
+  });
+
+  test.each([
+    ['has never replied', null, ['b']],
+    ['last replied before the election', 300, ['b']],
+    ['has replied to this leader', 100, []],
+  ])('after one failed heartbeat to a peer that %s (%s ms), lists %j as missing', (_, silentMs, missing) => {
+    const peer = up('b', { silentMs, problem: { code: 'UNREACHABLE', message: '', sinceMs: 0 } });
+    expect(assess({ peers: [peer, up('c')], leadingMs: 200 }).missing).toEqual(missing);
+  });
+
+  test('names the member whose event loop delay needs the longest election timeout', () => {
+    const slow = (ip: string, delayMs: number) =>
+      up(ip, { eventLoopDelay: { delayMs, suggestedTimeoutMs: 10 * delayMs } });
+    expect(assess({ self: slow('a', 200), peers: [slow('b', 900), slow('c', 300)] }).text).toContain(
+      '900 ms on b makes leadership unstable: set leaderTimeoutMs to at least 9000',
+    );
+  });
+
+  const fault = (state: string, more = {}) => ({ state, message: 'hunter2', ...more }) as JobFault;
+
+  test.each([
+    ['A job is not running normally on this node (retrying)', [fault('retrying')]],
+    [
+      'Jobs are not running normally on this node (retrying, failed)',
+      [fault('retrying'), fault('failed'), fault('retrying')],
+    ],
+    ['Jobs are not running normally (failed)', [fault('failed'), fault('failed', { schedule: 'report' })]],
+  ])('sums up job faults as "%s"', (sentence, jobFaults) => {
+    expect(assess({ headline: 'a leads', jobFaults }).text).toBe(
+      `a leads. It is the only voter. ${sentence}`,
+    );
+  });
+
   test.each([
     [1, 'then --add, then --promote'],
     [0, 'then --add with its --priority, then --promote'],
@@ -85,9 +133,25 @@ describe("a leader's health report", () => {
     ['since 2026-01-04 21:07', up('b', { silentMs: 12 * HOUR })],
     ['since 09:06 (reason of b)', down('b', 'TIMEOUT')],
     ['rejects requests from this node (reason of b)', down('b', 'UNSUPPORTED')],
+    ['Communication with b fails: reason of b', down('b', 'BAD_REQUEST')],
+    ['b has different voters: give all members the same list (reason of b)', down('b', 'NOT_A_VOTER')],
+    ['b has an empty store and cannot vote', down('b', 'REJOINING')],
   ])('describes a missing peer with the text "%s"', (fact, peer) => {
     expect(assess({ peers: [peer, up('c')] }).text).toContain(fact);
   });
+
+  test('does not suggest editing the member list once the registry stores it', () => {
+    const self = up('a', { revision: { term: 1, seq: 1 } });
+    expect(assess({ self, peers: [down('b', 'NOT_A_VOTER')] }).text).toContain(
+      'b has different voters (reason of b)',
+    );
+  });
+});
+
+test("a wiped follower does not advise readmission while the leader's removal is pending", () => {
+  const { text } = assess({ role: 'follower', self: wiped('a'), departingLeader: 'b' });
+  expect(text).toMatch(/a lost its data.*b is being removed/);
+  expect(text).not.toContain('readmission');
 });
 
 describe('when there is no leader, the health report', () => {
@@ -97,7 +161,7 @@ describe('when there is no leader, the health report', () => {
   const departing = { self: up('a', { observer: true }), departingLeader: 'a' };
 
   test.each<[RegExp, suggestsRecovery: boolean, Partial<HealthInput>]>([
-    [/addPeer\('a'\)/, false, { self: up('a', { observer: true }) }],
+    [/a has not joined a cluster yet\. Call addPeer\('a'\)/, false, { self: up('a', { observer: true }) }],
     [/pending.*reason of b/, false, { peers: [down('b'), up('c')] }],
     [/No quorum: 1 of 2 .*reconnect b\./, true, { peers: [down('b')] }],
     [
@@ -107,7 +171,18 @@ describe('when there is no leader, the health report', () => {
     ],
     [/No quorum: 1 of 3 .*reconnect c\./, true, { peers: [wiped('b'), down('c')] }],
     [/No election can succeed/, true, { peers: [wiped('b'), wiped('c')] }],
-    [/startup wait for another 400 ms/, false, { startupWaitMs: 400, peers: [up('b')] }],
+    [
+      /startup wait for another 400 ms\. The wait is deliberate/,
+      false,
+      { startupWaitMs: 400, peers: [up('b')] },
+    ],
+    [
+      /^\. The store of a [^.]*\. Until the save ends, this node cannot vote/,
+      false,
+      { storePendingMs: MINUTE },
+    ],
+    [/founded a second cluster.*b leads the original.*only in those files$/, false, { supersededBy: 'b' }],
+    [/waiting for a successor to take over$/, false, { handover: { awaited: [], handoverMs: SECOND } }],
     [/same secret/, false, { peers: [down('b', 'UNAUTHORIZED')] }],
     [/priority 0/, false, { self: witness('a'), peers: [witness('b'), down('c')] }],
     [
@@ -148,7 +223,11 @@ describe('when there is no leader, the health report', () => {
       { peers: [up('b', { leader: 'b', noVote: 'removed' })] },
     ],
     [/not following it$/, false, { peers: [up('b', { leader: 'b' })] }],
-    [/300 ms on a.*5000/, false, { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] }],
+    [
+      /300 ms on a.*5000.*reason of b\)$/,
+      false,
+      { self: up('a', { eventLoopDelay }), peers: [down('b', 'TIMEOUT')] },
+    ],
     [/300 ms on b.*5000/, false, { peers: [up('b', { eventLoopDelay })] }],
     [/300 ms on a.*Start or reconnect b/, true, { self: up('a', { eventLoopDelay }), peers: [down('b')] }],
     [/Start or reconnect b/, true, { peers: [down('b', 'TIMEOUT')] }],
@@ -274,6 +353,24 @@ describe('when there is no leader, the health report', () => {
     const { text } = assess({ role: 'leaderless', isHost, awaited, peers });
     expect(text).toContain('a is waiting for c. ');
     expect(text).toContain(`Start or reconnect c. ${rule}, unless a quorum of them has bootstrap: true`);
+  });
+
+  test.each<[RegExp, isRunning: boolean, readonly MemberStatus[]]>([
+    [/waiting for the startup wait of b, c$/, true, [up('b'), up('c')]],
+    [
+      /a is waiting for a valid reply from b, c\. .*reason of c$/,
+      false,
+      [down('b', 'BAD_REPLY'), down('c', 'BAD_REQUEST')],
+    ],
+    [/a is waiting for b, c\. .*Start or reconnect c\./, false, [down('b', 'BAD_REPLY'), down('c')]],
+  ])('says what the first election is waiting for (expected text: %s)', (cause, isRunning, peers) => {
+    const awaited = peers.map(({ ip }) => ({ ip, isRunning }));
+    expect(assess({ role: 'leaderless', awaited, peers }).text).toMatch(cause);
+  });
+
+  test('lists a peer with an empty store as unable to vote, but not as missing', () => {
+    const peers = [{ ...down('b', 'REJOINING'), noVote: 'emptyStore' as const }, down('c')];
+    expect(assess({ role: 'leaderless', peers })).toMatchObject({ missing: ['c'], nonVoting: ['b'] });
   });
 });
 

@@ -1,0 +1,54 @@
+import { describe, expect, test } from 'vitest';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { LOSE } from '../../support/virtual/network.js';
+import { electedCluster, NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
+
+test('after a leader change, a follower asks the former leader for its state', async () => {
+  const { cluster, leader, followers } = await electedCluster();
+  const [successor, follower] = followers;
+  await cluster.settle(leader.node.resign(successor.ip));
+  await cluster.advance(H);
+  const leaders = follower.node.peers.filter(({ state }) => state === 'LEADER');
+  expect(leaders.map(({ ip }) => ip)).toEqual([successor.ip]);
+});
+
+describe('a node with an empty store, whose state request is lost,', () => {
+  async function start() {
+    const cluster = new NodeCluster([A, B], { stored: null, random: smallNumbers() });
+    cluster.network.treatType('peer', (_from, to) => (to === B ? LOSE : null));
+    await cluster.node(A).start();
+    await cluster.advance(L + H);
+    /** Delivers a state request from the process `id` of `B`, and returns how many `A` has sent soon after. */
+    const sentAfterQuery = async (id: number): Promise<number> => {
+      await cluster.settle(cluster.network.receive(A, { type: 'peer', id, sender: B }));
+      await cluster.advance(3 * H);
+      return cluster.sent(A, 'peer').length;
+    };
+    return { cluster, sentAfterQuery };
+  }
+
+  test('does not repeat the request while it is pending', async () => {
+    const { cluster } = await start();
+    await cluster.advance(L);
+    expect(cluster.sent(A, 'peer')).toHaveLength(1);
+  });
+
+  test('repeats the request once for each start of the peer', async () => {
+    const { sentAfterQuery } = await start();
+    expect([await sentAfterQuery(7), await sentAfterQuery(7), await sentAfterQuery(8)]).toEqual([2, 2, 3]);
+  });
+});
+
+test('under the Nacos rules, a key that only a crashed leader had does not block the next election', async () => {
+  let draws = 0;
+  const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws % 7) / 7 });
+  const { leader, followers } = await cluster.elect();
+  for (const type of ['nacosCommit', 'nacosGet'] as const)
+    cluster.network.treatType(type, (from, to) => (from === leader.ip || to === leader.ip ? LOSE : null));
+  const key = 'com.alibaba.nacos.naming.domains.meta.public##a';
+  void cluster.network.receive(leader.ip, { type: 'nacosPublish', key, value: { name: 'a' } });
+  await cluster.until(() => followers.every(({ ip }) => cluster.sent(ip, 'nacosGet').length > 0));
+  cluster.network.isolate(leader.ip);
+  await cluster.advance(4 * L);
+  expect(followers.filter(({ node }) => node.isLeader())).toHaveLength(1);
+});
