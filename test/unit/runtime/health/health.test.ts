@@ -334,10 +334,23 @@ describe('when there is no leader, the health report', () => {
     },
   );
 
+  test('never advises running `recover` on an empty store', () => {
+    const self = up('a', { noVote: 'emptyStore' });
+    const { text } = assess({ role: 'leaderless', self, peers: [witness('b'), down('c')] });
+    expect(text).toContain(run('b'));
+  });
+
+  test('names every member that must get priority 0 again after a recovery', () => {
+    const peers = ['b', 'c'].map((ip) => ({ ...down(ip), priority: 0 }));
+    expect(assess({ role: 'leaderless', self: up('a', at(1)), peers }).text).toContain(
+      'Add b, c with `--priority 0`',
+    );
+  });
+
   test("does not say which node should run `recover` if a peer's data revision is unknown", () => {
     const peers = [up('b'), down('c'), down('d'), down('e')];
     expect(assess({ role: 'leaderless', self: up('a', at(1)), peers }).text).toContain(
-      `run \`raftbeat recover ID PATH\` on the one with the newest data, ${ADD}`,
+      `is permanently lost, stop every node, run \`raftbeat recover ID PATH\` on the one with the newest data, ${ADD}`,
     );
   });
 

@@ -57,6 +57,25 @@ test.each([
   },
 );
 
+test('a peer that sent bad messages is reported as down once a poll cannot reach it', () => {
+  const peer = { ...statusOf('b'), problem: { code: 'BAD_REPLY', message: '', sinceMs: 7 } as const };
+  const problem = { code: 'UNREACHABLE', message: '', sinceMs: 0 } as const;
+  expect(withPollResult(peer, { status: null, problem }, statusOf('a')).problem?.code).toBe('UNREACHABLE');
+});
+
+test('a voting peer without data that omits this node is not taken for a wiped member', () => {
+  expect(poll('bc', at(0)).peer).toMatchObject({ problem: { code: 'UNKNOWN_PEER' }, noVote: null });
+});
+
+test('a peer that is still checking its empty store is not reported as a learner', () => {
+  expect(poll('abc', { ...at(0), rejoining: true }).peer.noVote).toBe('emptyStore');
+});
+
+test('an observer has no problem with a sole voter that lists it as an observer, and learns its revision', () => {
+  const members = [{ ...member('a'), observer: true }, member('b')];
+  expect(poll('', { members, ...at(6) }, { observer: true }).peer).toMatchObject({ problem: null, ...at(6) });
+});
+
 const IF_REMOVED =
   'If this node was removed, add it again with `raftbeat members`. If b is new or has lost its store';
 

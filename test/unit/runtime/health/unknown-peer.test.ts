@@ -29,3 +29,17 @@ test('UnknownPeerDetector warns about at most 20 unknown peers', () => {
   for (const name of names) reject(name, 2);
   expect(warnings.map((text) => text.split(' ')[0])).toEqual(names.slice(0, 20));
 });
+
+test.each([
+  [['a'], true, /the same list\. If this node belonged to that cluster and has lost its store/],
+  [['a', 'b'], true, /the same list$/],
+  [['a'], undefined, /the same list$/],
+])(
+  'the warning suspects a lost store only on a node that may have founded a cluster alone (%j, %s)',
+  (members, mayBeWiped, ending) => {
+    const warnings: string[] = [];
+    const detector = new UnknownPeerDetector((message) => warnings.push(message));
+    for (let time = 0; time < 3; time++) detector.onRejected('c', {}, members, mayBeWiped);
+    expect(warnings).toEqual([expect.stringMatching(ending)]);
+  },
+);

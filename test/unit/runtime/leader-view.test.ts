@@ -1,0 +1,22 @@
+import { expect, test, vi } from 'vitest';
+import { H, L } from '../../support/constants.js';
+import { registryCluster } from '../../support/virtual/node-cluster.js';
+
+test('a follower whose save hangs logs why it has lost its leader', async () => {
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const { cluster, leader, followers } = await registryCluster({ logger });
+  followers[0].store.hangs = true;
+  await cluster.settle(leader.node.publish('key', 1));
+  await cluster.advance(L + H);
+  expect(logger.info).toHaveBeenLastCalledWith(
+    expect.objectContaining({ node: followers[0].ip, event: 'leaderLost' }),
+    expect.stringContaining('because this node is waiting for its store'),
+  );
+});
+
+test('a follower that stops right after a save leaves no timer behind', async () => {
+  const { cluster, leader, followers } = await registryCluster();
+  await cluster.settle(leader.node.publish('key', 1));
+  await cluster.settle(followers[0].node.stop());
+  expect(followers[0].host.timers).toBe(0);
+});
