@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { inputOf } from '../../../src/runtime/dispatcher.js';
 import { A, B, C, H, L } from '../../support/constants.js';
+import { leaderOf } from '../../support/core/helpers.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { electedCluster, NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js';
 
@@ -51,4 +53,14 @@ test('under the Nacos rules, a key that only a crashed leader had does not block
   cluster.network.isolate(leader.ip);
   await cluster.advance(4 * L);
   expect(followers.filter(({ node }) => node.isLeader())).toHaveLength(1);
+});
+
+test("a state reply that does not repeat the request's id is rejected", () => {
+  expect(() => inputOf(B, { type: 'peer', id: 7 }, { ...leaderOf(B, 1), id: 8 })).toThrow(
+    'reply.id: expected 7 as in the request, got 8',
+  );
+});
+
+test('a state reply may have an id although its request had none', () => {
+  expect(() => inputOf(B, { type: 'peer' }, { ...leaderOf(B, 1), id: 0 })).not.toThrow();
 });

@@ -16,6 +16,9 @@ test.each([
   ['an object with the field token', Object.assign(Object.create(null), { token: 'secret' })],
   ['outer: an object without fields', new Error('outer', { cause: {} })],
   ['an object with the fields 0, 1, 2, 3, 4, 5, 6, 7, 8, 9 and 2 more', { ...Array(12).fill('secret') }],
+  ['an object with the fields 0, 1, 2, 3, 4, 5, 6, 7, 8, 9', { ...Array(10).fill('secret') }],
+  ['outer', new Error('outer', { cause: null })],
+  ['503', { status: 503, statusText: '' }],
   ['its own text', { toString: () => 'its own text' }],
   ['loop', circular],
 ])('reasonOf summarizes an error and its causes as %j', (reason, error) => {

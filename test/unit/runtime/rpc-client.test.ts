@@ -3,6 +3,8 @@ import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
 import { RpcStats } from '../../../src/runtime/reporting/rpc-stats.js';
 import { RpcClient } from '../../../src/runtime/rpc-client.js';
+import { settle } from '../../support/promises.js';
+import { World } from '../../support/virtual/time.js';
 
 /** A transport that never replies, and records the options of each request. */
 function silent(): { transport: Transport; options: RequestOptions[] } {
@@ -178,4 +180,29 @@ test('RpcClient ignores a reply to an abandoned request', async () => {
   await late;
   await Promise.resolve();
   expect(outcomes).toEqual([error]);
+});
+
+test.each([
+  [{ code: 'UNKNOWN_PEER', message: '' }],
+  [{ senderRole: 'unlisted' }],
+  [{ replies: [{ code: 'UNKNOWN_PEER', message: '' }] }],
+])('after the reply %j, requests carry the member list until the peer accepts one', async (rejection) => {
+  const replies = [{}, rejection, {}, {}];
+  const lists: unknown[] = [];
+  const request = async (_to: string, sent: object) => {
+    lists.push(Object(sent).members);
+    return replies.shift();
+  };
+  const transport = { ...silent().transport, request };
+  const requests = new RpcClient(transport, systemClock, Infinity, new RpcStats(), () => ['a:1', 'b:1']);
+  while (replies.length > 0) await requests.ask('b:1', { type: 'peer' });
+  expect(lists).toEqual([undefined, undefined, ['a:1', 'b:1'], undefined]);
+});
+
+test('requests to five peers leave no timer once all have been answered', async () => {
+  const clock = new World().host();
+  const transport = { ...silent().transport, request: async () => ({}) };
+  new RpcClient(transport, clock, 1_000).begin([...'bcdef'], { type: 'peer' }, ignore, ignore);
+  await settle();
+  expect(clock.timers).toBe(0);
 });

@@ -38,3 +38,36 @@ test.each([
   stats.unanswered(B, 'vote', { code, message: 'no reply' }, 1);
   expect(stats.linkTo(B, 2).problem?.code).toBe(problem);
 });
+
+test.each([
+  ['beat', 'BUSY', true],
+  ['beat', 'OUT_OF_DATE', false],
+  ['read', 'NOT_LEADER', false],
+  ['read', 'UNAUTHORIZED', true],
+] as const)(
+  'a %s request that is rejected with %s marks a problem with the peer: %s',
+  (type, code, isProblem) => {
+    const stats = new RpcStats();
+    stats.answered(B, type, { code, message: 'no' }, 0, 1);
+    expect(stats.linkTo(B, 1).problem !== null).toBe(isProblem);
+  },
+);
+
+test("a peer's error message is truncated", () => {
+  const stats = new RpcStats();
+  stats.answered(B, 'beat', { code: 'BUSY', message: 'x'.repeat(999) }, 0, 1);
+  expect(stats.linkTo(B, 1).problem?.message).toHaveLength(300);
+});
+
+test("the round-trip time is measured from the heartbeat's departure", () => {
+  const stats = new RpcStats();
+  stats.answered(B, 'beat', {}, 10, 40);
+  expect(stats.linkTo(B, 40).roundTripMs).toBe(30);
+});
+
+test('one slow heartbeat moves the smoothed round-trip time by an eighth of the difference', () => {
+  const stats = new RpcStats();
+  stats.answered(B, 'beat', {}, 0, 10);
+  stats.answered(B, 'beat', {}, 100, 190);
+  expect(stats.linkTo(B, 190).smoothedRoundTripMs).toBe(20);
+});

@@ -79,3 +79,28 @@ test.each([
   emit('handled');
   expect(lines).toEqual([expect.stringContaining('before'), expect.stringContaining('after')]);
 });
+
+test('a routine warning is not printed', () => {
+  const lines = captureStderr();
+  new RaftNode({ ip: 'a' }).emit('warning', { code: 'EMPTY_STORE', message: 'the store is empty' });
+  expect(lines).toEqual([]);
+});
+
+test.each([
+  ['JOB_FAILED', 'it failed'],
+  ['STORE_FAILED', 'it failed. What to do: check the disk and restart the process; the node has stopped'],
+] as const)('%s is printed as "%s"', (code, text) => {
+  const lines = captureStderr();
+  new RaftNode({ ip: 'a' }).emit('error', new RaftError(code, 'it failed'));
+  expect(lines).toEqual([`raftbeat a: ${code}: ${text} (listen for 'error' to handle it)`]);
+});
+
+test.each([
+  ['CONFLICTING_LEADER', 'Stop both leaders'],
+  ['DUPLICATE_PEER', 'unique node id'],
+  ['INTERNAL', 'restart the process'],
+] as const)('%s is printed with the advice "%s"', (code, advice) => {
+  const lines = captureStderr();
+  new RaftNode({ ip: 'a' }).emit('error', new RaftError(code, 'it failed'));
+  expect(lines).toEqual([expect.stringContaining(advice)]);
+});

@@ -1,5 +1,11 @@
 import { expect, test } from 'vitest';
-import { canRunAgain, elapsedMsOf, progressOf, troubledRunsOf } from '../../../src/wire/attempts.js';
+import {
+  canRunAgain,
+  elapsedMsOf,
+  isIncomplete,
+  progressOf,
+  troubledRunsOf,
+} from '../../../src/wire/attempts.js';
 import type { ScheduleAttempt } from '../../../src/wire/metrics-reply.js';
 import type { ScheduleReport } from '../../../src/wire/schedules.js';
 
@@ -21,6 +27,11 @@ test.each([
   ['a failure before another run', 'incomplete', { attempts: [FAILURE, attempt(20, 'running')] }],
   ['a superseded failure', 'complete', { attempts: [{ ...FAILURE, isSuperseded: true }] }],
   ['an aborted success', 'incomplete', { lastRun: SUCCESS, attempts: [{ ...SUCCESS, wasAborted: true }] }],
+  [
+    'an aborted success before another run',
+    'incomplete',
+    { lastRun: SUCCESS, attempts: [{ ...SUCCESS, wasAborted: true }, attempt(20, 'running')] },
+  ],
   ['a success that the history lacks', 'complete', { lastRun: SUCCESS, attempts: [FAILURE] }],
   [
     'a retry that outlasts a late success',
@@ -57,4 +68,8 @@ test.each([
   ['was started by a clock that is ahead', 'running', null, 5, 0],
 ])('the elapsed time is reported for an attempt that %s', (_, result, finishedAtMs, nowMs, elapsedMs) => {
   expect(elapsedMsOf(attempt(10, result, { finishedAtMs }) as ScheduleAttempt, nowMs)).toBe(elapsedMs);
+});
+
+test.each(['running', 'pending'] as const)('an attempt that is %s does not count as incomplete', (result) => {
+  expect(isIncomplete({ result })).toBe(false);
 });

@@ -161,3 +161,8 @@ test('decoding leaves valid coalesced heartbeats and valid batches of group requ
   expect(new Set(requests.map(({ type }) => type))).toEqual(new Set(['beats', 'groups']));
   for (const request of requests) expect(decodeRequest(request)).toEqual(request);
 });
+
+test('a heartbeat reply keeps the groups whose jobs have failed or are faulty', () => {
+  const reply = { process: 1, sentAt: 2, version: 3, refused: [], faulty: ['eu', 'us'], failed: ['eu'] };
+  expect(decodeBeatsReply(reply)).toEqual(reply);
+});

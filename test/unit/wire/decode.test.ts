@@ -587,3 +587,19 @@ describe('any message', () => {
     );
   });
 });
+
+test("a vote reply keeps the id of the voter's store", () => {
+  expect(decodeVoteReply({ ...VOTE_REPLY, store: 7 }).store).toBe(7);
+});
+
+test('a state reply with an unknown `senderRole` is rejected', () => {
+  expect(refusal(decodePeerReply, { ...PEER_REPLY, senderRole: 'guest' }).message).toMatch(
+    /^reply\.senderRole: expected voter, observer or unlisted/,
+  );
+});
+
+test("a heartbeat reply and a state reply keep the follower's store id and job state", () => {
+  const reported = { store: 7, jobFailed: true, jobFault: true };
+  expect(decodeBeatReply({ ...BEAT_REPLY, ...reported })).toMatchObject(reported);
+  expect(decodePeerReply({ ...PEER_REPLY, store: 7 }).store).toBe(7);
+});

@@ -10,3 +10,10 @@ test('lenientList skips an invalid item, but rethrows an unexpected error from t
   };
   expect(() => fields.lenientList('items', 3, read)).toThrow(bug);
 });
+
+test('the nesting limit of a JSON value also applies to arrays', () => {
+  const value = { list: JSON.parse('['.repeat(200) + ']'.repeat(200)) };
+  expect(() => new Fields({ value }, 'publish', 'BAD_REQUEST').json('value')).toThrow(
+    'publish.value: expected a JSON object',
+  );
+});
