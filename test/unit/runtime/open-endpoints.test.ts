@@ -1,9 +1,13 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { declareOpen, isOpen } from '../../../src/runtime/open-endpoints.js';
+import { A } from '../../support/constants.js';
 
 test('a node no longer counts as unauthenticated once its open transport has stopped', () => {
-  const undeclare = declareOpen('reopened:1');
-  const wasOpen = isOpen('reopened:1');
+  // Replace the set that all copies of the package share, so that a failure cannot affect other tests.
+  vi.stubGlobal(Symbol.for('raftbeat: open endpoints'), undefined);
+  onTestFinished(() => void vi.unstubAllGlobals());
+  const undeclare = declareOpen(A);
+  const wasOpen = isOpen(A);
   undeclare();
-  expect([wasOpen, isOpen('reopened:1')]).toEqual([true, false]);
+  expect([wasOpen, isOpen(A)]).toEqual([true, false]);
 });
