@@ -17,7 +17,7 @@ import { load, run } from './vitest.js';
 const TESTS = {
   // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
-  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/transports\/message-size|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/message-size|core\/registry\/quorum-loss|schedule\/(history-space|options|logs-and-metrics|proxies))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|schedule\/(attempts|beside-a-poller|late-results|run-lease|stop-in-run))\.test\.ts$/,
   operations:
     /^unit\/(observe\/(dashboard-actions|page-reruns|unreadable-state)|transports\/schedules-command|wire\/time)\.test\.ts$/,
