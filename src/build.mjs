@@ -7,7 +7,7 @@
 // modules, so that a process loads only one copy. package.json arranges this with export conditions that
 // precede `require`: `module` for bundlers, and `module-sync` for Node.
 import { readFileSync, writeFileSync } from 'node:fs';
-import { basename } from 'node:path';
+import { basename, posix } from 'node:path';
 import { build } from 'rolldown';
 import { tsImport } from 'tsx/esm/api';
 
@@ -37,7 +37,7 @@ for (const name of libraries) {
 }
 
 function nameOf(file) {
-  return file.slice('./dist/'.length, -'.js'.length);
+  return posix.relative('dist', file).slice(0, -'.js'.length);
 }
 
 function bundle(names, format, dir, suffix) {
