@@ -77,6 +77,16 @@ describe.each(sweepOr<readonly Kind[]>(['replicas', 'groups'], ['replicas']))(
       },
     );
 
+    test('a crash uses up an attempt, unlike a deploy', async () => {
+      const { service, holder, stop } = await running(kind, (context, instance) =>
+        context.attempt === 1 ? instance.work(15_000, context.signal) : fail(),
+      );
+      await stop({ crashed: true });
+      service.kill(holder);
+      await service.runTo(35);
+      expect(service.starts.map(({ attempt }) => attempt)).toEqual([1, 2, 3]);
+    });
+
     test('a job can await stop() and go on', async () => {
       const { service } = await running(kind, async (_, instance) => {
         await instance.process.stop();
