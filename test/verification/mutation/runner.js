@@ -45,6 +45,8 @@ class Runner {
   #loaded;
   /** How long each test took, by its id. */
   #ms = new Map();
+  /** The ids of the tests that fail in this process even without a mutant. */
+  #unusable = new Set();
 
   capabilities() {
     return { reloadEnvironment: true };
@@ -72,13 +74,23 @@ class Runner {
   }
 
   async mutantRun(options) {
-    const result = await this.#runWith(options);
-    const isKept = options.testFilter !== undefined && result.status === MutantRunStatus.Killed;
-    if (!isKept || (await this.#passes(options.sandboxFileName, result.killedBy))) return result;
-    // The test also fails without the mutant, so an earlier mutant has corrupted shared state. Reload the
-    // tests and try again.
-    this.#loaded = undefined;
-    return this.#runWith(options);
+    const path = options.sandboxFileName;
+    for (let isFresh = false; ; isFresh = true) {
+      const result = await this.#runWith(options);
+      if (result.status !== MutantRunStatus.Killed) return result;
+      // A kill counts only if the test passes without the mutant, which may itself have corrupted a cache.
+      if (isFresh) await this.#reload();
+      if (await this.#passes(path, result.killedBy)) return result;
+      // If even fresh modules do not help, the test depends on state of the process, and would kill any mutant.
+      if (isFresh) for (const id of result.killedBy) this.#unusable.add(id);
+      await this.#reload();
+    }
+  }
+
+  async #reload() {
+    const { compiled, mutation } = this.#loaded;
+    mutation.active = -1;
+    this.#loaded.tests = await load(compiled, this.#paths, mutation);
   }
 
   async #passes(path, ids) {
@@ -127,7 +139,8 @@ class Runner {
       if (test.result.state === 'pass') this.#ms.set(test.id, test.result.duration);
       return test.result.state !== 'pass';
     };
-    for (const round of this.#roundsOf(tests)) if (await run(round, isFailed)) break;
+    const usable = tests.filter(({ id }) => !this.#unusable.has(id));
+    for (const round of this.#roundsOf(usable)) if (await run(round, isFailed)) break;
     const failed = results.find(({ status }) => status === TestStatus.Failed);
     if (failed !== undefined) this.#loaded.killers.add(failed.id);
     if (mutation.hits > mutation.hitLimit) return { status: MutantRunStatus.Timeout };

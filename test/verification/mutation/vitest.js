@@ -29,9 +29,8 @@ export async function load(bundle, paths, mutation) {
   mutation.meta = { url: pathToFileURL(filename), filename };
   bundle(exports, (id) => (id === 'vitest' ? vitest : require(id)), mutation);
   const importFile = (path) => {
-    // These tests rely on `test/support/setup.ts` to close their sockets and restore clocks and globals.
-    if (/\/unit\/(transports|nestjs)\//.test(path))
-      vitest.afterEach(() => cleanUp(exports[CLEANUPS]().cleanups));
+    // Tests rely on `test/support/setup.ts` to close their sockets and restore clocks and globals.
+    vitest.afterEach(() => cleanUp(exports[CLEANUPS]().cleanups));
     return exports[path]();
   };
   const files = await collectTests(paths, { config: CONFIG, importFile });
