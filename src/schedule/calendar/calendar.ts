@@ -3,6 +3,7 @@ import { checkOption, RaftError, shortText } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { formatInterval, isInterval, multiplesBackwards, nextMultiple, parseInterval } from './interval.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
+import { wrappingRangeAdvice } from './wrapping-range.js';
 import { steadyOffsetMs } from './zone-offset.js';
 
 /**
@@ -162,10 +163,10 @@ export class Calendar {
       });
     } catch (cause) {
       const problem = `cron: cannot parse ${shortText(this.cron)}: ${reasonOf(cause)}`;
-      const advice = INTERVAL_ATTEMPT.test(this.cron)
-        ? ". For a fixed interval, use the form '@every 90m'"
-        : '';
-      throw new RaftError('BAD_OPTION', problem + advice, { cause });
+      const advice =
+        wrappingRangeAdvice(this.cron) ??
+        (INTERVAL_ATTEMPT.test(this.cron) ? "For a fixed interval, use the form '@every 90m'" : null);
+      throw new RaftError('BAD_OPTION', advice === null ? problem : `${problem}. ${advice}`, { cause });
     }
   }
 }
