@@ -22,10 +22,10 @@ export interface ScheduleOptions {
   /** The IANA time zone of `cron`. It does not affect an interval. @default 'UTC' */
   readonly timeZone?: string | undefined;
   /**
-   * The shared record in which to keep the schedule's state. Required unless the node has a registry. Up to
+   * The shared record in which to keep the schedule's state. Required if there is no default. Up to
    * 500 schedules of one service may share a record. Do not use the record that holds a replica's lease, or a
    * record that another service uses.
-   * @default the registry
+   * @default the registry; with `startJobs`, the record `<name>-schedules` beside the lease
    */
   readonly record?: SharedRecord | undefined;
   /**
@@ -68,7 +68,8 @@ export interface ScheduleOptions {
    *
    * `stop()` then waits for the attempt and its stored result, so also set `timeoutMs`.
    *
-   * @default an attempt is aborted when leadership ends, and the next leader retries the run
+   * @default 60,000 with `startJobs`. Otherwise an attempt is aborted when leadership ends, and the next leader
+   *   retries the run
    */
   readonly runLeaseMs?: number | undefined;
   /** Abort this signal to stop the schedule on this node. */

@@ -139,6 +139,11 @@ export function findRegistration(raft: ScheduleTarget, name: string): Registrati
   return sharedByHost.get(host)?.registrations.get(namePrefix + name);
 }
 
+/** Returns the shortest run lease that outlasts a failover. */
+export function minRunLeaseMs(host: ScheduleHost): number {
+  return 2 * host.options.timing.leaderTimeoutMs;
+}
+
 function checkRunLease(host: ScheduleHost, { name, record, runLeaseMs }: ResolvedSchedule): void {
   if (runLeaseMs === undefined) return;
   if (record === undefined)
@@ -151,7 +156,7 @@ function checkRunLease(host: ScheduleHost, { name, record, runLeaseMs }: Resolve
       'BAD_OPTION',
       'runLeaseMs: the elector comes from an older copy of raftbeat; upgrade it',
     );
-  const minMs = 2 * host.options.timing.leaderTimeoutMs;
+  const minMs = minRunLeaseMs(host);
   if (runLeaseMs < minMs)
     host.warn({
       code: 'SUSPICIOUS_VALUE',

@@ -1,10 +1,11 @@
 import { checkOption } from '../core/errors.js';
 import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
 import { callerOf } from '../replicas/record-client.js';
+import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
 
 /**
  * An in-memory `SharedRecord` for tests. Pass the same instance to every replica or schedule that should
- * share it.
+ * share it. With `startJobs`, it supplies a second record for the schedules, which `isolate` covers too.
  *
  * @example
  * ```ts
@@ -21,6 +22,16 @@ export class MemoryRecord implements SharedRecord {
   value: string | null = null;
   /** @internal Plain data, because a private field or a `Set` would not work through a `Proxy`. */
   declare isolatedLabels?: readonly (string | undefined)[];
+
+  constructor() {
+    let schedules: MemoryRecord | undefined;
+    SCHEDULES_RECORD.define(this, () => {
+      schedules ??= Object.defineProperty(new MemoryRecord(), 'isolatedLabels', {
+        get: () => this.isolatedLabels,
+      });
+      return schedules;
+    });
+  }
 
   /**
    * Cuts off the replica with this `label`, or the node with this id, until `heal` is called. Its calls fail,

@@ -27,7 +27,7 @@ const LAYERS = [
   ['transports'],
   ['env', 'replicas'],
   ['schedule'],
-  ['testing', 'cli', 'nestjs', 'index.ts'],
+  ['testing', 'cli', 'nestjs', 'jobs', 'index.ts'],
 ];
 const folderOf = (file: string) => file.split('/')[0] as string;
 const layerOf = (file: string) => LAYERS.findIndex((layer) => layer.includes(folderOf(file)));

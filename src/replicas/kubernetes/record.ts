@@ -2,6 +2,7 @@ import { checkOption, RaftError } from '../../core/errors.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import type { SharedRecord } from '../record.js';
 import { located } from '../record-location.js';
+import { withSchedulesRecord } from '../schedules-record.js';
 import { KubernetesRecord } from './kubernetes-record.js';
 import { ServiceAccount } from './service-account.js';
 
@@ -17,6 +18,7 @@ export interface KubernetesOptions {
   readonly directory?: string | undefined;
 }
 
+const MAX_NAME_LENGTH = 253;
 const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
 
 /**
@@ -35,7 +37,9 @@ const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
  */
 export function inKubernetes(name: string, options: KubernetesOptions = {}): SharedRecord {
   const isName =
-    typeof name === 'string' && name.length <= 253 && name.split('.').every((label) => DNS_LABEL.test(label));
+    typeof name === 'string' &&
+    name.length <= MAX_NAME_LENGTH &&
+    name.split('.').every((label) => DNS_LABEL.test(label));
   checkOption(
     'name',
     isName,
@@ -60,6 +64,9 @@ export function inKubernetes(name: string, options: KubernetesOptions = {}): Sha
   const namespace = given ?? account.read('namespace');
   const isNamespace = typeof namespace === 'string' && namespace.length <= 63 && DNS_LABEL.test(namespace);
   checkOption('namespace', isNamespace, 'the name of a Kubernetes namespace', namespace);
-  const record = new KubernetesRecord({ host, port: Number(port || 443), account, namespace, name });
-  return located(record, { name, container: () => namespace });
+  const open = (name: string): SharedRecord => {
+    const record = new KubernetesRecord({ host, port: Number(port || 443), account, namespace, name });
+    return located(record, { name, container: () => namespace });
+  };
+  return withSchedulesRecord(open(name), name, open, [MAX_NAME_LENGTH, 'characters']);
 }

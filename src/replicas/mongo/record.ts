@@ -2,6 +2,7 @@ import { checkOption, RaftError } from '../../core/errors.js';
 import { hasMethods } from '../../runtime/options/options.js';
 import type { DedicatedRecord, SharedRecord } from '../record.js';
 import { located } from '../record-location.js';
+import { withSchedulesRecord } from '../schedules-record.js';
 import { type Collection, MongoDocument } from './document.js';
 
 /**
@@ -50,7 +51,8 @@ export function inMongo(collection: MongoCollection, name: string): SharedRecord
   };
   // Each call of `db.collection()` returns a new object.
   const container = (): unknown => ('namespace' in collection ? collection.namespace : collection);
-  return located({ ...record, dedicated: () => checkingAccess(record) }, { name, container });
+  const shared = located({ ...record, dedicated: () => checkingAccess(record) }, { name, container });
+  return withSchedulesRecord(shared, name, (other) => inMongo(collection, other));
 }
 
 /**

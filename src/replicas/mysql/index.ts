@@ -5,6 +5,7 @@ import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { ConnectionOwner } from '../connection-owner.js';
 import type { SharedRecord } from '../record.js';
+import { withSchedulesRecord } from '../schedules-record.js';
 import { SelfClosingOwner } from '../self-closing-owner.js';
 import { type ConnectionCheck, connectorFor } from './connection.js';
 import { Row } from './row.js';
@@ -41,11 +42,16 @@ export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: st
       'BAD_OPTION',
       `name must be a string of 1 to ${MAX_NAME_BYTES} bytes, as in inMysql(url, 'billing')`,
     );
+  return recordOf(settings, name);
+}
+
+function recordOf(settings: ConnectionOptions, name: string): SharedRecord {
   // Schedules that each call inMysql() must not each open a connection, and compete for the row.
   const known = recordsByName.get(name) ?? [];
   const same = known.find((each) => isDeepStrictEqual(each.settings, settings));
   if (same !== undefined) return same.record;
-  const record = createRecord(settings, name);
+  const open = (other: string): SharedRecord => recordOf(settings, other);
+  const record = withSchedulesRecord(createRecord(settings, name), name, open, [MAX_NAME_BYTES, 'bytes']);
   recordsByName.set(name, [...known, { settings, record }]);
   return record;
 }

@@ -2,7 +2,7 @@ import { checkOption, RaftError } from '../../core/errors.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import type { SharedRecord } from '../record.js';
 import type { Pool, PostgresPool } from './driver.js';
-import { Scope } from './scope.js';
+import { MAX_NAME_LENGTH, Scope } from './scope.js';
 
 /** Options of {@link inPostgres}. */
 export interface PostgresOptions {
@@ -15,8 +15,6 @@ export interface PostgresOptions {
   readonly schema?: string | undefined;
 }
 
-/** Keeps the name within the size limit of an index entry. */
-const MAX_NAME_LENGTH = 500;
 /** PostgreSQL truncates a longer identifier. */
 const MAX_SCHEMA_BYTES = 63;
 

@@ -1,11 +1,15 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { DedicatedRecord, SharedRecord } from '../record.js';
+import { withSchedulesRecord } from '../schedules-record.js';
 import { hasAcquireListener } from './acquire-watch.js';
 import type { Pool } from './driver.js';
 import { LeaseRow } from './lease-row.js';
 import { PoolBorrower } from './pool-borrower.js';
 import { pooledRow } from './pooled-row.js';
 import { Table } from './table.js';
+
+/** Keeps the name within the size limit of an index entry. */
+export const MAX_NAME_LENGTH = 500;
 
 /**
  * Groups the `SharedRecord` objects that have the same pool and the same `schema` option. These records share
@@ -37,7 +41,12 @@ export class Scope {
   }
 
   record(name: string): SharedRecord {
-    const record = this.#records.get(name) ?? this.#create(name);
+    const record =
+      this.#records.get(name) ??
+      withSchedulesRecord(this.#create(name), name, (other) => this.record(other), [
+        MAX_NAME_LENGTH,
+        'characters',
+      ]);
     this.#records.set(name, record);
     return record;
   }

@@ -10,6 +10,7 @@ const { exports, typesVersions, dependencies, peerDependencies, peerDependencies
 
 /** The optional packages that each subpath needs. */
 const OPTIONAL: Readonly<Record<string, readonly string[]>> = {
+  './jobs': ['croner'],
   './lmdb': ['lmdb'],
   './mysql': ['mysql2'],
   './nestjs': ['@nestjs/common', '@nestjs/core', 'croner'],

@@ -1,0 +1,84 @@
+/** @module raftbeat/jobs */
+
+import { RaftError } from '../core/errors.js';
+import type { ReplicaOptions } from '../replicas/options.js';
+import type { SharedRecord } from '../replicas/record.js';
+import { Replica } from '../replicas/replica.js';
+import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
+import type { AnyKind } from '../runtime/reporting/logger.js';
+import { ignoredValues } from '../schedule/option-rules.js';
+import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from '../schedule/options.js';
+import { minRunLeaseMs } from '../schedule/registration.js';
+import { startSchedule } from '../schedule/start.js';
+
+export type { ScheduleContext, ScheduleOptions } from '../schedule/options.js';
+
+const DEFAULT_RUN_LEASE_MS = 60_000;
+
+/** The result of {@link startJobs}: a started `Replica` with one more method. */
+export interface Jobs extends Replica {
+  /**
+   * Runs `job` on the leader at each time that matches `cron`, until the replica stops or `signal` aborts. Call
+   * it on every instance. An asynchronous job must return its promise, or it counts as completed at once.
+   *
+   * The options are those of `schedule` from `raftbeat/schedule`, with two other defaults:
+   *
+   * - `runLeaseMs` is 60 s, or two election timeouts if that is longer. A run therefore finishes where it
+   *   started, and `stop()` waits for it. Set `timeoutMs` far above your longest run, in case one hangs.
+   * - `record` is beside the lease, and has the lease's name followed by `-schedules`.
+   *
+   * A failed run is reported by an `error` event. A fatal error of the replica is an unhandled rejection.
+   *
+   * @throws RaftError `BAD_OPTION` if a value is invalid, the name is already in use, or the lease is in a
+   *   custom record and `record` is missing
+   */
+  schedule(options: ScheduleOptions, job: (context: ScheduleContext) => unknown): void;
+}
+
+/**
+ * Starts a `Replica` whose scheduled runs survive deploys, pauses and short database outages. It takes the
+ * options of `Replica`, but `stopOnSignals` defaults to true. Requires `croner` 11.0.1 or later.
+ *
+ * If you have a signal handler, it must await `stop()` before it closes the database or exits.
+ *
+ * @throws RaftError `BAD_OPTION`, or any error of `Replica.start`
+ *
+ * @example
+ * ```ts
+ * import pg from 'pg';
+ * import { startJobs } from 'raftbeat/jobs';
+ * import { inPostgres } from 'raftbeat/replicas';
+ *
+ * const pool = new pg.Pool({ connectionString: process.env.DATABASE_URL });
+ * const jobs = await startJobs({ record: inPostgres(pool, 'billing', { schema: 'public' }) });
+ * jobs.schedule({ name: 'report', cron: '0 3 * * *' }, async ({ scheduledAt }) => {
+ *   console.log('sending the report for', scheduledAt);
+ * });
+ * ```
+ */
+export async function startJobs(options: ReplicaOptions<AnyKind>): Promise<Jobs> {
+  const replica = new Replica({ ...options, stopOnSignals: options?.stopOnSignals ?? true });
+  const lease = options.record;
+  const defaultLeaseMs = Math.max(DEFAULT_RUN_LEASE_MS, minRunLeaseMs(SCHEDULING.of(replica).host));
+  const schedule: Jobs['schedule'] = (given, job) => {
+    const resolved = resolveSchedule(given);
+    const [invalid] = ignoredValues(given);
+    if (invalid !== undefined) throw new RaftError('BAD_OPTION', invalid.problem);
+    const { name, record = recordBeside(lease, name), runLeaseMs = defaultLeaseMs } = resolved;
+    // This rejects only if the replica fails. Leave that unhandled, so that the process ends instead of
+    // serving without its jobs.
+    void startSchedule(replica, given, { ...resolved, record, runLeaseMs }, job);
+  };
+  await replica.start();
+  return Object.assign(replica, { schedule });
+}
+
+function recordBeside(lease: SharedRecord, scheduleName: string): SharedRecord {
+  const record = SCHEDULES_RECORD.of(lease);
+  if (record !== undefined) return record;
+  throw new RaftError(
+    'BAD_OPTION',
+    `record: schedule ${JSON.stringify(scheduleName)} has nowhere to keep its state, because the lease is in a custom record. Create a second record, and pass it to each schedule as record`,
+  );
+}

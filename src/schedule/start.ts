@@ -1,0 +1,84 @@
+import { checkOption } from '../core/errors.js';
+import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
+import { isMisspelling } from '../runtime/options/unknown-options.js';
+import type { JobFault } from '../wire/metrics-reply.js';
+import { findMisreads } from './calendar/misreads.js';
+import { controlSchedule, type ScheduleControl } from './control.js';
+import { Hosted } from './hosted.js';
+import { ignoredValues, OPTION_NAMES, unknownOptions } from './option-rules.js';
+import type { ResolvedSchedule, ScheduleOptions } from './options.js';
+import { type Registration, register, type ScheduleTarget } from './registration.js';
+import { iso } from './reporting/reports.js';
+import { Runner } from './running/runner.js';
+
+/**
+ * Registers a schedule, and runs it until it ends.
+ *
+ * @param options the options as the application gave them, for warnings
+ * @throws RaftError `BAD_OPTION` synchronously. The promise rejects only if the elector fails
+ */
+export function startSchedule(
+  raft: ScheduleTarget,
+  options: ScheduleOptions,
+  resolved: ResolvedSchedule,
+  job: Registration['job'],
+): Promise<void> {
+  checkOption('job', typeof job === 'function', 'a function', job);
+  const control = (): ScheduleControl => controlSchedule(raft, resolved.name);
+  return run(raft, options, register(raft, resolved, job), control);
+}
+
+async function run(
+  raft: ScheduleTarget,
+  options: ScheduleOptions,
+  registration: Registration,
+  control: () => ScheduleControl,
+): Promise<void> {
+  const { name, shared, store, signal } = registration;
+  const { host, runTask, namePrefix } = SCHEDULING.of(raft);
+  let runner: Runner | null = null;
+  const fault = (): JobFault | null => runner?.fault() ?? runner?.runFault() ?? null;
+  host.schedules.set(name, new Hosted(registration, { namePrefix, fault, control }));
+  try {
+    announce(raft, registration);
+    warnOfOptions(options, registration);
+    await runTask(signal, (hooks) => {
+      runner = new Runner(registration, hooks);
+      return runner;
+    });
+  } finally {
+    store.close();
+    if (shared.registrations.get(name) === registration) {
+      shared.registrations.delete(name);
+      host.schedules.delete(name);
+    }
+  }
+}
+
+function warnOfOptions(options: ScheduleOptions, { reports, shared }: Registration): void {
+  for (const { fallback, problem } of ignoredValues(options))
+    reports.warn('UNKNOWN_OPTION', `${fallback}, because ${problem}`);
+  for (const name of Object.keys(unknownOptions(options))) {
+    const text = `ignores the unknown option ${JSON.stringify(name)}`;
+    const intended = OPTION_NAMES.find((known) => isMisspelling(name, known));
+    // An application may pass the same field of its own with each of a thousand schedules.
+    if (intended !== undefined) reports.warn('UNKNOWN_OPTION', `${text}; did you mean "${intended}"?`);
+    else if (!shared.reportedOptions.has(name)) reports.warn('UNKNOWN_OPTION', text);
+    shared.reportedOptions.add(name);
+  }
+}
+
+/**
+ * Logs the next run, and warns about likely mistakes. A valid but unintended expression or time zone would
+ * otherwise go unnoticed.
+ */
+function announce(raft: ScheduleTarget, { name, calendar, clock, reports }: Registration): void {
+  const upcoming = (count: number): string => calendar.upcoming(clock.wallNow(), count).map(iso).join(', ');
+  for (const misread of findMisreads(calendar))
+    reports.warn('SCHEDULE_AMBIGUOUS', `${misread}. As written, it next runs at ${upcoming(3)}`);
+  const definition = `${JSON.stringify(calendar.cron)} in ${calendar.timeZone}`;
+  SCHEDULING.of(raft).log?.(
+    name,
+    `schedule ${JSON.stringify(name)} (${definition}) next runs at ${upcoming(1)}`,
+  );
+}
