@@ -37,5 +37,6 @@ await raft.whileLeader(async ({ signal, fencingToken }) => {
       .catch(logError);
   }
 });
+await raft.stop(); // Waits for any other job, which may still need the queue.
 await worker.close();
 await queue.close();

@@ -13,12 +13,11 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { dashboard } from 'raftbeat/dashboard';
-import { Replica } from 'raftbeat/replicas';
-import { controlSchedule, type ScheduleContext, schedule } from 'raftbeat/schedule';
+import { type Jobs, type ScheduleContext, startJobs } from 'raftbeat/jobs';
+import { controlSchedule } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 
 const token = randomBytes(16).toString('hex');
-const lease = new MemoryRecord();
 const record = new MemoryRecord();
 
 /** The mail server is down for three attempts, which is all that one run gets. */
@@ -34,22 +33,16 @@ async function syncPrices({ signal }: ScheduleContext): Promise<void> {
   await sleep(200 + Math.random() * 800, undefined, { signal });
 }
 
-async function startReplica(label: string): Promise<Replica> {
-  const raft = new Replica({ record: lease, label, leaderTimeoutMs: 2_000, stopOnSignals: true });
-  raft.on('error', ({ message }) => console.log(`${label}: ${message}`));
-  await raft.start();
-  // Do not await `schedule`, because it resolves only at shutdown.
-  void schedule(
-    raft,
-    { name: 'invoices', cron: '0 0 * * *', record, retryDelaysMs: [1_000, 1_000] },
-    sendInvoices,
-  );
-  void schedule(raft, { name: 'prices', cron: '*/10 * * * * *', record }, syncPrices);
+async function startReplica(label: string): Promise<Jobs> {
+  const jobs = await startJobs({ record, label, leaderTimeoutMs: 2_000 });
+  jobs.on('error', ({ message }) => console.log(`${label}: ${message}`));
+  jobs.schedule({ name: 'invoices', cron: '0 0 * * *', retryDelaysMs: [1_000, 1_000] }, sendInvoices);
+  jobs.schedule({ name: 'prices', cron: '*/10 * * * * *' }, syncPrices);
 
-  const server = createServer(dashboard(raft, { token, controls: true })).listen(0, '127.0.0.1');
+  const server = createServer(dashboard(jobs, { token, controls: true })).listen(0, '127.0.0.1');
   await once(server, 'listening');
   console.log(`${label}: http://127.0.0.1:${(server.address() as AddressInfo).port}`);
-  return raft;
+  return jobs;
 }
 
 const [first] = await Promise.all([startReplica('web-1'), startReplica('web-2'), startReplica('web-3')]);

@@ -16,7 +16,6 @@ const app = fastify({ logger: true });
 
 const raft = fromEnv({ logger: app.log });
 await raft.start();
-app.addHook('preClose', () => raft.stop());
 
 app.get('/', () => ({ ip: raft.ip, isLeader: raft.isLeader(), leader: raft.leader?.ip ?? null }));
 app.post('/jobs', (_request, reply) => {
@@ -25,5 +24,10 @@ app.post('/jobs', (_request, reply) => {
   return reply.code(503).header('retry-after', '1').send({ error: 'not the leader' });
 });
 
-process.on('SIGTERM', () => app.close()).on('SIGINT', () => app.close());
+async function shutDown(): Promise<void> {
+  // Do not move this to a preClose hook. Fastify abandons that hook after 10 s, even if a job is still running.
+  await raft.stop();
+  await app.close();
+}
+process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 await app.listen({ host: HOST, port: Number(PORT) });

@@ -1,5 +1,5 @@
-# A Deployment with one leader, and neither volumes nor a database. The pods use inKubernetes('billing'), and
-# inKubernetes('billing-schedules') for schedules. The pods create both Leases, so do not add the Leases to this file.
+# A Deployment with one leader, and neither volumes nor a database. The pods pass inKubernetes('billing') to
+# startJobs. They create the Leases billing and billing-schedules, so do not add those to this file.
 apiVersion: v1
 kind: ServiceAccount
 metadata:
@@ -39,6 +39,7 @@ spec:
       labels: { app: billing }
     spec:
       serviceAccountName: billing
+      # Add the duration of your longest scheduled run, or a deploy kills that run.
       terminationGracePeriodSeconds: 30 # longer than the preStop pause, handoverMs and leaderTimeoutMs together
       securityContext:
         runAsNonRoot: true

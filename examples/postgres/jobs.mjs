@@ -1,7 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { schedule } from 'raftbeat/schedule';
 
-export function runJobs(raft, record, { poll, sendReport }) {
+export function runJobs(jobs, { poll, sendReport }) {
   async function poller({ signal, fencingToken }) {
     while (!signal.aborted) {
       await poll(fencingToken);
@@ -12,12 +11,9 @@ export function runJobs(raft, record, { poll, sendReport }) {
     name: 'report',
     cron: '0 3 * * *',
     timeZone: 'UTC',
-    runLeaseMs: 60_000,
     timeoutMs: 3_600_000,
     retryDelaysMs: [60_000, 600_000],
   };
-  return Promise.all([
-    raft.whileLeader(poller, { retry: true }),
-    schedule(raft, { ...nightly, record }, sendReport),
-  ]);
+  jobs.schedule(nightly, sendReport);
+  return jobs.whileLeader(poller, { retry: true });
 }

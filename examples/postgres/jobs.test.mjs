@@ -1,4 +1,4 @@
-import { Replica } from 'raftbeat/replicas';
+import { startJobs } from 'raftbeat/jobs';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
 import { runJobs } from './jobs.mjs';
@@ -10,22 +10,22 @@ vi.mock('node:timers/promises', () => ({
 
 test('both jobs survive a failover', async () => {
   vi.useFakeTimers({ now: new Date('2027-01-10T02:59:48Z') });
-  const [lease, schedules] = [new MemoryRecord(), new MemoryRecord()];
-  const instances = ['a', 'b'].map((label) => {
-    const raft = new Replica({ record: lease, label });
+  const record = new MemoryRecord();
+  async function start(label) {
+    const jobs = await startJobs({ record, label });
     const work = { poll: vi.fn(), sendReport: vi.fn() };
-    raft.start().then(() => runJobs(raft, schedules, work));
-    return { raft, ...work };
-  });
+    void runJobs(jobs, work);
+    return { jobs, ...work };
+  }
+  const [a, b] = [await start('a'), await start('b')];
   await vi.advanceTimersByTimeAsync(10_000);
-  const [a, b] = instances;
-  const [leader, follower] = a.raft.isLeader() ? [a, b] : [b, a];
+  const [leader, follower] = a.jobs.isLeader() ? [a, b] : [b, a];
   expect(follower.poll).not.toHaveBeenCalled();
 
-  for (const record of [lease, schedules]) record.isolate(leader.raft.label);
+  record.isolate(leader.jobs.label);
   await vi.advanceTimersByTimeAsync(10_000);
   expect(follower.poll).toHaveBeenCalled();
   expect(follower.sendReport).toHaveBeenCalledOnce();
   expect(leader.sendReport).not.toHaveBeenCalled();
-  await Promise.all([a.raft.stop(), b.raft.stop(), vi.advanceTimersByTimeAsync(10_000)]);
+  await Promise.all([a.jobs.stop(), b.jobs.stop(), vi.advanceTimersByTimeAsync(10_000)]);
 });

@@ -1,31 +1,31 @@
 import express from 'express';
 import pg from 'pg';
 import { dashboard } from 'raftbeat/dashboard';
-import { inPostgres, Replica } from 'raftbeat/replicas';
+import { startJobs } from 'raftbeat/jobs';
+import { inPostgres } from 'raftbeat/replicas';
 import { runJobs } from './jobs.mjs';
 
 const { DATABASE_URL, RAFTBEAT_UI_TOKEN: token } = process.env;
 const pool = new pg.Pool({ connectionString: DATABASE_URL });
-pool.on('error', (error) => console.error(error.message));
-const raft = new Replica({ record: inPostgres(pool, 'billing'), logger: console });
-await raft.start();
+const record = inPostgres(pool, 'billing', { schema: 'public' });
+const jobs = await startJobs({ record, logger: console });
 
 const app = express();
-app.use('/jobs', dashboard(raft, { token, controls: true }));
+app.use('/jobs', dashboard(jobs, { token, controls: true }));
 const server = app.listen(process.argv[2] ?? 3000);
 
 let isStopping = false;
 async function shutDown() {
   if (isStopping) return; // a signal can arrive twice
   isStopping = true;
-  await raft.stop();
+  await jobs.stop(); // first, because a running report needs the pool
   server.close(() => pool.end());
   // Give requests 5 s. A browser's unused connection would keep the server open.
   setTimeout(() => server.closeAllConnections(), 5_000).unref();
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 
-await runJobs(raft, inPostgres(pool, 'billing-schedules'), {
+await runJobs(jobs, {
   poll: async (fencingToken) => console.log('polling with token', fencingToken),
   async sendReport({ scheduledAt }) {
     console.log('sending the report for', scheduledAt);

@@ -61,6 +61,33 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     expect(first.stderr).toMatch(/checkPool.*pool is dead/);
   });
 
+  test('the check of an instance moves a hung run away from a leader whose pool is exhausted', async ({
+    expect,
+  }) => {
+    await using workspace = await Workspace.create();
+    const { code, ...snippet } = operating('timeoutMs: 600_000', 'timeoutMs: 5_000');
+    const leak = "process.on('SIGUSR2', () => { for (let i = 0; i < 10; i++) pool.connect(); });";
+    // Without the pool's own timeout, queries hang as they do on a silent connection.
+    const file = workspace.add({ ...snippet, code: leak + code.replace(/connectionTimeoutMillis: \w+/, '') });
+    const env = await emptyDatabase();
+    const first = workspace.run([file], env);
+    await first.says(/sending the report/);
+    const second = workspace.run([file], env);
+    first.signal('SIGUSR2');
+    await second.says(/sending the report/);
+    expect(first.stderr).toMatch(/checkPool.*did not answer/);
+  });
+
+  test("a user's schedule is due once in the hour that daylight saving repeats", async ({ expect }) => {
+    await using workspace = await Workspace.create();
+    const row = JSON.stringify({ id: 'bob', cron: '30 2,14 * * *', time_zone: 'Europe/Berlin' });
+    const call = `pool.query = (_, [next]) => console.log('next', next.toISOString());
+      await send(${row}, new Date('2027-10-31T02:30+02:00'));`;
+    const file = workspace.add(recipe('const record', `${call} $&`));
+    const [, next] = await workspace.run([file], await emptyDatabase()).says(/^next (.+)\n/m);
+    expect(next).toBe('2027-10-31T13:30:00.000Z');
+  });
+
   test('a due row is sent once, beside a row that fails and one that is not due', async ({ expect }) => {
     await using workspace = await Workspace.create();
     const snippet = recipe('FROM subscriptions');

@@ -75,3 +75,19 @@ describe('the node:cluster program of shutdown.md', () => {
     expect([await run.ends(), run.stderr]).toEqual([0, '']);
   });
 });
+
+test('a standby that awaits elect() ends on SIGTERM without a stack trace', async () => {
+  await using workspace = await Workspace.create();
+  const recipe = recipesOf('src/docs/shutdown.md')(
+    'const leadership',
+    "await raft.start(); console.log('waiting'); $&",
+  );
+  const run = workspace.run([workspace.add(recipe)], {
+    RAFTBEAT_MEMBERS: workspace.withFreePorts('127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003'),
+    RAFTBEAT_ADDRESS: workspace.withFreePorts('127.0.0.1:7001'),
+  });
+  await run.says(/waiting/);
+  run.signal('SIGTERM');
+  expect(await run.ends(), run.output).toBe(null);
+  expect(run.output).not.toMatch(/NOT_RUNNING|running the job/);
+});
