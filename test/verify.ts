@@ -127,6 +127,13 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 1,
     folders: ['integration/docs'],
   },
+  'slow-jobs': {
+    about:
+      "each page's first schedule and each framework example, with a slow job, in a pause, a deploy and kill -9",
+    needs: 'Linux, micromamba, postgresql, mariadb-server-core, mariadb-client-core, redis-server',
+    minutes: 3,
+    commands: [tests('integration/slow-jobs')],
+  },
   schedules: {
     about: 'cron schedules through deploys, crashes and pauses, in real processes and on virtual time',
     needs: 'postgresql for replicas',

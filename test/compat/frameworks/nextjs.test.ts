@@ -13,6 +13,16 @@ export async function POST(request: Request) {
   return new Response('finished');
 }`;
 
+const SLOW_RUN = `
+if (process.env.SLOW_RUN) {
+  const options = { name: 'export', cron: '* * * * * *', record: new MemoryRecord(), runLeaseMs: 60_000 };
+  schedule(raft, options, async () => {
+    console.log('run started');
+    await sleep(12_000);
+    console.log('run completed');
+  }).catch(exit);
+}`;
+
 const NEXT_START = [process.execPath, project.bin('next'), 'start', '--hostname', '127.0.0.1'];
 const STANDALONE = [process.execPath, '.next/standalone/server.js'];
 
@@ -27,9 +37,12 @@ beforeAll(async () => {
     .replace('fromEnv({', 'fromEnv({ registry: true,')
     .replace(
       'raft.whileLeader(',
-      "schedule(raft, { name: 'report', cron: '@yearly' }, () => {}).catch(exit);\n$&",
+      `schedule(raft, { name: 'report', cron: '@yearly' }, () => {}).catch(exit);${SLOW_RUN}\n$&`,
     );
-  project.write('raft.ts', `import { schedule } from 'raftbeat/schedule';\n${withSchedule}`);
+  project.write(
+    'raft.ts',
+    `import { schedule } from 'raftbeat/schedule';\nimport { MemoryRecord } from 'raftbeat/testing';\n${withSchedule}`,
+  );
   project.write('app/api/slow/route.ts', SLOW_ROUTE);
   // Turn on cacheComponents, as create-next-app does.
   project.write('next.config.mjs', "export default { output: 'standalone', cacheComponents: true };");
@@ -51,6 +64,13 @@ test.each([
   await leader.run.ends();
   expect(leader.run.output).toMatch(/job finished.*is no longer the leader/s);
   await splitBy(others, /job step/);
+});
+
+test('on SIGTERM, next start waits for a slow run with a run lease', async () => {
+  const [{ run }] = await splitBy(await project.startCluster(NEXT_START, { SLOW_RUN: '1' }), /run started/);
+  run.signal('SIGTERM');
+  await run.ends();
+  expect(run.output).toContain('run completed');
 });
 
 test('a route serves the dashboard, although it has its own copy of raftbeat', async () => {

@@ -1,0 +1,151 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ScheduleContext, startJobs } from 'raftbeat/jobs';
+import type * as mysql from 'raftbeat/mysql';
+import type * as replicas from 'raftbeat/replicas';
+import type * as schedules from 'raftbeat/schedule';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { IS_BRIEF } from '../../support/brief.js';
+import { cleanups } from '../../support/cleanups.js';
+import { Previous, RELEASED } from '../../support/previous-release.js';
+import { findMongo, startMongod } from '../../support/servers/mongo.js';
+import { findMariadb, findMysql, startMysql } from '../../support/servers/mysql.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { makeDirectory } from '../../support/temp-directory.js';
+import { describeOnKubernetes } from './cluster.js';
+import { createReleasedLease } from './create.js';
+import { connect } from './open.js';
+
+const previous = new Previous(RELEASED.at(-1));
+afterAll(() => previous[Symbol.dispose]());
+const released = {
+  ...(await previous.import<typeof mysql>('./mysql')),
+  ...(await previous.import<typeof replicas>('./replicas')),
+  ...(await previous.import<typeof schedules>('./schedule')),
+};
+
+const REPORT = { name: 'report', cron: '* * * * * *', catchUp: 1_000 };
+type Start = (
+  url: string,
+  service: string,
+  job: (context: ScheduleContext) => unknown,
+) => Promise<replicas.Replica>;
+
+const startCurrent: Start = async (url, service, job) => {
+  const records = connect(url);
+  const jobs = await startJobs({ record: records.open(service) });
+  cleanups.push(records.close, () => jobs.stop({ crashed: true }));
+  jobs.schedule(REPORT, job);
+  return jobs;
+};
+
+const startReleased: Start = async (url, service, job) => {
+  const records = connect(url, released);
+  const raft = new released.Replica({ record: records.open(service) });
+  cleanups.push(records.close, () => raft.stop());
+  await raft.start();
+  void released.schedule(raft, { ...REPORT, record: records.open(`${service}-schedules`) }, job);
+  return raft;
+};
+
+function startJobsSuite(url: () => string, restart: (downMs: number) => Promise<void>): void {
+  test('a rolling deploy from the last release and back has one leader, and starts each run once', async () => {
+    await createReleasedLease(url(), 'rolling');
+    const instances: replicas.Replica[] = [];
+    const runs: number[] = [];
+    let mostLeaders = 0;
+    const watch = setInterval(() => {
+      mostLeaders = Math.max(mostLeaders, instances.filter((raft) => raft.isLeader()).length);
+    }, 5);
+    cleanups.push(() => clearInterval(watch));
+    for (const start of [startReleased, startCurrent, startReleased]) {
+      const old = instances.at(-1);
+      const raft = await start(url(), 'rolling', ({ scheduledAt }) => runs.push(scheduledAt.getTime()));
+      instances.push(raft);
+      await raft.waitForLeader();
+      await old?.stop();
+      await expect.poll(() => runs.length).toBeGreaterThan(runs.length + 1);
+    }
+    expect(mostLeaders).toBe(1);
+    expect(runs).toEqual(runs.map((_, at) => runs[0]! + 1_000 * at));
+  });
+
+  // A brief run leaves this to the tests of `runLeaseMs`.
+  if (IS_BRIEF) return;
+  test('a run completes once through a restart of 8 s', async () => {
+    await createReleasedLease(url(), 'restart');
+    const attempts: ScheduleContext[] = [];
+    let finish = (): void => {};
+    const work = new Promise<void>((resolve) => {
+      finish = resolve;
+    });
+    const job = (context: ScheduleContext) => attempts.push(context) && work;
+    const instances = [await startCurrent(url(), 'restart', job), await startCurrent(url(), 'restart', job)];
+    await expect.poll(() => attempts.length).toBe(1);
+    await restart(8_000);
+    await expect.poll(() => instances.some((jobs) => jobs.isLeader())).toBe(true);
+    await sleep(3_000);
+    expect(attempts.map(({ signal }) => signal.aborted)).toEqual([false]);
+    finish();
+    await expect.poll(() => attempts.length).toBeGreaterThan(1);
+    expect(Number(attempts[1]?.scheduledAt) - Number(attempts[0]?.scheduledAt)).toBe(1_000);
+  });
+}
+
+describeOnKubernetes('with startJobs on Kubernetes,', ({ cluster, account }) =>
+  startJobsSuite(
+    () => account().url,
+    (downMs) => cluster().restart(downMs),
+  ),
+);
+
+interface Database {
+  readonly url: string;
+  restart(downMs: number): Promise<void>;
+  end(): Promise<void>;
+}
+
+function describeOn<Found>(
+  name: string,
+  found: Found | null | false,
+  start: (found: Found) => Promise<Database>,
+): void {
+  describe.runIf(found)(`with startJobs on ${name},`, () => {
+    let database: Database;
+    beforeAll(async () => {
+      database = await start(found as Found);
+      return database.end;
+    });
+    startJobsSuite(
+      () => database.url,
+      (downMs) => database.restart(downMs),
+    );
+  });
+}
+
+describeOn('PostgreSQL', await hasPostgres(), async () => {
+  const { url, end, crash, recover } = await startPostgres();
+  return {
+    url,
+    end,
+    restart: (downMs) =>
+      crash()
+        .then(() => sleep(downMs))
+        .then(recover),
+  };
+});
+
+for (const [name, find] of Object.entries({ MariaDB: findMariadb, ...(!IS_BRIEF && { MySQL: findMysql }) }))
+  describeOn(name, await find(), async (product) => {
+    const { url, end, server } = await startMysql(product);
+    return { url, end, restart: (downMs) => server.restart(downMs) };
+  });
+
+describeOn('MongoDB', await findMongo(), async (bin) => {
+  const [directory, remove] = await makeDirectory();
+  const server = await startMongod(bin, directory);
+  return {
+    url: `mongodb://${server.address}/test`,
+    end: () => server.end().then(remove),
+    restart: (downMs) => server.restart(downMs),
+  };
+});
