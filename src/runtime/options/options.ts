@@ -5,13 +5,8 @@ import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.js';
 import { type Clock, systemClock } from '../clock.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { ownProcess } from '../own-process.js';
-import {
-  type Logger,
-  type LoggerOption,
-  type MessageLogger,
-  type WithAnyLogger,
-  withFields,
-} from '../reporting/logger.js';
+import type { Logger, LoggerOption, MessageLogger, WithAnyLogger } from '../reporting/logger.js';
+import { inEitherOrder, withFields } from '../reporting/logger-adapters.js';
 import type { Transport } from '../transport.js';
 import { memberWarnings } from './unknown-options.js';
 
@@ -63,7 +58,7 @@ export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends 
    */
   readonly handoverMs?: number;
   /**
-   * Receives leader changes, warnings and errors with structured fields: a pino logger, or `console`. The
+   * Receives leader changes, warnings and errors with structured fields: pino, winston or `console`. The
    * constructors also accept the `Logger` of NestJS, which receives only messages. Events are still emitted.
    * @default none; errors and important warnings go to stderr unless they have a listener
    */
@@ -170,8 +165,8 @@ export function resolveRuntimeOptions(
 
 /** @throws RaftError `BAD_OPTION` */
 function resolveLogger(logger: Logger | MessageLogger | undefined): Logger | undefined {
-  if (logger === undefined || hasMethods(logger, 'info', 'warn', 'error'))
-    return logger as Logger | undefined;
+  if (logger === undefined) return undefined;
+  if (hasMethods(logger, 'info', 'warn', 'error')) return inEitherOrder(logger as Logger);
   const expected =
     "an object with info (or log), warn and error methods, such as pino, console or Nest's Logger";
   checkOption('logger', hasMethods(logger, 'log', 'warn', 'error'), expected);

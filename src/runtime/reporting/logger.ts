@@ -78,22 +78,9 @@ export type AnyKind = any;
 
 /** Equals `Options`, except that `logger` may also be a `MessageLogger`. The constructors accept this type. */
 export type WithAnyLogger<Options> = Omit<Options, 'logger'> & {
-  /** pino, `console`, or the `Logger` of NestJS. */
+  /** pino, winston, `console`, or the `Logger` of NestJS. */
   readonly logger?: Logger | MessageLogger | undefined;
 };
-
-/**
- * Adapts a `MessageLogger`. The structured fields are dropped, because NestJS would print them as a second
- * log entry.
- */
-export function withFields(logger: MessageLogger): Logger {
-  const text = ({ code }: LogFields, message: string): string => (code ? `${message} (${code})` : message);
-  return {
-    info: (fields, message) => logger.log(text(fields, message)),
-    warn: (fields, message) => logger.warn(text(fields, message)),
-    error: (fields, message) => logger.error(text(fields, message), fields.stack),
-  };
-}
 
 const WINDOW_MS = 10_000;
 const ENTRIES_PER_WINDOW = 10;

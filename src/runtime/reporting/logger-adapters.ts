@@ -1,0 +1,55 @@
+// Turns each kind of logger that the `logger` option accepts into a `Logger`.
+import type { LogFields, Logger, MessageLogger } from './logger.js';
+
+type Level = keyof Logger;
+type Winston = Record<Level, (messageOrEntry: string | object, fields?: LogFields) => unknown>;
+
+/**
+ * Adapts a `MessageLogger`. The structured fields are dropped, because NestJS would print them as a second
+ * log entry.
+ */
+export function withFields(logger: MessageLogger): Logger {
+  return {
+    info: (fields, message) => logger.log(lineOf(fields, message)),
+    warn: (fields, message) => logger.warn(lineOf(fields, message)),
+    error: (fields, message) => logger.error(lineOf(fields, message), fields.stack),
+  };
+}
+
+/** Adapts a logger that has the methods of a `Logger`, but may expect the message as its first argument. */
+export function inEitherOrder(logger: Logger): Logger {
+  const at = isWinston(logger) ? winstonMethod.bind(null, logger) : fieldsFirstMethod.bind(null, logger);
+  return { info: at('info'), warn: at('warn'), error: at('error') };
+}
+
+/** Recognizes a winston logger, its children and the module itself. consola has `add` and `remove` too. */
+function isWinston(logger: object): logger is Winston {
+  if (!('add' in logger && 'remove' in logger && 'transports' in logger)) return false;
+  // A mock that is a proxy may have every property, as a function.
+  return typeof logger.transports === 'object';
+}
+
+function winstonMethod(logger: Winston, level: Level): Logger[Level] {
+  // winston takes `%d` in a message for a placeholder, and would use up the fields as its value.
+  return (fields, message) =>
+    message.includes('%') ? logger[level]({ ...fields, message }) : logger[level](message, fields);
+}
+
+/**
+ * A logger that takes the fields for the message converts them to a string or to JSON, so both conversions
+ * include the message. They are not enumerable, which hides them from pino and `console`.
+ */
+function fieldsFirstMethod(logger: Logger, level: Level): Logger[Level] {
+  return (fields, message) => {
+    const entry = { ...fields };
+    Object.defineProperties(entry, {
+      toString: { value: () => lineOf(entry, message), writable: true, configurable: true },
+      toJSON: { value: () => ({ message, ...entry }), writable: true, configurable: true },
+    });
+    return logger[level](entry, message);
+  };
+}
+
+function lineOf({ code }: LogFields, message: string): string {
+  return code ? `${message} (${code})` : message;
+}

@@ -1,0 +1,83 @@
+import { Console } from 'node:console';
+import { Writable } from 'node:stream';
+import { createConsola } from 'consola';
+import { pino } from 'pino';
+import { type Logger, RaftNode } from 'raftbeat';
+import { RaftHost } from 'raftbeat/host';
+import { Replica } from 'raftbeat/replicas';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import winston from 'winston';
+
+const FIELDS = { node: 'a', event: 'warning', code: 'SLOW_JOB' };
+const MESSAGE = 'raftbeat: too slow';
+
+function capture() {
+  const lines: string[] = [];
+  const stream = new Writable({
+    write(line, _encoding, done) {
+      lines.push(String(line).trim());
+      done();
+    },
+  });
+  return { lines, stream, entries: () => lines.map((line) => JSON.parse(line)) };
+}
+
+describe.each([
+  ['a node', (logger: Logger) => new RaftNode({ ip: 'a', logger })],
+  ['a host', (logger: Logger) => new RaftHost({ ip: 'a', logger })],
+  ['a replica', (logger: Logger) => new Replica({ label: 'a', record: new MemoryRecord(), logger })],
+])('the warning of %s', (_, create) => {
+  const warn = (logger: Logger, message = 'too slow') =>
+    (create(logger) as RaftNode).emit('warning', { code: 'SLOW_JOB', message });
+
+  test.each(['too slow', 'cannot fetch /%d0%b0 or %s'])(
+    'reaches winston and its children: %s',
+    async (text) => {
+      const { stream, entries } = capture();
+      const format = winston.format.combine(winston.format.splat(), winston.format.json());
+      const logger = winston.createLogger({
+        format,
+        transports: [new winston.transports.Stream({ stream })],
+      });
+      warn(logger, text);
+      warn(logger.child({ part: 'jobs' }), text);
+      const entry = { ...FIELDS, level: 'warn', message: `raftbeat: ${text}` };
+      await expect.poll(() => entries().length).toBe(2);
+      expect(entries()).toEqual([entry, { ...entry, part: 'jobs' }]);
+    },
+  );
+
+  test("reaches winston's default logger", async () => {
+    const { stream, entries } = capture();
+    winston.add(new winston.transports.Stream({ stream }));
+    onTestFinished(() => void winston.clear());
+    warn(winston);
+    await expect.poll(() => entries().length).toBe(1);
+    expect(entries()).toEqual([{ ...FIELDS, level: 'warn', message: MESSAGE }]);
+  });
+
+  test.each([
+    ['pino', (stream: Writable) => pino({ timestamp: false }, stream)],
+    ['console', (stream: Writable) => new Console(stream)],
+  ])('looks like a direct call in %s', (_name, createLogger) => {
+    const { stream, lines } = capture();
+    const logger = createLogger(stream);
+    logger.warn(FIELDS, MESSAGE);
+    warn(logger);
+    expect(lines).toEqual([expect.stringContaining(MESSAGE), lines[0]]);
+  });
+
+  test('reaches consola with the fields first', () => {
+    const calls: unknown[] = [];
+    warn(createConsola({ reporters: [{ log: ({ args }) => void calls.push(args) }] }));
+    expect(calls).toEqual([[FIELDS, MESSAGE]]);
+  });
+
+  test('is readable if a logger prints only its first argument', () => {
+    const seen: unknown[] = [];
+    const print = (message: unknown) => seen.push(`${message}`, JSON.parse(JSON.stringify(message)));
+    warn({ info: print, warn: print, error: print });
+    expect(seen).toEqual([`${MESSAGE} (SLOW_JOB)`, { ...FIELDS, message: MESSAGE }]);
+  });
+});
