@@ -1,3 +1,5 @@
+import { builtInModule } from '../workarounds/built-in-modules.js';
+
 /** A shorter value is cheaper to fetch than to compare. */
 const MIN_LENGTH = 1_000;
 /** How many plain reads follow a rejected digest, before the next try. */
@@ -41,11 +43,15 @@ export class ValueCache {
 
   remember(value: string): void {
     if (value === this.#known?.value) return;
-    this.#known = value.length > MIN_LENGTH ? { value, digest: sha256(value) } : null;
+    const digest = value.length > MIN_LENGTH ? sha256(value) : undefined;
+    this.#known = digest === undefined ? null : { value, digest };
   }
 }
 
 /** Servers in FIPS mode lack MD5. */
-function sha256(value: string): string {
-  return process.getBuiltinModule('node:crypto').createHash('sha256').update(value).digest('hex');
+function sha256(value: string): string | undefined {
+  return builtInModule<typeof import('node:crypto')>('node:crypto')
+    ?.createHash('sha256')
+    .update(value)
+    .digest('hex');
 }

@@ -2,6 +2,7 @@
  * Keeps the application's `AsyncLocalStorage` contexts out of the library. Browsers have no such contexts.
  */
 
+import { builtInModule } from '../workarounds/built-in-modules.js';
 import { clearAsyncContext } from '../workarounds/clear-async-context.js';
 
 interface AsyncResource {
@@ -21,10 +22,7 @@ interface AsyncHooks {
   readonly AsyncLocalStorage: new <Value>() => ContextStorage<Value>;
 }
 
-const { process } = globalThis as {
-  readonly process?: { getBuiltinModule?(name: 'async_hooks'): AsyncHooks };
-};
-const hooks = process?.getBuiltinModule?.('async_hooks');
+const hooks = builtInModule<AsyncHooks>('async_hooks');
 
 /**
  * Captures the current async context. The resource is marked as destroyed at once, so that tools such as

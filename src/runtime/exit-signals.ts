@@ -4,6 +4,7 @@
  */
 
 import { RaftError } from '../core/errors.js';
+import { builtInModule } from '../workarounds/built-in-modules.js';
 import { signalExitListeners } from '../workarounds/signal-exit.js';
 import type { Clock } from './clock.js';
 import { printNow, warnIfOrphaned } from './exit-warnings.js';
@@ -41,7 +42,7 @@ export class ExitSignals {
     onError: (error: RaftError) => void,
     owner?: SignalOwner,
   ) {
-    if (names.length > 0 && ownProcess()?.getBuiltinModule('node:worker_threads').isMainThread === false)
+    if (names.length > 0 && isWorkerThread())
       throw new RaftError(
         'BAD_OPTION',
         `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}; handle signals in the main thread and tell the worker to call stop()`,
@@ -81,6 +82,18 @@ export class ExitSignals {
       `raftbeat ${owner.label()}: STOP_DELAYED: ${name} is ignored, because the shutdown is still waiting for ${owner.awaited()}. To end the process anyway, run \`${command}\``,
     );
   }
+}
+
+function isWorkerThread(): boolean {
+  return builtInModule<{ readonly isMainThread: boolean }>('node:worker_threads')?.isMainThread === false;
+}
+
+/** These numbers are the same on every platform. */
+const COMMON_SIGNALS: Readonly<Record<string, number>> = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 };
+
+function signalNumber(name: string): number {
+  const os = builtInModule<{ readonly constants: { readonly signals: typeof COMMON_SIGNALS } }>('node:os');
+  return (os?.constants.signals ?? COMMON_SIGNALS)[name] ?? 0;
 }
 
 function shutdownFailed(signal: string, cause: unknown): RaftError {
@@ -159,10 +172,7 @@ class SignalHandler {
    */
   #terminate(): void {
     const { pid } = this.#process;
-    const exit = (): unknown =>
-      this.#process.exit(
-        128 + (this.#process.getBuiltinModule('node:os').constants.signals[this.#name] ?? 0),
-      );
+    const exit = (): unknown => this.#process.exit(128 + signalNumber(this.#name));
     this.#unlisten();
     // Exit explicitly if this process has PID 1, because the kernel discards unhandled signals for that
     // process.

@@ -1,4 +1,5 @@
 // Warns about a process that exits while a node or host still has work to finish.
+import { builtInModule } from '../workarounds/built-in-modules.js';
 import { ownProcess } from './own-process.js';
 
 interface Unfinished {
@@ -48,10 +49,13 @@ function watch(work: Unfinished): () => void {
   };
 }
 
-function clusterWorker(): { readonly exitedAfterDisconnect?: boolean } | undefined {
-  const process = ownProcess();
+interface Cluster {
+  readonly worker?: { readonly exitedAfterDisconnect?: boolean };
+}
+
+function clusterWorker(): Cluster['worker'] {
   // Most processes have no IPC channel, and need not load the module.
-  return process?.send === undefined ? undefined : process.getBuiltinModule?.('node:cluster')?.worker;
+  return ownProcess()?.send === undefined ? undefined : builtInModule<Cluster>('node:cluster')?.worker;
 }
 
 function printWarnings(): void {

@@ -10,9 +10,6 @@ export interface Process {
   on(event: string, listener: (name: string) => unknown): unknown;
   off(event: string, listener: (name: string) => unknown): unknown;
   listeners(signal: string): readonly unknown[];
-  getBuiltinModule(name: 'node:cluster'): { worker?: { exitedAfterDisconnect?: boolean } };
-  getBuiltinModule(name: 'node:os'): { constants: { signals: Readonly<Record<string, number>> } };
-  getBuiltinModule(name: 'node:worker_threads'): { isMainThread: boolean };
 }
 
 export function ownProcess(): Process | null {

@@ -1,3 +1,5 @@
+import { builtInModule, hasBuiltInModules } from '../built-in-modules.js';
+
 /**
  * Installs a temporary global `require` for Node.js built-ins, and returns a function that removes it.
  *
@@ -5,11 +7,9 @@
  * a global `require`, or the process crashes with `Dynamic require of "tty" is not supported`.
  */
 export function lendRequire(): () => void {
-  // Browsers have no process.
-  const { process } = globalThis as { readonly process?: { getBuiltinModule?(name: string): unknown } };
-  if ('require' in globalThis || process?.getBuiltinModule === undefined) return () => {};
+  if ('require' in globalThis || !hasBuiltInModules()) return () => {};
   const require = (name: string): unknown => {
-    const found = process.getBuiltinModule?.(name);
+    const found = builtInModule(name);
     // `debug` and `ws` probe for optional dependencies, and catch this error.
     if (found === undefined) throw new Error(`Cannot find module '${name}'`);
     return found;

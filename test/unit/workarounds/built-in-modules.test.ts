@@ -1,0 +1,29 @@
+import { RaftNode } from 'raftbeat';
+import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { ServiceAccount } from '../../../src/replicas/kubernetes/service-account.js';
+import { ValueCache } from '../../../src/replicas/value-cache.js';
+
+describe('without process.getBuiltinModule, as on Node 22.2,', () => {
+  beforeEach(() => {
+    const { getBuiltinModule } = process;
+    Object.assign(process, { getBuiltinModule: undefined });
+    return () => Object.assign(process, { getBuiltinModule });
+  });
+
+  test('a large record is read without a digest', async () => {
+    const value = 'x'.repeat(5_000);
+    const cache = new ValueCache(() => false);
+    const fetch = vi.fn(async () => ({ value }));
+    expect([await cache.read(fetch), await cache.read(fetch)]).toEqual([value, value]);
+    expect(fetch).toHaveBeenLastCalledWith(undefined);
+  });
+
+  test('a node with stopOnSignals leads', async () => {
+    await using raft = new RaftNode({ ip: 'a', stopOnSignals: true });
+    expect(await raft.elect()).toMatchObject({ fencingToken: 1 });
+  });
+
+  test('inKubernetes names the version that it needs', () => {
+    expect(() => new ServiceAccount('account')).toThrow('upgrade to 22.3 or later');
+  });
+});
