@@ -1,6 +1,7 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
 import { HttpClient, RawHttpClient, type RawHttpClientOptions } from '../transports/http/client.js';
+import { describeBlocked } from '../transports/http/client-errors.js';
 import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.js';
 import { readRevision } from '../wire/data.js';
 import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.js';
@@ -94,9 +95,8 @@ function parse(status: number, body: Buffer): unknown {
   try {
     return JSON.parse(body.toString());
   } catch (cause) {
-    throw new RaftError('BAD_REPLY', `the server is not a raftbeat node: status ${status}`, {
-      cause,
-    });
+    const problem = describeBlocked(status) ?? `is not a raftbeat node: status ${status}`;
+    throw new RaftError('BAD_REPLY', `the server ${problem}`, { cause });
   }
 }
 

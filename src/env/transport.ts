@@ -1,7 +1,9 @@
 // Creates the HTTP transport from the environment and the `http` option.
+
 import { RaftError } from '../core/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { HttpTransport } from '../transports/http/http.js';
+import { ignoredBindWarnings } from '../transports/http/mistakes.js';
 import type { HttpTlsOptions, HttpTransportOptions } from '../transports/http/options.js';
 import { type Endpoint, isLoopback } from '../transports/http/wire.js';
 import { parseBind, resolveBind, toEndpoint } from './address.js';
@@ -28,7 +30,7 @@ export function newTransport(
     ? []
     : members.map((id) => toEndpoint(given.members ? 'members' : 'RAFTBEAT_MEMBERS', id));
   const own = isMapped ? null : toEndpoint(given.ip === undefined ? 'RAFTBEAT_ADDRESS' : 'ip', ip);
-  const warnings: RaftWarning[] = [];
+  const warnings: RaftWarning[] = [...ignoredBindWarnings(http.bind)];
   const options: { -readonly [Key in keyof HttpTransportOptions]: HttpTransportOptions[Key] } = { ...http };
 
   const bind = readVariable(env, 'RAFTBEAT_BIND');

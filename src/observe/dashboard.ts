@@ -21,6 +21,9 @@ export type {
 
 const AUTHORIZE_TIMEOUT_MS = 10_000;
 
+const ANSWERED_FIRST =
+  "the application answered 404 before the dashboard could respond. In Koa, return the handler's result from your middleware, or set ctx.respond = false";
+
 /**
  * Options for {@link dashboard}. Set `token` or `authorize`. If you set both, a request must pass both.
  *
@@ -53,7 +56,10 @@ export interface DashboardOptions<FrameworkRequest = IncomingMessage> {
 
 /** A request handler that answers on any path. It reads no request body. */
 export interface Dashboard {
-  /** Serves a request of `node:http`, Express or NestJS. In Fastify, pass `request.raw` and `reply.hijack().raw`. */
+  /**
+   * Serves a request of `node:http`, Express or NestJS. In Fastify, pass `request.raw` and `reply.hijack().raw`.
+   * In Koa, pass `ctx.req` and `ctx.res`, and return the result from your middleware.
+   */
   (request: IncomingMessage, response: ServerResponse): void;
   /** Serves a request of the Fetch API, as in a Next.js route. The function is bound, and never rejects. */
   readonly fetch: (request: Request) => Promise<Response>;
@@ -96,13 +102,24 @@ export function dashboard<FrameworkRequest = IncomingMessage>(
           runAuthorize(() => authorize(original as FrameworkRequest, access), OPERATIONS.of(raft))),
       ask: (query) => OPERATIONS.of(raft).handle(query, { name: 'the dashboard', errors: true }),
     });
-  const handler = (request: IncomingMessage, response: ServerResponse): void => {
+  let hasWarned = false;
+  const warnIfNotFound = ({ headersSent, statusCode }: ServerResponse): void => {
+    if (hasWarned || !headersSent || statusCode !== 404) return;
+    hasWarned = true;
+    OPERATIONS.of(raft).warn({ code: 'SUSPICIOUS_VALUE', message: ANSWERED_FIRST });
+  };
+  // Koa answers 404 unless its middleware returns a promise for the response. The promise never rejects, and the
+  // declared result is `void`, so that other callers can ignore it.
+  const handler = (request: IncomingMessage, response: ServerResponse): Promise<void> => {
     const expected =
-      'a node:http response. In Fastify, pass reply.hijack().raw; with a Fetch request, call .fetch(request)';
+      'a node:http response. In Fastify, pass reply.hijack().raw; in Koa, pass ctx.req and ctx.res; with a Fetch request, call .fetch(request)';
     checkOption('response', typeof response?.writeHead === 'function', expected);
-    serve(pageRequestOf(request), request)
-      .then((answer) => send(response, answer))
-      .catch(() => response.destroy());
+    return serve(pageRequestOf(request), request)
+      .then((answer) => {
+        warnIfNotFound(response);
+        send(response, answer);
+      })
+      .catch(() => void response.destroy());
   };
   const fetch = async (request: Request): Promise<Response> => {
     const { method, url } = request;

@@ -19,6 +19,7 @@ import {
   isUnauthenticated,
   noAuthentication,
 } from './exposure.js';
+import { checkResponse, optionWarnings } from './mistakes.js';
 import {
   BODY_LIMIT_BYTES,
   type HttpSettings,
@@ -76,16 +77,18 @@ export abstract class BaseHttpTransport implements Transport {
 
   /**
    * Middleware that serves requests under `path` and passes all others to `next`, or returns 404 if
-   * there is no `next`. The function is bound to the transport. Mount it before any body parser:
+   * there is no `next`. The function is bound to the transport. Mount it before any body parser, rate limiter
+   * or sign-in check:
    * - Express: `app.use(transport.handler)`
    * - Fastify: `transport.handler(request.raw, reply.raw, done)` in an `onRequest` hook
    * - `node:http`: `createServer(transport.handler)`
    */
   readonly handler: RequestHandler = (req, res, next) => {
     const type = this.#typeOf(req);
+    if (type === null && next !== undefined) return void next();
+    checkResponse(res);
     if (type !== null) this.#checkConnection(req);
-    if (type === null && next !== undefined) next();
-    else if (type === null) {
+    if (type === null) {
       const message = `not found; raftbeat is mounted at ${this.path}`;
       send(res, jsonResponse({ code: 'BAD_REQUEST', message }, 404));
     } else if (this.#running === null) send(res, jsonResponse(NOT_RUNNING));
@@ -139,6 +142,7 @@ export abstract class BaseHttpTransport implements Transport {
   ): Promise<void> {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
+    for (const warning of optionWarnings(this.#options)) warn(warning);
     const settings = settingsOf(this.#options);
     const parts = this.assemble(local, this.#withAdminRules(receive), settings, warn);
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.acceptLink;

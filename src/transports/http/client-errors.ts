@@ -8,6 +8,8 @@ import { answeringId, mediaType } from './wire.js';
 /** The statuses with which a proxy reports that its backend is down. */
 const GATEWAY_ERRORS: ReadonlySet<unknown> = new Set([502, 503, 504]);
 
+const SIGN_IN_STATUSES: ReadonlySet<unknown> = new Set([301, 302, 303, 307, 308, 401, 403]);
+
 export function unreachable(to: string, cause?: Error): RaftError {
   const reason = cause === undefined ? 'the connection was closed' : reasonOf(cause);
   return new RaftError('UNREACHABLE', `${to} cannot be reached: ${reason}`, { ip: to, cause });
@@ -26,8 +28,17 @@ export function foreignReply(to: string, response: IncomingMessage): RaftError {
   const { statusCode } = response;
   if (GATEWAY_ERRORS.has(statusCode))
     return unreachable(to, new Error(`a proxy or server in front of it returned status ${statusCode}`));
+  const blocked = describeBlocked(statusCode);
+  if (blocked !== null) return new RaftError('BAD_REPLY', `the server at ${to} ${blocked}`, { ip: to });
   const details = `status ${statusCode}, content-type '${mediaType(response)}'`;
   return new RaftError('BAD_REPLY', `the server at ${to} is not a raftbeat node: ${details}`, { ip: to });
+}
+
+/** Explains a status that is typical of middleware in front of a node, or returns null. */
+export function describeBlocked(status: number | undefined): string | null {
+  if (status !== 429 && !SIGN_IN_STATUSES.has(status)) return null;
+  const cause = status === 429 ? 'a rate limiter' : 'a sign-in check, CSRF check or redirect';
+  return `answered with status ${status}, probably from ${cause} in front of raftbeat. Mount transport.handler before it, or exempt the transport's path`;
 }
 
 /** Creates the error for a request that reached the node `other`, whose id may be unknown. */
