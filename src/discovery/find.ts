@@ -116,12 +116,14 @@ export function byFile(path: string): Find {
     const text = (await readFile(path, 'utf8')).replace(/^\uFEFF/, '');
     const list = parse(path, text);
     if (!Array.isArray(list)) throw new RaftError('BAD_OPTION', `${path}:1: expected a JSON array of peers`);
-    return list.map((found) => {
+    return list.map((found, index) => {
       try {
         return checkFound(found);
       } catch (error) {
-        const before = text.split(JSON.stringify(found?.ip ?? found), 1).join('');
-        throw new RaftError('BAD_OPTION', `${path}:${lineAfter(before)}: ${(error as Error).message}`);
+        // The entry's line is known only if its id occurs exactly once.
+        const parts = text.split(JSON.stringify(found?.ip ?? found));
+        const place = placeOf(path, parts.length === 2 ? parts[0] : undefined);
+        throw new RaftError('BAD_OPTION', `${place}: entry ${index + 1}: ${(error as Error).message}`);
       }
     });
   };
@@ -138,19 +140,20 @@ export function checkFound(found: string | FoundPeer): FoundPeer {
   return { ip, address: checkIp('address', address), observer };
 }
 
-/** Parses the JSON of a peers file. @throws RaftError `BAD_OPTION` with the line number */
+/** Parses the JSON of a peers file. @throws RaftError `BAD_OPTION` with the line number, if it is known */
 function parse(path: string, text: string): unknown {
   try {
     return JSON.parse(text);
   } catch (error) {
     const { message } = error as Error;
-    const at = /at position (\d+)/.exec(message)?.[1] ?? text.trimEnd().length;
-    throw new RaftError('BAD_OPTION', `${path}:${lineAfter(text.slice(0, Number(at)))}: ${message}`);
+    const at = /at position (\d+)/.exec(message)?.[1];
+    throw new RaftError('BAD_OPTION', `${placeOf(path, at && text.slice(0, Number(at)))}: ${message}`);
   }
 }
 
-function lineAfter(before: string): number {
-  return before.split('\n').length;
+/** @param before the text before a mistake, if its position is known */
+function placeOf(path: string, before: string | undefined): string {
+  return before === undefined ? path : `${path}:${before.split('\n').length}`;
 }
 
 /**

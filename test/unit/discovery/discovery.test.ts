@@ -213,17 +213,21 @@ test('byFile() ignores a byte order mark in the peer file', async () => {
 });
 
 test.each([
-  ['["a:1",\n "b:1",\n]', 3, ''],
-  ['["a:1",\n', 1, ''],
+  ['["a:1",\n "b:1",\n]', null, ''],
+  ['["a:1",\n', null, ''],
+  ['[\n a:1,\n "b:1"\n]', null, ''],
+  ['[\n "a:1"\n "b:1",\n "c:1"\n]', 3, ''],
+  ['[\n { "address": "a:1" },\n "b:1"\n]', null, 'entry 1: '],
+  ['[{ "ip": "a", "address": "b" },\n { "ip": "b" }\n]', null, 'entry 2: '],
   ['{}', 1, 'array of peers'],
   ['["a:1",\n {"ip": "b", "address": "b:1", "observer": "true"}]', 2, 'expected true or false, got "true"'],
 ])(
-  'when the peer file is invalid, byFile() reports the path and line number (file contents: %j)',
+  'when the peer file is invalid, byFile() reports the path, and the line if it is known (file contents: %j)',
   async (text, line, what) => {
     const path = join(newDirectory(), 'peers.json');
     writeFileSync(path, text);
     const { message } = await rejection(byFile(path)());
-    expect(message).toContain(`${path}:${line}: `);
+    expect(message).toContain(line === null ? `${path}: ` : `${path}:${line}: `);
     expect(message).toContain(what);
   },
 );
