@@ -4,14 +4,14 @@ import { isBuiltIn } from '../runtime/built-in.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import type { RaftReply, StateReply } from '../wire/replies.js';
 import { type ContractCase, check, show } from './contract.js';
-import { EXCHANGES } from './sample-messages.js';
+import { EXCHANGES, type Exchange } from './sample-messages.js';
 
 /** The time limit for steps that should complete immediately. */
 const TIMEOUT_MS = 30_000;
 /** The deadline of a request that is expected to be lost, in ms. */
 const DEADLINE_MS = 100;
-/** Nodes never send these requests, so a transport may answer them with an error reply of its own. */
-const OPERATOR_REQUESTS: ReadonlySet<string> = new Set(['resign', 'members', 'metrics']);
+/** Nodes never send these requests, so a transport may reject them, drop them or answer them with an error. */
+const OPERATOR_REQUESTS: ReadonlySet<string> = new Set(['resign', 'members', 'metrics', 'leader']);
 
 /** A set of transports under test. */
 export interface TransportNetwork {
@@ -97,15 +97,18 @@ const RULES: Rules = {
     checkSame(reply, EDGE_CASE_REPLY, 'the reply');
   },
   'carries every field of every message, including unknown fields': async ([a, b]) => {
-    for (const { request, reply } of EXCHANGES) {
+    // Operators' requests come last, because a transport may close its connection when it rejects one.
+    const rank = ({ request }: Exchange): number => Number(OPERATOR_REQUESTS.has(request.type));
+    for (const { request, reply } of EXCHANGES.toSorted((x, y) => rank(x) - rank(y))) {
       let arrived: unknown;
       b.receive = async (received) => {
         // A duplicate of an earlier request may still arrive.
         if (Object(received).type === request.type) arrived = received;
         return reply;
       };
+      if (OPERATOR_REQUESTS.has(request.type) && !(await a.delivers(b, request, () => arrived !== undefined)))
+        continue;
       const answer = await a.ask(b, request);
-      if (arrived === undefined && isRefusal(answer) && OPERATOR_REQUESTS.has(request.type)) continue;
       checkFields(arrived, request, `the ${request.type} request`);
       checkFields(answer, reply, `the reply to a ${request.type} request`);
       if (request.type !== 'beat' || a.transport.broadcast === undefined) continue;
@@ -357,6 +360,15 @@ class Peer {
     return this.send(to, request, deadline.signal).finally(() => clearTimeout(timer));
   }
 
+  /** Sends a request that the transport may refuse to carry, and returns whether it arrived before a deadline. */
+  async delivers(to: Peer, request: RaftRequest, hasArrived: () => boolean): Promise<boolean> {
+    const deadline = new AbortController();
+    await within(this.send(to, request, deadline.signal), 'a reply', DEADLINE_MS).catch(() =>
+      deadline.abort(),
+    );
+    return hasArrived();
+  }
+
   ask(to: Peer, request: RaftRequest): Promise<unknown> {
     return within(this.send(to, request), `the reply from ${to.ip}`);
   }
@@ -402,11 +414,11 @@ async function runRule(harness: TransportHarness, rule: Rule, isStrict: boolean)
   }
 }
 
-async function within<T>(promise: Promise<T>, what: string): Promise<T> {
+async function within<T>(promise: Promise<T>, what: string, ms: number = TIMEOUT_MS): Promise<T> {
   let timer: ReturnType<typeof setTimeout> | undefined;
   const late = new Promise<never>((_, reject) => {
-    const error = new Error(`timed out after ${TIMEOUT_MS} ms waiting for ${what}`);
-    timer = setTimeout(() => reject(error), TIMEOUT_MS);
+    const error = new Error(`timed out after ${ms} ms waiting for ${what}`);
+    timer = setTimeout(() => reject(error), ms);
   });
   return Promise.race([promise, late]).finally(() => clearTimeout(timer));
 }
