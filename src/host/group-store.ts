@@ -26,7 +26,12 @@ export interface GroupStore {
    */
   save(states: ReadonlyMap<string, StoredState>): Promise<void>;
 
-  /** Closes the store, which can then be reopened. Idempotent, and safe to call before `open`. */
+  /**
+   * Closes the store, which can then be reopened. Idempotent, and safe to call before `open`.
+   *
+   * It can be called during a `save`, and must not resolve until that save has settled. Otherwise the old save
+   * could overwrite a vote that is saved after the next `open`.
+   */
   close(): Promise<void>;
 }
 

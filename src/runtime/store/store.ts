@@ -28,7 +28,8 @@ export interface RaftStore {
    * split brain.
    *
    * The state and the data must each be updated atomically, and a failure or crash must never leave new data
-   * with the old state. Calls never overlap. `data` is passed only to stores that implement `fold`.
+   * with the old state. Calls never overlap, provided that `close` waits for a pending one.
+   * `data` is passed only to stores that implement `fold`.
    *
    * @throws RaftError `STORE_FAILED`
    */
@@ -42,6 +43,11 @@ export interface RaftStore {
    */
   fold?(seq: number): void;
 
-  /** Closes the store, which can then be reopened. Idempotent, and safe to call before `open`. */
+  /**
+   * Closes the store, which can then be reopened. Idempotent, and safe to call before `open`.
+   *
+   * It can be called during a `save`, and must not resolve until that save has settled. Otherwise the old save
+   * could overwrite a vote that is saved after the next `open`.
+   */
   close(): Promise<void>;
 }
