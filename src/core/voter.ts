@@ -29,7 +29,8 @@ export function answerVote(core: Core, vote: Vote): VoteReply {
   if (compareRevisions(revision, lastRevision(core)) < 0) return voteReply(core, false);
   const { voteFor } = core.self;
   if (voteFor !== null && voteFor !== peer.ip) return voteReply(core, false);
-  grant(core, peer);
+  // A repeated request resets no timer, or copies of a dead candidate's request could prevent every election.
+  if (voteFor === null) grant(core, peer);
   return voteReply(core, true);
 }
 

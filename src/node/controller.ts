@@ -1,6 +1,7 @@
 import type { RaftCore } from '../core/core.js';
 import { type ErrorReply, RaftError } from '../core/errors.js';
 import type {
+  Beat,
   BeatReply,
   HoldRequest,
   MembersRequest,
@@ -19,6 +20,7 @@ import type {
 } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
 import type { Submit } from '../runtime/mailbox.js';
+import { SeenHeartbeats } from '../runtime/seen-heartbeats.js';
 import type { Receive } from '../runtime/transport.js';
 import { decodeBeat, decodeRequest, decodeType, decodeVote } from '../wire/decode.js';
 import { errorReply } from '../wire/error-reply.js';
@@ -76,6 +78,7 @@ export class RaftController {
   readonly #nacos: NacosRegistry | null;
   readonly #watch: Watch | null;
   readonly #changes: MemberChanges | null;
+  readonly #seen = new SeenHeartbeats();
 
   /**
    * The handlers are optional. A request whose handler is missing is rejected with `UNSUPPORTED`.
@@ -176,6 +179,11 @@ export class RaftController {
     };
   }
 
+  #onHeartbeat(core: RaftCore, beat: Beat, now: number): BeatReply {
+    if (!core.peers.isNacos) this.#seen.check(beat, now, core.timing.heartbeatMs);
+    return core.receivedBeat(beat, now);
+  }
+
   #withJobState(reply: BeatReply): BeatReply {
     const noted = this.#watch?.hasFailedJob?.() === true ? { ...reply, jobFailed: true } : reply;
     return this.#watch?.hasJobFault?.() === true ? { ...noted, jobFault: true } : noted;
@@ -197,7 +205,7 @@ export class RaftController {
       case 'vote':
         return this.#submit((core, now) => core.receivedVote(request, now));
       case 'beat':
-        return this.#submit((core, now) => this.#withJobState(core.receivedBeat(request, now)));
+        return this.#submit((core, now) => this.#withJobState(this.#onHeartbeat(core, request, now)));
       case 'transfer':
         return this.#submit((core, now) => core.receivedTransfer(request, now));
       case 'peer':

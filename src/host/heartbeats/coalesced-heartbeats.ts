@@ -1,6 +1,7 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import { noteFailure } from '../../core/leader.js';
 import type { Beats } from '../../core/messages.js';
+import { SeenHeartbeats } from '../../runtime/seen-heartbeats.js';
 import { checkEcho } from '../../wire/error-reply.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
 import { messageCapacity } from '../../wire/limits.js';
@@ -53,6 +54,7 @@ export class CoalescedHeartbeats {
   readonly followers: readonly RemoteFollower[];
   readonly #leaders: ReadonlyMap<string, RemoteLeader>;
   readonly #host: RunningHost;
+  readonly #seen = new SeenHeartbeats();
   /** A random number that distinguishes this process from other processes with the same node id. */
   readonly #process: number;
   /** The version of the `led` list, incremented on each change. */
@@ -187,7 +189,7 @@ export class CoalescedHeartbeats {
   /**
    * Handles another host's heartbeat.
    *
-   * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`
+   * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`, `OUT_OF_DATE`
    */
   async receive(beats: Beats): Promise<BeatsReply> {
     const leader = this.#leaderOf(beats.ip);
@@ -195,6 +197,7 @@ export class CoalescedHeartbeats {
     // handler treats every numbered heartbeat as having arrived before the jump, and delivers it to the
     // cores. This heartbeat must not be among them.
     const now = this.#host.now();
+    this.#seen.check(beats, now, this.#host.options.timing.heartbeatMs);
     const isCurrent = leader.applyChanges(beats, (group) => this.#detach(leader, group));
     // Read the version of the leader's group list now. Another heartbeat may change the list while groups are
     // saving, but the reply must report the version as of this heartbeat.

@@ -31,6 +31,7 @@ export interface LinkWeather {
  * - `leave`: a `RaftHost` leaves one of its groups.
  * - `late`: a node that is not running stays down. At time 0, this delays its first start.
  * - `abandon`: a crash after which the node stays down even when the faults end.
+ * - `redeliver`: a node's latest heartbeats and vote requests are delivered again and again, as by a queue.
  */
 export type FaultKind =
   | 'weather'
@@ -55,7 +56,8 @@ export type FaultKind =
   | 'priority'
   | 'leave'
   | 'late'
-  | 'abandon';
+  | 'abandon'
+  | 'redeliver';
 
 /** A node action that can trigger a fault. */
 export type FaultTrigger = 'votes' | 'campaigns' | 'acknowledges' | 'wins' | 'saves' | 'resigns';
@@ -117,6 +119,7 @@ const CAN_WAIT: Readonly<Record<FaultKind, boolean>> = {
   leave: true,
   late: false,
   abandon: true,
+  redeliver: false,
 };
 
 /** Every {@link FaultKind}. */

@@ -82,6 +82,10 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
     machine.blockedBy = 'abandon';
     return undefined;
   },
+  redeliver: ({ sim, machine, fault: { at, ms, choice } }) => {
+    sim.network.redeliver(machine.ip, (0.2 + choice / 2) * machine.leaderTimeoutMs, at + ms);
+    return undefined;
+  },
   diskError: ({ machine: { disk }, fault }) => {
     disk.nextWriteFailure = fault.choice < 0.5 ? 'keepsFormer' : 'keepsNew';
     return () => {

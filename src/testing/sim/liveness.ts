@@ -120,11 +120,14 @@ class Agreement {
     this.#groupChecker.report('L1', '', `${what}: ${each.join(', ')}`);
   }
 
-  /** Returns the leader and term as seen by each member. */
+  /** Returns the leader and term as seen by each member. A leader that stays down counts as none. */
   #views(): readonly (string | null)[] {
     return this.#sim.liveMembers.map(({ process }) => {
       const leader = process?.groupMembers.get(this.#groupChecker.group)?.peer.leader;
-      return leader ? `${leader.ip} in term ${leader.term}` : null;
+      const isDown = this.#sim.state.machines.some(
+        ({ ip, blockedBy }) => ip === leader?.ip && blockedBy === 'abandon',
+      );
+      return leader && !isDown ? `${leader.ip} in term ${leader.term}` : null;
     });
   }
 }

@@ -68,6 +68,8 @@ interface HoldRequest {
 interface Link {
   readonly random: SimRandom;
   readonly weathers: Set<LinkWeather>;
+  /** For each type of request, a function that sends the latest one again. */
+  readonly resend: Partial<Record<RaftRequest['type'], () => void>>;
 }
 
 /**
@@ -100,8 +102,21 @@ export class SimNetwork {
     this.#listener.onRequestSent(from, to, request);
     return new Promise((resolve, reject) => {
       const sentAt = this.#now;
-      this.#send(from.ip, to, request, () => this.#arrive({ from, request, resolve, reject }, to, sentAt));
+      const send = (): void =>
+        this.#send(from.ip, to, request, () => this.#arrive({ from, request, resolve, reject }, to, sentAt));
+      this.#link(from.ip, to).resend[request.type] = send;
+      send();
     });
+  }
+
+  /** Sends copies of the latest heartbeats and vote requests of `from`, at an interval, until the time `until`. */
+  redeliver(from: string, everyMs: number, until: number): void {
+    const { machines, scheduler } = this.#state;
+    for (const { ip } of machines) {
+      const { beat, beats, vote, groups } = this.#link(from, ip).resend;
+      for (const send of [beat, beats, vote, groups])
+        for (let at = this.#now + everyMs; send && at < until; at += everyMs) scheduler.at(at, send);
+    }
   }
 
   /** Unregisters a process and closes its connections. */
@@ -271,7 +286,11 @@ export class SimNetwork {
     const name = `${from}>${to}`;
     const known = this.#links.get(name);
     if (known !== undefined) return known;
-    const link = { random: new SimRandom(this.#state.options.seed, name), weathers: new Set<LinkWeather>() };
+    const link = {
+      random: new SimRandom(this.#state.options.seed, name),
+      weathers: new Set<LinkWeather>(),
+      resend: {},
+    };
     this.#links.set(name, link);
     return link;
   }

@@ -23,7 +23,10 @@ export interface SimOptions {
    * @default random: from 0.2 to 3
    */
   readonly latencyMs?: number;
-  /** The kinds of fault to inject. @default all */
+  /**
+   * The kinds of fault to inject. `redeliver` accompanies `crash` and `abandon`.
+   * @default all, except `redeliver` if `nodes` or `hosts` is set
+   */
   readonly faults?: readonly FaultKind[];
   /**
    * An explicit fault schedule, such as all or part of the schedule in a report.

@@ -91,6 +91,7 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
   const { groups, machines, leaderTimeoutMs } = cluster;
   const abandons = new SimRandom(seed, 'abandon').chance(0.4);
   const kinds = faults
+    .filter((kind) => kind !== 'redeliver')
     .filter((kind) => kind !== 'abandon' || abandons)
     .filter((kind) => kind !== 'wipe' || cluster.hasWipes)
     .filter((kind) => kind !== 'leave' || groups !== null)
@@ -102,11 +103,24 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
     const from = phase * phaseMs(cluster);
     return { seed, peers, from, to: from + FAULT_PHASE_TIMEOUTS * leaderTimeoutMs, kinds, leaderTimeoutMs };
   };
-  return [
+  const schedule = [
     ...(kinds.includes('leave') ? drawLateJoins(options, cluster) : []),
     ...(cluster.isNew ? drawFirstStart(optionsOf(0)) : []),
     ...Array.from({ length: phases }, (_, phase) => drawFaults(optionsOf(phase))).flat(),
   ];
+  // A custom class may be an older build, which fails under redelivery.
+  const redelivers = options.faults?.includes('redeliver') ?? (options.nodes ?? options.hosts) === undefined;
+  return redelivers ? schedule.flatMap((fault) => [...redeliveryAt(fault, cluster), fault]) : schedule;
+}
+
+/**
+ * Makes a queue redeliver the last messages of a node that crashes. If the node stays down, that continues through
+ * the fault-free phase, in which the others must elect a leader.
+ */
+function redeliveryAt(fault: Fault, cluster: Cluster): readonly Fault[] {
+  if (fault.when !== undefined || (fault.kind !== 'crash' && fault.kind !== 'abandon')) return [];
+  const ms = fault.kind === 'crash' ? fault.ms : phaseMs(cluster) - (fault.at % phaseMs(cluster));
+  return [{ ...fault, kind: 'redeliver', ms }];
 }
 
 /** Generates faults that make one random host join late in some of the groups. */
