@@ -235,7 +235,18 @@ export class Outbox {
       this.#host.onReplies();
     };
     if (leftMs <= 0) onFailure(TOO_MANY);
-    else this.#host.requests.begin([this.#to], message, onReply, onFailure, leftMs);
+    else
+      this.#host.requests.begin([this.#to], message, onReply, onFailure, this.#deadlineMs(entries, leftMs));
+  }
+
+  /**
+   * The first queries to a host get a short deadline. A transport that connects lazily may lose them, and their
+   * groups cannot ask again until they have failed.
+   */
+  #deadlineMs(entries: readonly QueuedRequest[], leftMs: number): number {
+    const isFirst =
+      !this.#hasReplied && !this.#hasFailed && entries.every(({ request }) => request.type === 'peer');
+    return isFirst ? Math.min(leftMs, this.#host.options.timing.heartbeatMs) : leftMs;
   }
 
   #deliver(entry: QueuedRequest, reply: unknown): void {

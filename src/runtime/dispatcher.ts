@@ -21,8 +21,8 @@ export class Dispatcher {
   readonly #mailbox: Mailbox;
   readonly #rpc: RpcClient;
   readonly #checker: MessageChecker | null;
-  /** The peers that have not yet answered a state request that this node sent while joining. */
-  readonly #pendingStateRequests = new Set<string>();
+  /** For each peer, the latest unanswered state request that this node sent while joining. */
+  readonly #pendingStateRequests = new Map<string, { repeatAt: number; readonly waitMs: number }>();
   /** The process id in the latest state request from each member. */
   readonly #queryIds = new Map<string, number>();
   /** For each peer, the Nacos changes that are queued until the peer acknowledges the previous change. */
@@ -55,33 +55,41 @@ export class Dispatcher {
   }
 
   /**
-   * Fetches a peer's state. A node that is joining repeats this request, so it is limited to one request in
-   * flight per peer. The request of a joining node also gets a longer deadline, because processes that start
-   * together on a slow machine can take seconds to reply.
+   * Fetches a peer's state. The request of a joining node gets a long deadline, because processes that start
+   * together on a slow machine can take seconds to reply. It may also have been lost, so it is repeated before
+   * that deadline, with a backoff that keeps only a few requests in flight.
    */
   fetchPeer({ from, id }: FetchPeerOutput): void {
     if (id === undefined) {
       this.#dispatch([from], { type: 'peer' });
       return;
     }
-    if (this.#pendingStateRequests.has(from)) return;
-    this.#pendingStateRequests.add(from);
-    const onSettled = (): void => {
-      this.#pendingStateRequests.delete(from);
+    const { state, timing, peers } = this.#mailbox.core;
+    const last = this.#pendingStateRequests.get(from);
+    if (last !== undefined && state.now < last.repeatAt) return;
+    const waitMs =
+      last === undefined ? timing.heartbeatMs : Math.min(2 * last.waitMs, timing.leaderTimeoutMs);
+    const pending = { repeatAt: state.now + waitMs, waitMs };
+    this.#pendingStateRequests.set(from, pending);
+    const onSettled: OnSettled = (error) => {
+      const latest = this.#pendingStateRequests.get(from);
+      if (latest === pending) this.#pendingStateRequests.delete(from);
+      // The reply to an earlier request may begin the next phase of joining, which must not wait for the backoff.
+      else if (latest !== undefined && error === null) latest.repeatAt = -Infinity;
     };
     this.#dispatch(
       [from],
-      { type: 'peer', id, sender: this.#mailbox.core.peers.self.ip },
+      { type: 'peer', id, sender: peers.self.ip },
       onSettled,
-      4 * this.#mailbox.core.timing.leaderTimeoutMs,
+      4 * timing.leaderTimeoutMs,
     );
   }
 
   /**
    * Handles a state request from a peer. If `id` shows that the peer has just started, this node gives up on
    * its own pending state request to that peer, so that a new request can be sent immediately. A broker or
-   * firewall may have dropped the pending request. Waiting for that request to time out would delay the first
-   * election by several election timeouts.
+   * firewall may have dropped the pending request. Waiting for the backoff would delay the first election by up
+   * to an election timeout.
    */
   onQuery(sender: string, id: number): void {
     const { peers } = this.#mailbox.core;

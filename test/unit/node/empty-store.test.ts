@@ -18,10 +18,8 @@ describe('a node with an empty store', () => {
     const asked = (ip: string): number => cluster.sent(A, 'peer').filter(({ to }) => to === ip).length;
     expect([asked(B), asked(C)]).toEqual([1, 1]);
     await cluster.advance(3.95 * L);
-    expect(asked(B)).toBe(1);
-    expect(asked(C)).toBeGreaterThan(5);
-    await cluster.advance(0.2 * L);
-    expect(asked(B)).toBe(2);
+    expect(asked(B)).toBe(7);
+    expect(asked(C)).toBeGreaterThan(30);
   });
 
   test('accepts a reply that arrives several election timeouts after the request', async () => {

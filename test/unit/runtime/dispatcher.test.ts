@@ -19,25 +19,32 @@ describe('a node with an empty store, whose state request is lost,', () => {
     const cluster = new NodeCluster([A, B], { stored: null, random: smallNumbers() });
     cluster.network.treatType('peer', (_from, to) => (to === B ? LOSE : null));
     await cluster.node(A).start();
-    await cluster.advance(L + H);
+    await cluster.advance(2.7 * L);
     /** Delivers a state request from the process `id` of `B`, and returns how many `A` has sent soon after. */
     const sentAfterQuery = async (id: number): Promise<number> => {
       await cluster.settle(cluster.network.receive(A, { type: 'peer', id, sender: B }));
-      await cluster.advance(3 * H);
+      await cluster.advance(H);
       return cluster.sent(A, 'peer').length;
     };
     return { cluster, sentAfterQuery };
   }
 
-  test('does not repeat the request while it is pending', async () => {
+  test('repeats the request with a backoff, from a heartbeat interval up to an election timeout', async () => {
     const { cluster } = await start();
-    await cluster.advance(L);
-    expect(cluster.sent(A, 'peer')).toHaveLength(1);
+    await cluster.advance(4 * L);
+    const times = cluster.sent(A, 'peer').map(({ at }) => at - L);
+    expect(times).toEqual([0, 100, 300, 700, 1_500, 2_500, 3_500, 4_500, 5_500]);
   });
 
-  test('repeats the request once for each start of the peer', async () => {
-    const { sentAfterQuery } = await start();
-    expect([await sentAfterQuery(7), await sentAfterQuery(7), await sentAfterQuery(8)]).toEqual([2, 2, 3]);
+  test('skips the backoff once for each start of the peer', async () => {
+    const { cluster, sentAfterQuery } = await start();
+    const extra: number[] = [];
+    for (const id of [7, 7, 8]) {
+      const before = cluster.sent(A, 'peer').length;
+      extra.push((await sentAfterQuery(id)) - before);
+      await cluster.advance(2 * L);
+    }
+    expect(extra).toEqual([1, 0, 1]);
   });
 });
 

@@ -1,0 +1,19 @@
+import { expect, test } from 'vitest';
+import { L } from '../../support/constants.js';
+import { Service } from '../../support/schedules/service.js';
+import { LOSE } from '../../support/virtual/network.js';
+
+test.each(['nodes', 'groups'] as const)(
+  'new %s soon elect a leader if each link loses its first message',
+  async (kind) => {
+    const service = new Service(kind);
+    const connected = new Set<string>();
+    service.network.treat((from, to) => {
+      if (connected.has(from + to)) return null;
+      connected.add(from + to);
+      return LOSE;
+    });
+    await service.world.until(() => service.leader !== undefined, 10 * L);
+    expect(service.world.now).toBeLessThan(2 * L);
+  },
+);
