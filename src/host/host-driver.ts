@@ -114,6 +114,7 @@ export class HostDriver implements RunningHost {
       members: () => members.ips,
       warn,
     });
+    this.requests.watchSizeLimit(this.messages.onOversized);
     this.saveBatcher = new SaveBatcher({ save: (states) => counts.timeSave(() => store.save(states)) });
     const others = members.ips.filter((one) => one !== ip);
     this.#outboxes = new Map(others.map((other) => [other, new Outbox(other, this)]));

@@ -97,6 +97,7 @@ export class NodeDriver extends Mailbox {
     this.messages = core.peers.isNacos
       ? null
       : new MessageChecker(options, { rpcStats, members, warn: hooks.warn });
+    if (this.messages !== null) this.#requests.watchSizeLimit(this.messages.onOversized);
     this.#dispatcher = new Dispatcher(this, this.#requests, this.messages);
     this.nacos = new NacosRegistry(
       core,

@@ -2,6 +2,7 @@ import { type ErrorReply, RaftError } from '../core/errors.js';
 import type { PeerReply, RaftRequest } from '../core/messages.js';
 import { MESSAGE_FORMAT } from '../wire/decode.js';
 import type { Clock } from './clock.js';
+import { type SizeLimitHooks, SizeLimitWatch } from './health/size-limit.js';
 import { reasonOf } from './reason.js';
 import { RpcStats } from './reporting/rpc-stats.js';
 import type { Transport } from './transport.js';
@@ -25,6 +26,7 @@ export class RpcClient {
    */
   readonly #unlistedBy = new Set<string>();
   readonly #open = new Set<OpenRequest>();
+  #sizeLimit: SizeLimitWatch | null = null;
 
   /**
    * @param deadlineMs the default request timeout
@@ -42,6 +44,14 @@ export class RpcClient {
     this.#deadlineMs = deadlineMs;
     this.#rpcStats = rpcStats;
     this.#members = members;
+  }
+
+  /** Calls `report` whenever the transport seems to have a size limit that it has not declared. */
+  watchSizeLimit(report: SizeLimitHooks['report']): void {
+    const { maxRequestBytes, inProcess } = this.#transport;
+    if (maxRequestBytes !== undefined || inProcess === true) return;
+    const probe = (ip: string): Promise<unknown> => this.ask(ip, { type: 'peer' });
+    this.#sizeLimit = new SizeLimitWatch({ clock: this.#clock, probe, report });
   }
 
   /**
@@ -66,7 +76,7 @@ export class RpcClient {
     const sent = withFormat(request);
     for (let at = 0; at < to.length; at += MAX_PEERS_PER_SIGNAL) {
       const some = to.slice(at, at + MAX_PEERS_PER_SIGNAL);
-      const open = new OpenRequest(some, request.type, this.#clock.now(), answered, failed);
+      const open = new OpenRequest(some, request, this.#clock.now(), answered, failed);
       this.#startDeadline(open, deadlineMs);
       for (const ip of some) {
         const whole = this.#unlistedBy.has(ip) ? { ...sent, members: this.#members() } : sent;
@@ -86,7 +96,7 @@ export class RpcClient {
       this.begin(to, request, answered, failed);
       return;
     }
-    const open = new OpenRequest(to, request.type, this.#clock.now(), answered, failed);
+    const open = new OpenRequest(to, request, this.#clock.now(), answered, failed);
     this.#startDeadline(open, this.#deadlineMs);
     const onReply = (from: string, reply: unknown): void => {
       this.#onReply(open, from, reply);
@@ -135,7 +145,8 @@ export class RpcClient {
     if (!this.#settle(open, from)) return;
     if (saysUnlisted(reply)) this.#unlistedBy.add(from);
     else if (this.#unlistedBy.size > 0) this.#unlistedBy.delete(from);
-    this.#rpcStats.answered(from, open.type, reply, open.sentAt, this.#clock.now());
+    this.#rpcStats.answered(from, open.request.type, reply, open.sentAt, this.#clock.now());
+    this.#sizeLimit?.onReply(from, open.request);
     open.answered(reply, from);
   }
 
@@ -145,7 +156,8 @@ export class RpcClient {
       cause instanceof RaftError
         ? cause
         : new RaftError('UNREACHABLE', `no response from ${to}: ${reasonOf(cause)}`, { ip: to, cause });
-    this.#rpcStats.unanswered(to, open.type, error, this.#clock.now());
+    this.#rpcStats.unanswered(to, open.request.type, error, this.#clock.now());
+    this.#sizeLimit?.onFailure(to, open.request, open.sentAt, error);
     open.failed(error, to);
   }
 
@@ -175,7 +187,7 @@ const ANSWERED = new RaftError('ABORTED', 'the broadcast was closed because ever
 
 /** A request to several peers, which share one timer and one abort signal. */
 class OpenRequest {
-  readonly type: RaftRequest['type'];
+  readonly request: RaftRequest;
   readonly sentAt: number;
   readonly answered: ReplyCallback;
   readonly failed: FailureCallback;
@@ -186,13 +198,13 @@ class OpenRequest {
 
   constructor(
     to: readonly string[],
-    type: RaftRequest['type'],
+    request: RaftRequest,
     sentAt: number,
     answered: ReplyCallback,
     failed: FailureCallback,
   ) {
     this.pending = new Set(to);
-    this.type = type;
+    this.request = request;
     this.sentAt = sentAt;
     this.answered = answered;
     this.failed = failed;

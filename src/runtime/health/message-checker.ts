@@ -86,6 +86,10 @@ export class MessageChecker {
     if (type !== 'read') this.#reportRequest((type === 'beats' ? ip : peer?.ip) ?? from, error);
   }
 
+  /** Reports requests of one type that fail because of their size, or that of their replies. */
+  readonly onOversized = (ip: string, type: RaftRequest['type'], message: string): void =>
+    this.#report(ip, type, { code: 'TOO_LARGE', message });
+
   #reportRequest(named: unknown, error: Failure): void {
     if (typeof named !== 'string' || isSameNodeId(named, this.#options.ip)) return;
     const sender = this.#owner.members().find((member) => isSameNodeId(member, named));

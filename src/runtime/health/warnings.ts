@@ -3,7 +3,7 @@ export interface RaftWarning {
   /**
    * - `AUTHORIZE_FAILED`: a dashboard's `authorize` function threw or timed out, so a request was denied.
    * - `BAD_MESSAGE`: a message to or from a member arrived malformed or without a field, or the wrong member
-   *   answered a request.
+   *   answered a request. Or large messages keep failing on a transport without `maxRequestBytes`.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
    *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.
@@ -13,7 +13,7 @@ export interface RaftWarning {
    *   job. The job then kept running.
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
    *   aborted signal. A follower also emits this warning if a `whileLeader` job or a scheduled run
-   *   outlives its leadership.
+   *   outlives its leadership. After `stop()` and `start()`, it names the jobs that were not registered again.
    * - `LARGE_RECORD`: too many schedules share one record, or a frequent schedule shares it with others. Every
    *   run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
@@ -62,6 +62,7 @@ export interface RaftWarning {
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
    *   unexpanded variable. Or the member list looks incomplete, or `runLeaseMs` is below two election timeouts.
+   *   Or a transport or dashboard is probably set up incorrectly.
    * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,
    *   probably because it is misspelled.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the
