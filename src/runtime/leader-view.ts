@@ -23,8 +23,6 @@ export interface ViewOwner {
 
 type ViewOptions = Pick<JobRunnerOptions, 'ip' | 'clock' | 'timing'>;
 
-const SHUTTING_DOWN = 'it is shutting down';
-
 /**
  * Tracks the leader that a node or group reports to the application. This is the leader from the latest
  * `makeLeader` event, except that the local node is reported only while it holds the lease.
@@ -152,7 +150,15 @@ export class LeaderView {
    * @param failure the error that stopped the core, if any
    */
   onStopped(failure: RaftError | null): void {
-    this.#endLeadership(failure === null ? SHUTTING_DOWN : `it stopped after an error (${failure.code})`);
+    this.#endLeadership(
+      failure === null ? this.#shutdownReason : `it stopped after an error (${failure.code})`,
+    );
+  }
+
+  get #shutdownReason(): string {
+    return this.jobs?.hasCrashed === true
+      ? 'it is shutting down after an uncaught error'
+      : 'it is shutting down';
   }
 
   #checkSave(): void {
@@ -211,7 +217,7 @@ export class LeaderView {
   #explain(event: LeaderLostEvent): void {
     if (this.#source === null) return;
     const ifVoluntary = (): string => {
-      if (this.#owner.isStopping()) return SHUTTING_DOWN;
+      if (this.#owner.isStopping()) return this.#shutdownReason;
       const hasJobFault = this.jobs?.hasFailedJob || this.jobs?.shouldAvoidLeadership;
       return hasJobFault ? 'it resigned with a failed or hung job' : 'it resigned';
     };

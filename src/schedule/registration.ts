@@ -59,6 +59,8 @@ export interface Registration extends ResolvedSchedule {
   readonly failoverMs: number;
   /** The term of the current leader, or null if there is none. */
   readonly leaderTerm: () => number | null;
+  /** The latest known term. It also reveals leaders that came and went unnoticed. */
+  readonly latestTerm: () => number;
   /** The runner's store. */
   readonly store: StateStore;
   readonly openStore: () => StateStore;
@@ -114,6 +116,7 @@ export function register(
     shared,
     failoverMs,
     leaderTerm: () => raft.leader?.term ?? null,
+    latestTerm: () => raft.term,
     store: openStore(),
     openStore,
     seen: new SeenState(options.calendar, clock, failoverMs),

@@ -1,5 +1,6 @@
 import { RaftError } from '../../core/errors.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
+import type { EndedJobs } from './ended-jobs.js';
 import type { FailedJobs } from './failed-jobs.js';
 import type { JobOwner, JobRunnerOptions } from './types.js';
 
@@ -14,6 +15,9 @@ export class IdleWarnings {
   readonly #owner: JobOwner;
   readonly #options: JobRunnerOptions;
   readonly #failed: FailedJobs;
+  readonly #ended: EndedJobs;
+  /** The time by which a program that registers its jobs after its election should have done so. */
+  readonly #registrationDue: number;
   /**
    * The time until which hung jobs are not reported: `handoverMs` after this node's election. A job from this
    * node's earlier leadership may still be hanging, for example because of a database outage. Such an outage
@@ -22,15 +26,19 @@ export class IdleWarnings {
   readonly #graceUntil: number;
   readonly #quietUntil = new WeakMap<JobFault, number>();
 
-  constructor(owner: JobOwner, options: JobRunnerOptions, failed: FailedJobs) {
+  constructor(owner: JobOwner, options: JobRunnerOptions, failed: FailedJobs, ended: EndedJobs) {
     this.#owner = owner;
     this.#options = options;
     this.#failed = failed;
+    this.#ended = ended;
+    this.#registrationDue = options.clock.now() + options.timing.leaderTimeoutMs;
     this.#graceUntil = options.clock.now() + options.handoverMs;
   }
 
   report(faults: readonly JobFault[]): void {
     const now = this.#options.clock.now();
+    const missing = now >= this.#registrationDue ? this.#ended.takeWarning() : null;
+    if (missing !== null) this.#owner.warn('JOB_NOT_RUNNING', missing);
     for (const fault of faults) {
       const isHung = fault.state === 'hung';
       if (now < (this.#quietUntil.get(fault) ?? (isHung ? this.#graceUntil : now))) continue;

@@ -39,6 +39,7 @@ import { detached } from '../async-context.js';
 import { notRunning } from '../errors.js';
 import { checkUnknownOptions } from '../options/unknown-options.js';
 import { Waiters } from '../waiters.js';
+import { EndedJobs, type RegisteredJob } from './ended-jobs.js';
 import { FailedJobs } from './failed-jobs.js';
 import type { FailureStreak } from './failure-streak.js';
 import { Handover } from './handover.js';
@@ -76,7 +77,7 @@ type State =
 const MAX_LISTED_FAULTS = 100;
 
 /** A pending `whileLeader` or `schedule` call. */
-interface Call {
+interface Call extends RegisteredJob {
   readonly task: Task;
   /** Settles the call without waiting for the job any longer. */
   readonly abandon: () => void;
@@ -95,6 +96,7 @@ export class JobRunner {
   readonly #failover: JobFailover;
   readonly #names = new JobNames();
   readonly #failed = new FailedJobs(this.#names);
+  readonly #ended = new EndedJobs();
   readonly #calls = new Set<Call>();
   /**
    * The tasks that are `whileLeader` jobs. This separate set lets the runner check the jobs without iterating
@@ -182,6 +184,11 @@ export class JobRunner {
     return this.#running.includesCaller;
   }
 
+  /** Whether the current or last stop followed an uncaught error. */
+  get hasCrashed(): boolean {
+    return this.#crash !== null;
+  }
+
   /** Whether the owner may transfer leadership now. If not, it must let its lease expire. */
   get mayTransfer(): boolean {
     return this.#crash === null || (this.#crash.mayHandOver && this.#running.isIdle);
@@ -258,6 +265,7 @@ export class JobRunner {
     this.#leaderWaiters.rejectAll(reason);
     for (const call of calls) {
       call.stoppedBy = error;
+      this.#ended.add(call);
       call.task.close();
     }
     if (error === null) return;
@@ -275,7 +283,7 @@ export class JobRunner {
     if (this.#state.name === 'transferring' && term > this.#state.term) this.#enter({ name: 'following' });
     if (!this.#owner.isLeader()) return;
     const leadership = new Leadership(term, () => this.#owner.isLeader());
-    const warnings = new IdleWarnings(this.#owner, this.#options, this.#failed);
+    const warnings = new IdleWarnings(this.#owner, this.#options, this.#failed, this.#ended);
     this.#enter({ name: 'leading', leadership, warnings });
     this.#leadershipWaiters.resolveAll();
     this.#supervise();
@@ -406,8 +414,10 @@ export class JobRunner {
       onFault: () => this.#owner.onFault?.(),
     });
     let settle = (): void => {};
-    const call: Call = { task, abandon: () => settle(), stoppedBy: null };
+    const { subject = 'a schedule' } = task;
+    const call: Call = { task, subject, signal, abandon: () => settle(), stoppedBy: null };
     this.#calls.add(call);
+    this.#ended.onRegistered(call);
     if (task instanceof Job) this.#jobs.add(task);
     await new Promise<void>((resolve, reject) => {
       settle = resolve;

@@ -142,6 +142,10 @@ export class Job implements Task {
     return this.#hooks.options.clock.now() < this.#retryFault.expiresAt ? this.#retryFault.fault : null;
   }
 
+  get subject(): string {
+    return this.name.subject;
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }

@@ -96,6 +96,8 @@ export interface JobOwner {
 
 /** Work that a `JobRunner` starts and stops with leadership: a `whileLeader` job or a schedule. */
 export interface Task {
+  /** How a message refers to the task. A schedule from an older copy of raftbeat lacks it. */
+  readonly subject?: string;
   /** Resolves once the task is closed and the application's function has ended. */
   run(): Promise<void>;
   /** Called when leadership begins or ends, and when a peer is elected. */

@@ -3,22 +3,34 @@ import type { Registration } from '../registration.js';
 import type { State } from '../state/state.js';
 import { iso } from './reports.js';
 
+/**
+ * Losing a leader and electing one each restart the wait for a run, but only this many times. Otherwise leaders that
+ * replace each other faster than they can start the run would hide it forever.
+ */
+const MAX_RESTARTS = 4;
+
 /** A run that the leader should start at `fromMs` or later. */
 interface Due {
   readonly scheduledAtMs: number;
   readonly fromMs: number;
 }
 
+interface Election {
+  readonly term: number;
+  readonly hasLeader: boolean;
+}
+
 /**
  * A run that is due, but that the leader of `term` has not started. `since` is the time at which this node
  * first noticed the delay, on the monotonic clock.
  */
-interface Suspicion {
+interface Suspicion extends Election {
   readonly scheduledAtMs: number;
   readonly attempt: number | undefined;
   /** Whether a leased attempt is running. Its end restarts the wait, because the leader must first read it. */
   readonly isRunning: boolean;
-  readonly term: number;
+  /** How often `term` or `hasLeader` has changed while this run was waiting. */
+  readonly changes: number;
   readonly since: number;
   isReported: boolean;
 }
@@ -26,7 +38,7 @@ interface Suspicion {
 /**
  * Reports a due run that does not start. The check is active on nodes that cannot start the run themselves:
  * on followers, and on a leader whose previous run has not ended. Only a follower can notice that the leader
- * lacks the schedule. Nothing is reported while there is no leader, because `NO_LEADER` covers that case.
+ * lacks the schedule. A lasting lack of a leader is not reported, because `NO_LEADER` covers that case.
  */
 export class OverdueWatch {
   readonly #schedule: Registration;
@@ -36,9 +48,10 @@ export class OverdueWatch {
     this.#schedule = schedule;
   }
 
-  /** Resets the watch. Call this method when this node is free to start the next run itself. */
-  reset(): void {
-    this.#suspicion = null;
+  /** Call this method when this node is free to start the next run itself. It may still lose leadership first. */
+  onOwnTurn(): void {
+    if (this.#suspicion?.isReported === true) this.#suspicion = null;
+    this.#updateSuspicion(false);
   }
 
   /**
@@ -54,16 +67,14 @@ export class OverdueWatch {
     if (suspicion?.isReported !== true) reports.onTime();
     if (suspicion === null || suspicion.isReported || clock.now() - suspicion.since < failoverMs)
       return untilMs;
+    if (!suspicion.hasLeader && suspicion.changes <= MAX_RESTARTS) return untilMs;
     const reason = await refresh().then(
-      () =>
-        isBlocked || suspicion.isRunning
-          ? 'the previous run has not ended'
-          : 'the leader lacks this schedule, has another definition of it, or is blocked',
+      () => reasonFor(suspicion, isBlocked),
       (cause) => `this node cannot read its state, so the leader may have started it: ${reasonOf(cause)}`,
     );
     const nextMs = this.#updateSuspicion(isBlocked);
-    if (this.#suspicion !== suspicion) return nextMs;
-    suspicion.isReported = true;
+    if (this.#suspicion?.since !== suspicion.since) return nextMs;
+    this.#suspicion.isReported = true;
     reports.delayed(
       'SCHEDULE_OVERDUE',
       `is overdue with the run for ${iso(suspicion.scheduledAtMs)}; ${reason}`,
@@ -73,7 +84,7 @@ export class OverdueWatch {
 
   /** Updates which run is suspected of being overdue, and returns the wall-clock time of the next check. */
   #updateSuspicion(isBlocked: boolean): number {
-    const { clock, failoverMs, runLeaseMs, seen, leaderTerm } = this.#schedule;
+    const { clock, failoverMs, runLeaseMs, seen, leaderTerm, latestTerm } = this.#schedule;
     const now = clock.wallNow();
     const term = leaderTerm();
     const due = this.#due(seen.state, term, isBlocked);
@@ -82,18 +93,16 @@ export class OverdueWatch {
     // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on
     // followers.
     if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
-    if (due === null || term === null) return now + failoverMs;
+    if (due === null) return now + failoverMs;
     const { scheduledAtMs } = due;
     const attempt = seen.state.run?.attempt;
     const isRunning = runLeaseMs !== undefined && seen.state.run?.result === 'running';
     const isSame =
-      known?.scheduledAtMs === scheduledAtMs &&
-      known.isRunning === isRunning &&
-      known.attempt === attempt &&
-      known.term === term;
+      known?.scheduledAtMs === scheduledAtMs && known.isRunning === isRunning && known.attempt === attempt;
+    const election = { term: latestTerm(), hasLeader: term !== null };
     this.#suspicion = isSame
-      ? known
-      : { scheduledAtMs, attempt, isRunning, term, since: clock.now(), isReported: false };
+      ? afterElection(known, election, clock.now())
+      : { scheduledAtMs, attempt, isRunning, ...election, changes: 0, since: clock.now(), isReported: false };
     const leftMs = this.#suspicion.since + failoverMs - clock.now();
     return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
   }
@@ -115,4 +124,17 @@ export class OverdueWatch {
     const tick = this.#schedule.seen.nextDueMs;
     return { scheduledAtMs: tick, fromMs: tick };
   }
+}
+
+function afterElection(suspicion: Suspicion, { term, hasLeader }: Election, now: number): Suspicion {
+  if (suspicion.term === term && suspicion.hasLeader === hasLeader) return suspicion;
+  const changed = { ...suspicion, term, hasLeader, changes: suspicion.changes + 1 };
+  return changed.changes > MAX_RESTARTS ? changed : { ...changed, since: now, isReported: false };
+}
+
+function reasonFor({ isRunning, changes }: Suspicion, isBlocked: boolean): string {
+  if (isBlocked || isRunning) return 'the previous run has not ended';
+  if (changes > MAX_RESTARTS)
+    return 'the leader keeps changing (see "The leader keeps changing" in troubleshooting.md)';
+  return 'the leader lacks this schedule, has another definition of it, or is blocked';
 }

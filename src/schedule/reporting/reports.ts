@@ -14,6 +14,12 @@ export const iso = (ms: number): string => new Date(ms).toISOString();
 /** Spans several scrapes, because the next run may succeed, and clear a loss, before the first of them. */
 const RECENT_LOSS_MS = 5 * 60_000;
 
+/** A rolling deploy can interrupt a run twice. More interruptions may be crashes that look like deploys. */
+const SUSPICIOUS_HANDOVERS = 3;
+
+const CRASH_ADVICE =
+  '. If the process is stopping after an uncaught error, it must call stop({ crashed: true }), or the crash counts as a deploy';
+
 const ENDINGS: Partial<Record<ScheduleAttempt['result'], string>> = {
   failed: 'failed',
   timedOut: 'timed out',
@@ -244,8 +250,9 @@ export class Reports {
   }
 
   #emitFailure(run: Run, message: string, cause: unknown): void {
+    const advice = (run.handovers ?? 0) >= SUSPICIOUS_HANDOVERS ? CRASH_ADVICE : '';
     if (run.result === 'interrupted' && run.retryAtMs !== null)
-      this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
+      this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message: message + advice }));
     else this.#sinks.onError(this.#about(run, new RaftError('JOB_FAILED', message, { cause })));
   }
 

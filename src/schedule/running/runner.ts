@@ -174,6 +174,10 @@ export class Runner implements Task {
     return this.#attempt?.running ?? null;
   }
 
+  get subject(): string {
+    return this.#schedule.reports.subject;
+  }
+
   get hungFault(): JobFault | null {
     return this.#attempt?.fault ?? null;
   }
@@ -258,7 +262,7 @@ export class Runner implements Task {
     this.#observe(state);
     const leasedMs = this.#takeover.check(true);
     if (leasedMs > 0) return this.#watch(true, leasedMs);
-    this.#overdue.reset();
+    this.#overdue.onOwnTurn();
     if (this.#failures === null) this.#schedule.reports.onTime();
     this.#adoption.check();
     const next = await planner.next(state);
