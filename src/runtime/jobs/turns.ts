@@ -45,7 +45,9 @@ export class Turns {
     const previous = this.#current;
     const ledMs = previous === null || previous.ip === this.#self ? 0 : now - previous.since;
     if (isGoodRun(ledMs, this.#failedAfterMs, this.#timing)) this.#taken.clear();
-    this.#taken.add(ip);
+    // A replica's arbiter announces itself again just before each election. If that counted as a turn, a broken
+    // replica would never hand back to the one on which the job had been working.
+    if (ip === this.#self || ip !== previous?.ip) this.#taken.add(ip);
     this.#current = { ip, since: now };
   }
 
