@@ -518,14 +518,6 @@ export class RaftCore {
   }
 
   /**
-   * @internal Returns the voters that could take over from this leader and have acknowledged a recent
-   *   heartbeat, best first.
-   */
-  liveSuccessors(): readonly string[] {
-    return leader.liveSuccessors(this);
-  }
-
-  /**
    * Steps down, and transfers leadership if possible. For the next `ms` milliseconds, this node neither
    * campaigns nor accepts a leadership transfer.
    */

@@ -7,6 +7,7 @@ import { reportedBy } from './peer.js';
 import type { Registry } from './registry/registry.js';
 import type { MembersWrite } from './registry/writes.js';
 import { type Core, NO_LEASE } from './state.js';
+import { bestTarget } from './successors.js';
 import { applyMembers, isRemoved, replyCounts, requiredAcks } from './voting-rights.js';
 
 // A leader sends heartbeats, extends its lease as they are acknowledged, commits data, and steps down.
@@ -56,6 +57,8 @@ export function onHeartbeatReply(core: Core, from: string, reply: BeatReply): vo
   core.peers.update(reportedBy(from, reply));
   if (!core.peers.isProtocolLeader || Number(reply.requestTerm) !== core.self.term) return;
   const { sentAt, data } = reply;
+  if (reply.jobFault) core.state.lease.state.jobFaults.add(from);
+  else core.state.lease.state.jobFaults.delete(from);
   const counts = replyCounts(core, from, reply);
   if (sentAt !== undefined && counts) core.state.lease.acknowledged(from, sentAt, core.state.now);
   core.registry?.onHeartbeatReply(from, reply, counts, core.state.lease.timeOf(core.state.now));
@@ -212,63 +215,7 @@ export function successor(core: Core, to?: string): string {
   throw refusal(core, 'BAD_TARGET', `cannot transfer leadership: ${problem} voter with priority > 0`);
 }
 
-/** Returns the possible successors that have acknowledged a recent heartbeat, best first. */
-export function liveSuccessors(core: Core): readonly string[] {
-  const { lease } = core.state;
-  const since = lease.majoritySentAt - core.timing.leaderTimeoutMs / 2;
-  return rankSuccessors(core).filter((ip) => lease.sentAt(ip) > since);
-}
-
-/**
- * Returns those of `candidates` that have the highest priority among the ones that are ready to take over
- * (section 3, transfer). Priority alone is not enough: a transfer to a node that has just stopped, or that
- * lacks a batch, leaves the cluster without a leader for an election timeout.
- */
-export function preferredSuccessors(core: Core, candidates: readonly string[]): readonly string[] {
-  const { peers, registry, timing } = core;
-  const { lease } = core.state;
-  const freshest = Math.max(...peers.otherVoters.map((ip) => lease.sentAt(ip)));
-  const ready = candidates.filter(
-    (ip) =>
-      (registry === null || (!registry.isLearner(ip) && registry.match(ip) >= registry.datums.last.seq)) &&
-      freshest - lease.sentAt(ip) < MAX_LAG_HEARTBEATS * timing.heartbeatMs &&
-      !lease.state.failing.has(ip),
-  );
-  const priorityOf = (ip: string): number => peers.member(ip)?.priority ?? 0;
-  const highest = Math.max(...ready.map(priorityOf));
-  return ready.filter((ip) => priorityOf(ip) === highest);
-}
-
-/**
- * Returns the target of a leadership transfer: the node `to` if given, otherwise a preferred successor, and
- * otherwise the most up-to-date voter. Returns undefined if no voter is eligible.
- */
-function bestTarget(core: Core, to?: string): string | undefined {
-  const ranked = rankSuccessors(core);
-  if (to !== undefined) return ranked.find((ip) => ip === to);
-  return preferredSuccessors(core, ranked)[0] ?? ranked[0];
-}
-
-function rankSuccessors(core: Core): readonly string[] {
-  const able = core.peers.voters.filter(({ ip, priority }) => ip !== core.self.ip && priority > 0);
-  return able.map(({ ip }) => ip).sort((a, b) => freshness(core, b, a));
-}
-
-/**
- * Compares two followers. The result is positive if follower `a` has newer data than follower `b`. If their
- * data is the same, the more recent acknowledgement wins.
- */
-function freshness(core: Core, a: string, b: string): number {
-  // Rank a learner last, because a learner rejects a transfer no matter how much data it has.
-  const match = (ip: string): number => (core.registry?.isLearner(ip) ? -1 : (core.registry?.match(ip) ?? 0));
-  const ahead = match(a) - match(b);
-  return ahead || core.state.lease.sentAt(a) - core.state.lease.sentAt(b);
-}
-
 /** After a commit, the next heartbeat is sent within `heartbeatMs / COMMIT_BEAT_DIVISOR`. */
 const COMMIT_BEAT_DIVISOR = 10;
-
-/** A preferred successor may be one heartbeat behind. The extra half allows for a timer that fired late. */
-const MAX_LAG_HEARTBEATS = 1.5;
 
 const NO_KEYS: readonly DatumKey[] = [];

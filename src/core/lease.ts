@@ -34,6 +34,8 @@ export interface LeaseState {
    * successor, but not the lease.
    */
   readonly failing: Set<string>;
+  /** The members whose latest reply reported a failed or hung job. This too affects only that choice. */
+  readonly jobFaults: Set<string>;
   electedAt: number;
   majoritySentAt: number;
   end: number;
@@ -59,6 +61,7 @@ export class Lease {
     sentAt: NEVER,
     lostAt: NEVER,
     failing: new Set(),
+    jobFaults: new Set(),
     electedAt: -Infinity,
     majoritySentAt: -Infinity,
     end: -Infinity,

@@ -102,7 +102,7 @@ export interface BeatReply extends PeerSnapshot, StoreIdentity {
    * Set if the follower has a failed `retry` job that has not succeeded since. The core ignores this field.
    */
   readonly jobFailed?: boolean;
-  /** Set if a failed or hung job makes the follower a poor successor. The core ignores this field. */
+  /** Set if a failed or hung job makes the follower a poor successor. */
   readonly jobFault?: boolean;
 }
 

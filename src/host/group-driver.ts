@@ -4,6 +4,7 @@ import type { MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { Output, SaveOutput } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import type { SharedLease } from '../core/shared-lease.js';
+import { allowedSuccessors } from '../core/successors.js';
 import { notRunning } from '../runtime/errors.js';
 import type { MessageChecker } from '../runtime/health/message-checker.js';
 import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
@@ -74,7 +75,6 @@ export interface GroupCallbacks {
   readonly name: string;
   readonly bootstrap: boolean;
   readonly hasFailedJob: boolean;
-  peerHasJobFault(ip: string): boolean;
   rebalanceTo(to: string): void;
   onLeaderLost(): void;
   onSave(): void;
@@ -140,8 +140,9 @@ export class GroupDriver extends Mailbox implements HeapItem {
     return this.#host.heartbeats.isDown(ip);
   }
 
-  protected override peerHasJobFault(ip: string): boolean {
-    return this.#group.peerHasJobFault(ip);
+  /** Whether this host leads the group, and the host `ip` may take it over. */
+  allowsSuccessor(ip: string): boolean {
+    return this.isLeader() && allowedSuccessors(this.core).includes(ip);
   }
 
   get hasFailedJob(): boolean {
@@ -174,7 +175,7 @@ export class GroupDriver extends Mailbox implements HeapItem {
     this.emitFinalEvents();
   }
 
-  protected override async lastTransfer(): Promise<RaftError | null> {
+  override async lastTransfer(): Promise<RaftError | null> {
     const { transfer } = this;
     if (transfer === null) return null;
     const error = await transfer.outcome;

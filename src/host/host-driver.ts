@@ -1,17 +1,16 @@
 import { RaftCore } from '../core/core.js';
 import { type ErrorReply, RaftError } from '../core/errors.js';
-import { preferredSuccessors } from '../core/leader.js';
 import type { Member } from '../core/membership.js';
 import type { Beats, GroupRequest, RaftRequest } from '../core/messages.js';
 import type { Output, StoredState } from '../core/outputs.js';
 import { RaftPeerSet } from '../core/peer-set.js';
 import { SharedLease } from '../core/shared-lease.js';
+import { preferredSuccessors } from '../core/successors.js';
 import { leaseMs } from '../core/timing.js';
 import { suspendAwareNow } from '../runtime/clock.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { notRunning, toRaftError } from '../runtime/errors.js';
 import { redactJobErrors } from '../runtime/health/health.js';
-import { idsOf } from '../runtime/health/member-status.js';
 import { MessageChecker } from '../runtime/health/message-checker.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
@@ -156,7 +155,7 @@ export class HostDriver implements RunningHost {
   async leave(group: string): Promise<StoredState | null> {
     const groupDriver = this.groupDrivers.get(group);
     if (groupDriver === undefined) return null;
-    groupDriver.deliver(resignTo([]));
+    groupDriver.deliver(resignInTurn(0));
     // Wait for pending saves before closing the group, for two reasons. The group's queued inputs cannot run
     // until the saves finish. Also, if the group is opened again later, it starts from the saved state.
     do await groupDriver.post(nothing).catch(nothing);
@@ -171,22 +170,27 @@ export class HostDriver implements RunningHost {
    * delay the shutdown indefinitely.
    *
    * @param mayResign false for a group whose lease must expire instead
+   * @param onFailure called for each group whose transfer has failed
    */
-  async resignAll(mayResign: (name: string) => boolean): Promise<void> {
+  async resignAll(
+    mayResign: (name: string) => boolean,
+    onFailure: (error: RaftError, name: string) => void,
+  ): Promise<void> {
     this.#isStopping = true;
-    const mayLead = (ip: string): boolean => this.#electable.some((member) => member.ip === ip);
-    const able = this.heartbeats.followers.filter(({ ip, upSince }) => upSince < Infinity && mayLead(ip));
+    const resigned: GroupDriver[] = [];
     const groupDrivers = [...this.heartbeats.led].filter(({ name }) => mayResign(name));
     for (let from = 0; from < groupDrivers.length; from += MAX_AT_ONCE) {
       const now = groupDrivers.slice(from, from + MAX_AT_ONCE);
-      for (const [at, groupDriver] of now.entries()) {
-        const healthy = able.filter((host) => !host.hasJobFault(groupDriver.name));
-        groupDriver.deliver(resignTo(idsOf(healthy.length > 0 ? healthy : able), at));
-      }
+      for (const [at, groupDriver] of now.entries())
+        groupDriver.deliver(resignInTurn(at), () => resigned.push(groupDriver));
       await this.#drainOutboxes();
     }
     // A group that has just resigned or left may still have its transfer in flight.
     await Promise.all(this.#transfers);
+    for (const groupDriver of resigned) {
+      const error = await groupDriver.lastTransfer();
+      if (error !== null) onFailure(error, groupDriver.name);
+    }
   }
 
   /** Handles a request. Never rejects: errors are returned as an `ErrorReply`. */
@@ -435,11 +439,17 @@ export class HostDriver implements RunningHost {
   #balance(now: number): void {
     const { balance, ip, timing } = this.options;
     this.#balanceDue = now + timing.leaderTimeoutMs;
-    if (!balance || this.heartbeats.led.size === 0) return;
+    if (!balance) return;
     const counts = this.#leaderships();
-    if (!this.#isSettled(counts)) return;
+    for (const host of this.heartbeats.followers) host.noteLedCount(counts.get(host.ip) ?? 0, now);
+    if (this.heartbeats.led.size === 0 || !this.#isSettled(counts)) return;
     const steady = this.heartbeats.followers.filter((host) => host.isStable(now, timing.leaderTimeoutMs));
-    const moves = planTransfers({ ip, able: this.#electable, steady, counts, led: this.heartbeats.led });
+    const planned = planTransfers({ ip, able: this.#electable, steady, counts, led: this.heartbeats.led });
+    // A host that may have stopped keeps its share in the plan, or one late reply would reshuffle the groups.
+    const postponed = steady.filter((host) => host.mayHaveStopped(now, timing));
+    const moves = planned.filter(
+      ({ groupDriver, to }) => !postponed.some((host) => host.ip === to) && groupDriver.allowsSuccessor(to),
+    );
     if (moves.length > 0) this.#balanceDue = now + timing.heartbeatMs;
     for (const { groupDriver, to } of moves) {
       debug('rebalancing %s to %s', groupDriver.name, to);
@@ -484,14 +494,10 @@ const tick: Input<void> = (core, now) => core.tick(now);
 
 function nothing(): void {}
 
-/**
- * Resigns in favor of one of `candidates`. Successive values of `turn` spread the groups over the hosts that
- * are equally preferred. Without candidates, the core chooses.
- */
-function resignTo(candidates: readonly string[], turn = 0): Input<void> {
+/** Resigns. Successive values of `turn` spread the groups over the hosts that are equally preferred. */
+function resignInTurn(turn: number): Input<void> {
   return (core, now) => {
-    const preferred = preferredSuccessors(core, candidates);
-    const successors = preferred.length > 0 ? preferred : candidates;
+    const successors = preferredSuccessors(core);
     core.resign(now, successors[turn % successors.length]);
   };
 }

@@ -135,7 +135,6 @@ export class RaftHost extends Emitter<RaftHostEvents> {
         return this.#lifecycle.pendingStart ?? rejoined;
       },
       onJobFault: (group) => this.#driver?.faultyGroups.add(group),
-      peerHasJobFault: ({ name }, peer) => this.#follower(peer)?.hasJobFault(name) === true,
       peerHasFailedJob: ({ name }, peer) => this.#follower(peer)?.hasFailedJob(name) === true,
       leave: (group) => this.#leave(group),
       onEvent: (group, name, event) => this.#onGroupEvent(group, name, event),
@@ -406,7 +405,10 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     await started?.catch(() => {});
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#stopJobs();
-    await this.#driver?.resignAll((name) => this.#groups.get(name)?.mayTransfer !== false);
+    await this.#driver?.resignAll(
+      (name) => this.#groups.get(name)?.mayTransfer !== false,
+      (error, name) => this.#reporter.logFailedTransfer(error, name),
+    );
     await this.#shutDown();
   }
 

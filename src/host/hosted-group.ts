@@ -9,6 +9,7 @@ import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
 import type { InstanceView } from '../runtime/operations/report.js';
+import type { SuccessorChoice } from '../runtime/successor-choice.js';
 import type { Waiters } from '../runtime/waiters.js';
 import { handoverHeadline } from '../wire/handover-text.js';
 import type { JobFault, JobStatus } from '../wire/metrics-reply.js';
@@ -27,7 +28,6 @@ export interface GroupHost {
   readonly scheduleLog: Scheduling['log'];
   readonly pendingStart: (group: HostedGroup) => Waiters<void> | null;
   readonly onJobFault: (group: HostedGroup) => void;
-  readonly peerHasJobFault: (group: HostedGroup, ip: string) => boolean;
   readonly peerHasFailedJob: (group: HostedGroup, ip: string) => boolean;
   readonly leave: (group: HostedGroup) => Promise<void>;
   /** Called with each event, before the listeners of the group. */
@@ -106,12 +106,16 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
   }
 
   resign(to?: string): Promise<string> {
+    return this.#handOver({ to });
+  }
+
+  #handOver(choice: SuccessorChoice): Promise<string> {
     const driver = this.#driver;
     if (driver === null) throw notRunning('host');
-    const transfer = (): Promise<string> => driver.transferLeadership(to);
+    const transfer = (): Promise<string> => driver.transferLeadership(choice);
     if (this.#jobs === null) return transfer();
     // This throws for an invalid target, before any job is aborted.
-    driver.core.successor(to);
+    driver.core.successor(choice.to);
     return this.#jobs.handOver(new CoreElection(driver), transfer);
   }
 
@@ -190,10 +194,6 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
     return this.#jobs?.shouldAvoidLeadership === true;
   }
 
-  peerHasJobFault(ip: string): boolean {
-    return this.#host.peerHasJobFault(this, ip);
-  }
-
   /** See `JobRunner.hasFailedJob`. */
   get hasFailedJob(): boolean {
     return this.#jobs?.hasFailedJob === true;
@@ -222,7 +222,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
 
   /** Transfers leadership for load balancing, unless a handover is already in progress. */
   rebalanceTo(to: string): void {
-    if (this.view.isLeader()) this.facade.resign(to).catch(() => {});
+    if (this.view.isLeader()) this.#handOver({ suggested: to }).catch(() => {});
   }
 
   /**
@@ -259,7 +259,6 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
       leaseLeftMs: () => this.view.leaseLeftMs,
       election: () => this.#driver && new CoreElection(this.#driver),
       pendingStart: () => this.#host.pendingStart(this),
-      peerHasFault: (ip) => this.peerHasJobFault(ip),
       peerHasFailedJob: (ip) => this.#host.peerHasFailedJob(this, ip),
       onFault: () => this.#host.onJobFault(this),
       emitError: (error) => this.facade.emit('error', error),

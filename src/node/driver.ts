@@ -17,9 +17,10 @@ import { MessageChecker } from '../runtime/health/message-checker.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
 import type { Election } from '../runtime/jobs/types.js';
-import { type DurableOutput, Mailbox } from '../runtime/mailbox.js';
+import { type DurableOutput, type Input, Mailbox } from '../runtime/mailbox.js';
 import type { Counters } from '../runtime/reporting/counters.js';
 import { RpcClient } from '../runtime/rpc-client.js';
+import type { SuccessorChoice } from '../runtime/successor-choice.js';
 import type { HoldReply } from '../wire/replies.js';
 import { createDebug } from '../workarounds/esbuild/debug.js';
 import { DisconnectWatch } from './disconnect-watch.js';
@@ -28,6 +29,7 @@ import { NacosRegistry } from './nacos/registry.js';
 import type { ResolvedOptions } from './options.js';
 import { PendingCalls } from './registry/pending-calls.js';
 import { departingLeaderOf } from './registry/removals.js';
+import { SuccessorWait } from './successor-wait.js';
 
 const debug = createDebug('raftbeat:node');
 
@@ -77,6 +79,7 @@ export class NodeDriver extends Mailbox {
   readonly #requests: RpcClient;
   readonly #dispatcher: Dispatcher;
   readonly calls: PendingCalls = new PendingCalls((input) => this.post(input));
+  readonly successorWait: SuccessorWait;
   readonly #disconnectWatch: DisconnectWatch;
   readonly #timer: DeadlineTimer;
   /** Whether the leader's removal is pending; see `departingLeaderOf`. Read-only outside this class. */
@@ -99,6 +102,7 @@ export class NodeDriver extends Mailbox {
       : new MessageChecker(options, { rpcStats, members, warn: hooks.warn });
     if (this.messages !== null) this.#requests.watchSizeLimit(this.messages.onOversized);
     this.#dispatcher = new Dispatcher(this, this.#requests, this.messages);
+    this.successorWait = new SuccessorWait(this, this.calls, clock);
     this.nacos = new NacosRegistry(
       core,
       (input) => this.submit(input),
@@ -247,7 +251,7 @@ export class NodeDriver extends Mailbox {
    */
   async resign(to?: string): Promise<string> {
     this.core.successor(to);
-    return this.#hooks.jobs.handOver(this.election, () => this.transferLeadership(to));
+    return this.#hooks.jobs.handOver(this.election, () => this.transferLeadership({ to }));
   }
 
   /**
@@ -258,6 +262,7 @@ export class NodeDriver extends Mailbox {
     const error = this.notRunning();
     this.#timer.stop();
     this.close();
+    this.successorWait.close();
     // The node keeps reporting the role of its stopped core.
     if (this.core.peers.isProtocolLeader) this.core.peers.become('FOLLOWER');
     this.calls.abortAll(error);
@@ -267,11 +272,11 @@ export class NodeDriver extends Mailbox {
     this.emitFinalEvents();
   }
 
-  protected override peerHasJobFault(ip: string): boolean {
-    return this.#dispatcher.peersWithJobFault.has(ip);
+  override postResignation<T>(choice: SuccessorChoice, resign: Input<T>): Promise<T> {
+    return this.successorWait.post(choice, resign);
   }
 
-  protected override lastTransfer(): Promise<RaftError | null> {
+  override lastTransfer(): Promise<RaftError | null> {
     return this.#dispatcher.transfer;
   }
 
@@ -281,6 +286,7 @@ export class NodeDriver extends Mailbox {
 
   protected override changed(): void {
     if (!this.isSaving) this.#timer.set(this.core.nextDeadline());
+    this.successorWait.update();
     const isLeaderDeparting = departingLeaderOf(this.core) !== undefined;
     if (isLeaderDeparting === this.isLeaderDeparting) return;
     this.isLeaderDeparting = isLeaderDeparting;

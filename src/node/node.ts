@@ -139,7 +139,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     SCHEDULING.define(this, () => scheduling);
     OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('node', this.metrics())));
     HANDOVER.define(this, () => this.#handover);
-    HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob);
+    HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob || this.#jobs.shouldAvoidLeadership);
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = createPeers(this.#options);
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);
@@ -229,6 +229,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     const { leasedRuns } = SCHEDULING.of(this).host;
     if (isCrash(options)) {
       detached(() => this.#jobs.onCrash(this.#view.ledMs));
+      this.#driver?.successorWait.close();
       leasedRuns.onCrash();
     }
     const stopped = this.#lifecycle.stop((started) => this.#stop(started));
@@ -254,8 +255,8 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
 
   /**
    * Transfers leadership to `to`, or by default to the voter with the highest priority among those that are
-   * responsive and up to date. The jobs' signals are aborted immediately, and the transfer begins when the
-   * jobs have ended, or after `handoverMs`.
+   * responsive, up to date and free of job faults. The jobs' signals are aborted immediately, and the transfer
+   * begins when the jobs have ended, or after `handoverMs`.
    *
    * If a job calls this method, the handover does not wait for that job, even if the job does not await the
    * call. The call should therefore be the job's last step.
@@ -508,7 +509,11 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
     await this.#jobs.beginStop();
     if (this.#driver?.isLeader() === true && this.#jobs.mayTransfer)
-      await this.#driver.transferLeadership().catch(() => {});
+      await this.#driver.transferLeadership().catch((error: RaftError) => {
+        // These two codes mean that this node has no successor to ask.
+        if (error.code !== 'BAD_TARGET' && error.code !== 'UNSUPPORTED')
+          this.#reporter.logFailedTransfer(error);
+      });
     await this.#shutDown();
   }
 

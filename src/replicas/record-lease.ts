@@ -12,7 +12,7 @@ export interface LeaseOptions {
   readonly timing: Timing;
   readonly clock: Clock;
   readonly warn: (warning: RaftWarning) => void;
-  /** Whether this replica has a failed `retry` job that has not recovered yet. */
+  /** Whether this replica has a hung job, or a failed job that has not recovered yet. */
   readonly hasFailedJob: () => boolean;
 }
 

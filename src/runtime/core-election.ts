@@ -1,3 +1,4 @@
+import { allowedSuccessors } from '../core/successors.js';
 import type { Election } from './jobs/types.js';
 import type { Mailbox } from './mailbox.js';
 
@@ -34,7 +35,11 @@ export class CoreElection implements Election {
    */
   liveSuccessors(): readonly string[] {
     const { core } = this.#mailbox;
-    return core.peers.isNacos ? core.peers.otherVoters : core.liveSuccessors();
+    return core.peers.isNacos ? core.peers.otherVoters : allowedSuccessors(core, true);
+  }
+
+  peerHasFault(ip: string): boolean {
+    return this.#mailbox.core.state.lease.state.jobFaults.has(ip);
   }
 
   /**
@@ -42,15 +47,17 @@ export class CoreElection implements Election {
    * instead steps down and does not campaign in the next election.
    */
   transfer(to?: string): Promise<unknown> {
-    if (!this.#mailbox.core.peers.isNacos) return this.#mailbox.transferLeadership(to);
+    if (!this.#mailbox.core.peers.isNacos) return this.#mailbox.transferLeadership({ suggested: to });
     return this.#mailbox.post((core, now) => core.standBack(2 * core.timing.leaderTimeoutMs, now));
   }
 
   async stepDown(isWanted: () => boolean): Promise<void> {
     if (!this.#mailbox.core.peers.isApplicationLeader) return;
-    this.#mailbox.deliver((core, now) => {
-      if (isWanted()) core.standBack(0, now);
-    });
+    await this.#mailbox
+      .postResignation({}, (core, now) => {
+        if (isWanted()) core.standBack(0, now);
+      })
+      .catch(() => {});
     await this.#mailbox.transferSettled();
   }
 }

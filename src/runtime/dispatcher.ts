@@ -29,8 +29,6 @@ export class Dispatcher {
   readonly #nacosQueues = new Map<string, RaftRequest[]>();
   /** The peers whose latest heartbeat reply reported a failed job. */
   readonly peersWithFailedJob: Set<string> = new Set();
-  /** The peers whose latest heartbeat reply advised against them as the successor. */
-  readonly peersWithJobFault: Set<string> = new Set();
   /** The outcome of the latest leadership transfer request: null if it was accepted. */
   transfer: Promise<RaftError | null> = Promise.resolve(null);
 
@@ -125,11 +123,9 @@ export class Dispatcher {
     });
   }
 
-  #noteJobState(ip: string, { jobFailed, jobFault }: BeatReply): void {
+  #noteJobState(ip: string, { jobFailed }: BeatReply): void {
     if (jobFailed === true) this.peersWithFailedJob.add(ip);
     else this.peersWithFailedJob.delete(ip);
-    if (jobFault === true) this.peersWithJobFault.add(ip);
-    else this.peersWithJobFault.delete(ip);
   }
 
   /** Uses a broadcast for a heartbeat that carries no data and goes to every peer. */

@@ -1,9 +1,9 @@
 import type { RaftCore } from '../core/core.js';
 import { RaftError } from '../core/errors.js';
-import { preferredSuccessors } from '../core/leader.js';
 import type { NacosDatumOutput, Output, SaveOutput } from '../core/outputs.js';
 import type { DatumChange } from '../core/registry/datums.js';
 import { detached } from './async-context.js';
+import { resignNow, type SuccessorChoice } from './successor-choice.js';
 
 /** The limit on inbound requests that queue up during a save. */
 const MAX_QUEUED = 1_000;
@@ -60,14 +60,11 @@ export abstract class Mailbox {
   /** Whether the core holds a valid lease right now. */
   abstract isLeader(): boolean;
 
-  /** Whether a peer has reported that it could not run this core's jobs. */
-  protected abstract peerHasJobFault(ip: string): boolean;
-
   /**
    * Resolves with the error of the latest leadership transfer request, or with null if the request was
    * accepted or no request was made.
    */
-  protected abstract lastTransfer(): Promise<RaftError | null>;
+  abstract lastTransfer(): Promise<RaftError | null>;
 
   /** Passes any clock jump or deferred heartbeat to the core, and returns the current time. */
   protected abstract now(): number;
@@ -150,17 +147,16 @@ export abstract class Mailbox {
    * @throws any RaftError that `RaftCore.resign` throws, or the error of the transfer request. The core steps
    *   down even if the transfer request fails
    */
-  async transferLeadership(to?: string): Promise<string> {
-    const successor = await this.post((core, now) => core.resign(now, to ?? this.#healthySuccessor()));
+  async transferLeadership(choice: SuccessorChoice = {}): Promise<string> {
+    const successor = await this.postResignation(choice, (core, now) => resignNow(core, now, choice));
     const error = await this.lastTransfer();
     if (error !== null) throw error;
     return successor;
   }
 
-  /** Returns the preferred successor among the voters without a job fault, of which the core knows nothing. */
-  #healthySuccessor(): string | undefined {
-    const healthy = this.core.liveSuccessors().filter((ip) => !this.peerHasJobFault(ip));
-    return preferredSuccessors(this.core, healthy)[0];
+  /** Queues an input that gives up leadership, like `post`. A node first lets the successor catch up. */
+  postResignation<T>(_choice: SuccessorChoice, resign: Input<T>): Promise<T> {
+    return this.post(resign);
   }
 
   /**

@@ -76,6 +76,8 @@ export class Registry {
    * write.
    */
   sendBeatOnly = false;
+  /** @internal Set by the driver of a leader that is being removed, while its successor catches up. */
+  holdsCommits = false;
   readonly #limits: Required<RegistryLimits>;
   readonly #peers: RaftPeerSet;
   readonly #writes: Writes;
@@ -295,7 +297,7 @@ export class Registry {
    */
   commit(voters: readonly string[], self: string): boolean {
     const seq = this.#replication.majorityMatch(voters, self, this.state.savedSeq);
-    if (seq < this.state.ownSince || seq <= this.datums.base.seq) return false;
+    if (this.holdsCommits || seq < this.state.ownSince || seq <= this.datums.base.seq) return false;
     this.#fold(seq);
     this.#writes.committed(seq);
     return true;

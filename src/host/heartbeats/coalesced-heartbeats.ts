@@ -94,7 +94,11 @@ export class CoalescedHeartbeats {
       if (groupDriver.isIdle && syncedSequence < this.#sequence) core.extendLease(this.#host.lease);
       for (const follower of this.followers) {
         if (follower.sequence > syncedSequence && !follower.unconfirmed.has(groupDriver))
-          core.receivedBeatReply(follower.ip, follower.replyFor(core.peers.self.term), follower.repliedAt);
+          core.receivedBeatReply(
+            follower.ip,
+            follower.replyFor(core.peers.self.term, groupDriver.name),
+            follower.repliedAt,
+          );
         if (follower.failures > 0) noteFailure(core, follower.ip);
       }
     }

@@ -1,5 +1,6 @@
 import { wireLength } from '../../core/message-size.js';
 import type { BeatReply, Beats, LedGroup } from '../../core/messages.js';
+import type { Timing } from '../../core/timing.js';
 import { MAX_FAULTY_GROUPS } from '../../wire/groups.js';
 import type { BeatsReply, RefusedBeat } from '../../wire/replies.js';
 import type { GroupDriver } from '../group-driver.js';
@@ -63,6 +64,9 @@ export class RemoteFollower {
    */
   isRetried = false;
   #process = -1;
+  #ledCount = 0;
+  /** When the follower was last found to lead fewer groups than before. */
+  #gaveUpAt = -Infinity;
   #faultyGroups: readonly string[] = [];
   #failedGroups: readonly string[] = [];
   /**
@@ -166,6 +170,20 @@ export class RemoteFollower {
     return this.upSince <= now - 2 * leaderTimeoutMs && this.repliedAt > now - leaderTimeoutMs;
   }
 
+  /** Records how many groups the follower leads. */
+  noteLedCount(count: number, now: number): void {
+    if (count < this.#ledCount) this.#gaveUpAt = now;
+    this.#ledCount = count;
+  }
+
+  /**
+   * Whether the follower has just given up groups, or has been silent for two heartbeats. On some transports,
+   * these are the only signs of a shutdown until a request times out.
+   */
+  mayHaveStopped(now: number, { heartbeatMs, leaderTimeoutMs }: Timing): boolean {
+    return now - this.#gaveUpAt < 2 * leaderTimeoutMs || now - this.repliedAt > 2 * heartbeatMs;
+  }
+
   /** Whether the follower has reported a failed or hung job in `group`. */
   hasJobFault(group: string): boolean {
     return this.#faultyGroups.length === MAX_FAULTY_GROUPS || this.#faultyGroups.includes(group);
@@ -184,9 +202,18 @@ export class RemoteFollower {
   }
 
   /** Converts the follower's latest acknowledgement into a heartbeat reply for one group. */
-  replyFor(term: number): BeatReply {
+  replyFor(term: number, group: string): BeatReply {
     const { ip, sentAt } = this;
-    const state = 'FOLLOWER';
-    return { ip, voteFor: null, term, leaderDueMs: 0, heartbeatDueMs: 0, state, requestTerm: term, sentAt };
+    const reply: BeatReply = {
+      ip,
+      voteFor: null,
+      term,
+      leaderDueMs: 0,
+      heartbeatDueMs: 0,
+      state: 'FOLLOWER',
+      requestTerm: term,
+      sentAt,
+    };
+    return this.hasJobFault(group) ? { ...reply, jobFault: true } : reply;
   }
 }

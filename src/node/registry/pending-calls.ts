@@ -24,6 +24,7 @@ export class PendingCalls {
   #lastId = 0;
   /** Queued writes. They reach the core together and share one save. */
   #writes: Write[] = [];
+  #holdsWrites = false;
 
   constructor(post: Submit) {
     this.#post = post;
@@ -47,6 +48,19 @@ export class PendingCalls {
     // batch.
     if (!isFlushScheduled && this.#writes.length > 0) queueMicrotask(() => this.#postWrites());
     return outcomes;
+  }
+
+  /**
+   * Keeps writes from the core until `releaseWrites`. They must not be rejected here: only the core knows whether
+   * a forwarded write is a duplicate of one that it has applied.
+   */
+  holdWrites(): void {
+    this.#holdsWrites = true;
+  }
+
+  releaseWrites(): void {
+    this.#holdsWrites = false;
+    if (this.#writes.length > 0) this.#postWrites();
   }
 
   /** Performs a linearizable read. @throws RaftError `BUSY`, or any error that `RaftCore.read` throws */
@@ -96,6 +110,7 @@ export class PendingCalls {
 
   #postWrites(): void {
     const input = (core: RaftCore, now: number): void => {
+      if (this.#holdsWrites) return;
       core.write(this.#writes, now);
       this.#writes = [];
     };

@@ -87,5 +87,5 @@ function isSameCode(a: JobFunction, b: JobFunction): boolean {
   return source === String(b) && (a.name === b.name || !source.includes('[native code]'));
 }
 
-/** Lets a replica read `JobRunner.hasFailedJob` from the node that it wraps. */
+/** Lets a replica ask the node that it wraps whether a job has failed or is hung. */
 export const HAS_FAILED_JOB: HiddenGetter<boolean> = new HiddenGetter('has failed job');

@@ -16,6 +16,15 @@ const MAX_COOLDOWN = 60;
  */
 const FIRST_REPEAT = 20;
 
+/**
+ * The longest such interval, in election timeouts, while a peer reports no failed job. A shorter one would let a
+ * peer that keeps crashing and restarting cause more leader changes than it does for a job with `retry`.
+ */
+const HEALTHY_REPEAT = 40;
+
+/** Once leadership has stayed away for this long, earlier failovers no longer lengthen that interval. */
+const SETTLED_MS = 600_000;
+
 /** How many recent leaders to remember. This exceeds the number of voters in any practical cluster. */
 const MAX_RECENT_LEADERS = 32;
 
@@ -35,7 +44,11 @@ export class JobFailover {
   #startedAt: number | null = null;
   #cooldownUntil = -Infinity;
   #repeats = 0;
-  #nextRepeatAt = -Infinity;
+  #lastRepeatAt = -Infinity;
+  /** How many repeated failovers to a healthy peer have interrupted other work. */
+  #interruptions = 0;
+  /** Since when peers have been leading, or null if this node was elected last. */
+  #awaySince: number | null = null;
 
   constructor(owner: JobOwner, options: JobRunnerOptions) {
     this.#owner = owner;
@@ -47,6 +60,8 @@ export class JobFailover {
     const { clock, timing } = this.#options;
     const now = clock.now();
     this.#leaderSince = now;
+    if (now - (this.#awaySince ?? now) >= SETTLED_MS) this.#interruptions = 0;
+    this.#awaySince = ip === this.#options.ip ? null : (this.#awaySince ?? now);
     this.#noteTurn(ip);
     this.turns.onLeader(ip, now);
     if (this.#startedAt === null) return;
@@ -63,28 +78,49 @@ export class JobFailover {
     return election.liveSuccessors().some((ip) => this.#deservesTurn(ip)) && this.#begin();
   }
 
+  /** Whether there are peers that could take over, but the failing `retry` job has failed on all of them. */
+  hasFailedEverywhere(election: Election): boolean {
+    const live = election.liveSuccessors();
+    return live.length > 0 && !live.some((ip) => this.#deservesTurn(ip));
+  }
+
   /**
    * Decides whether to hand over leadership again, when this node is re-elected after a job without `retry`
    * has failed. If this returns true, the caller must hand over.
+   *
+   * @param isIdle whether a handover would interrupt no other work
    */
-  tryRepeat(election: Election): boolean {
+  tryRepeat(election: Election, isIdle: boolean): boolean {
     const { clock, timing } = this.#options;
     const now = clock.now();
     // Wait at least one election timeout after the election. This gives the application time to register the
     // job again, and gives every live peer time to acknowledge a heartbeat.
-    const dueAt = Math.max(this.#leaderSince + timing.leaderTimeoutMs, this.#nextRepeatAt);
-    if (now < dueAt || election.liveSuccessors().length === 0 || !this.#begin()) return false;
-    this.#nextRepeatAt = now + FIRST_REPEAT * 2 ** this.#repeats++ * timing.leaderTimeoutMs;
+    if (now < this.#leaderSince + timing.leaderTimeoutMs) return false;
+    const live = election.liveSuccessors();
+    const hasHealthyPeer = live.some((ip) => !election.peerHasFault(ip) && !this.#owner.peerHasFailedJob(ip));
+    const waited = (now - this.#lastRepeatAt) / timing.leaderTimeoutMs;
+    const isDue = waited >= FIRST_REPEAT * 2 ** (this.#repeats - 1);
+    const isDueEarly = hasHealthyPeer && waited >= HEALTHY_REPEAT * 2 ** (isIdle ? 0 : this.#interruptions);
+    if (live.length === 0 || !(isDue || isDueEarly) || !this.#begin()) return false;
+    this.#lastRepeatAt = now;
+    if (isDue) this.#repeats++;
+    if (hasHealthyPeer && !isIdle) this.#interruptions++;
     return true;
   }
 
   resetRepeats(): void {
     this.#repeats = 0;
-    this.#nextRepeatAt = -Infinity;
+    this.#lastRepeatAt = -Infinity;
+    this.#interruptions = 0;
   }
 
   /** Transfers leadership to the peer that should try the failed job next. */
-  transfer(election: Election): Promise<unknown> {
+  async transfer(election: Election): Promise<unknown> {
+    const { clock, timing } = this.#options;
+    // A job can fail before a new leader has heard from every peer. Wait for them before settling for a faulty one.
+    const waitMs = this.#leaderSince + timing.requestTimeoutMs - clock.now();
+    if (waitMs > 0 && election.liveSuccessors().some((ip) => election.peerHasFault(ip)))
+      await new Promise<void>((resolve) => clock.setTimer(resolve, waitMs));
     const successor = this.#successor(election);
     if (successor !== undefined) this.#noteTurn(successor);
     return election.transfer(successor);
@@ -111,9 +147,7 @@ export class JobFailover {
    * successor, leadership could bounce between two broken nodes and never reach a healthy third node.
    */
   #successor(election: Election): string | undefined {
-    const rank = (ip: string): number =>
-      this.#recentLeaders.indexOf(ip) +
-      (this.#owner.peerHasFault?.(ip) === true ? MAX_RECENT_LEADERS + 1 : 0);
+    const rank = (ip: string): number => this.#recentLeaders.indexOf(ip);
     const live = election.liveSuccessors().toSorted((a, b) => rank(a) - rank(b));
     return live.find((ip) => this.#deservesTurn(ip)) ?? live[0];
   }

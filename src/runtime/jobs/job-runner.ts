@@ -374,6 +374,10 @@ export class JobRunner {
         onClose: () => this.#names.release(name),
         onFault: () => this.#onFault(),
         onRetry: (afterMs, isFirst) => this.#failover.turns.onFailure(afterMs, isFirst),
+        hasFailedEverywhere: () => {
+          const election = this.#owner.election();
+          return election !== null && this.#failover.hasFailedEverywhere(election);
+        },
         onFailure: (cause) => this.#onFailure(work, name, options, cause),
         emitError: (error) => this.#owner.emitError(error),
         warn: (code, message) => this.#owner.warn(code, message),
@@ -480,7 +484,7 @@ export class JobRunner {
     const hasJustFailed = streaks.length > 0;
     const handsOver = hasJustFailed
       ? streaks.some((streak) => !this.#waitsForAttempt(streak)) && this.#failover.tryBegin(election)
-      : this.#failed.needsFailover && this.#failover.tryRepeat(election);
+      : this.#failed.needsFailover && this.#failover.tryRepeat(election, this.#isIdle());
     if (handsOver) {
       void this.#failOver(election);
       return;
@@ -494,6 +498,11 @@ export class JobRunner {
     this.#cancelTimer();
     this.#cancelTimer = detached(() => clock.setTimer(() => this.#supervise(), waitMs));
     warnings.report(this.#blockingFaults());
+  }
+
+  /** Whether a handover would interrupt nothing. A job that has returned may have left work tied to its signal. */
+  #isIdle(): boolean {
+    return this.#openJobs().length === 0 && ![...this.#calls].some(({ task }) => task.runningAttempt?.());
   }
 
   #waitsForAttempt(streak: FailureStreak): boolean {

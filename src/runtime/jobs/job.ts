@@ -23,6 +23,9 @@ const MAX_BACKOFF = 20;
  */
 const FAULT_LIFETIME = 10;
 
+const LEADERSHIP_STAYS =
+  '. The job has failed on every instance that could take over, so leadership stays here; if another instance has recovered, call resign()';
+
 /** One execution of the job, with a signal of its own. */
 interface Attempt {
   readonly leadership: LeaderContext;
@@ -50,6 +53,8 @@ const SHOWN_STATES: Readonly<Record<JobState['name'], JobStatus['state']>> = {
 export interface JobHooks extends TaskHooks {
   /** Called when the job has thrown and will be retried. See `Turns.onFailure` for the parameters. */
   onRetry(afterMs: number, isFirst: boolean): void;
+  /** See `JobFailover.hasFailedEverywhere`. */
+  hasFailedEverywhere(): boolean;
   /**
    * Called when the job has thrown and will not be retried. `run` rejects after the returned promise
    * resolves.
@@ -202,11 +207,13 @@ export class Job implements Task {
       this.#enter({ name: 'returned', attempt });
     } else if (this.#retry) {
       this.#hooks.onRetry(ranMs, this.#failedAfterMs === null);
+      // At its first failure, a new leader may not have heard from every peer yet.
+      const staysLeader = this.#streak?.leadership === leadership && this.#hooks.hasFailedEverywhere();
       if (this.#failedAfterMs === null || this.#streak?.leadership !== leadership)
         this.#streak = new FailureStreak(leadership);
       this.#streak.add(clock.now());
       this.#failedAfterMs = ranMs;
-      this.#backOff(failure.cause);
+      this.#backOff(failure.cause, staysLeader);
       abortFailed(attempt, failure.cause);
     } else {
       this.close();
@@ -248,12 +255,12 @@ export class Job implements Task {
     this.#hooks.warn('JOB_NOT_RUNNING', `${problem}: ${fault.message}`);
   }
 
-  #backOff(cause: unknown): void {
+  #backOff(cause: unknown, staysLeader: boolean): void {
     const { clock, timing } = this.#hooks.options;
     const doubledMs = Math.max(2 * this.#backoffMs, MIN_BACKOFF * timing.leaderTimeoutMs);
     this.#backoffMs = Math.min(doubledMs, MAX_BACKOFF * timing.leaderTimeoutMs);
     const describe = (reason: string): string =>
-      `${this.name.subject} failed: ${reason}; this node backs off for ${this.#backoffMs} ms and then retries whenever it is the leader`;
+      `${this.name.subject} failed: ${reason}; this node backs off for ${this.#backoffMs} ms and then retries whenever it is the leader${staysLeader ? LEADERSHIP_STAYS : ''}`;
     const expiresAt = clock.now() + FAULT_LIFETIME * this.#backoffMs;
     const fault: JobFault = { state: 'retrying', message: describe(shortError(cause)), job: this.name.text };
     this.#retryFault = { fault, expiresAt };

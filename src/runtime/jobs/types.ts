@@ -55,8 +55,10 @@ export interface Election {
   holdsLease(): boolean;
   /** Whether this node is the leader and has a voter that it could transfer leadership to. */
   canTransfer(): boolean;
-  /** Returns the responsive voters that could become the next leader, with the best candidate first. */
+  /** Returns the voters that may take over once they have caught up; see `allowedSuccessors`. */
   liveSuccessors(): readonly string[];
+  /** Whether the peer `ip` is known to have a failed or hung job. */
+  peerHasFault(ip: string): boolean;
   /** Gives up leadership without waiting for jobs, preferably to `to`. */
   transfer(to?: string): Promise<unknown>;
   /**
@@ -84,8 +86,6 @@ export interface JobOwner {
    * it returns null.
    */
   pendingStart(): Waiters<void> | null;
-  /** Whether the peer `ip` is known to have a failed or hung job. */
-  peerHasFault?(ip: string): boolean;
   /** Whether the peer `ip` reports that its last attempt to run a `retry` job failed. */
   peerHasFailedJob(ip: string): boolean;
   /** Called when a job or schedule may have a new problem, which `JobRunner.faults` would return. */

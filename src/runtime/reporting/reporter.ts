@@ -62,6 +62,17 @@ export class Reporter {
     this.#log?.write('info', { node: this.#ip, event: 'start' }, message);
   }
 
+  /**
+   * Explains why a shutdown is followed by an election. This is not a warning event, because it is normal when a
+   * whole cluster stops.
+   */
+  logFailedTransfer({ code, message }: RaftError, group?: string): void {
+    const subject = group === undefined ? 'leadership' : `leadership of group ${group}`;
+    const text = `could not transfer ${subject} at shutdown, so there may be no leader for an election timeout: ${message}`;
+    debug('%s', text);
+    this.#log?.writeLimited('warn', { ...this.#fields('stop', group), code }, `raftbeat: ${text}`);
+  }
+
   /** @param group the name of the group that emitted the event, on a host */
   report(event: string, payload: unknown, hasListener: boolean, group?: string): void {
     if (event === 'warning' || event === 'error')

@@ -279,6 +279,46 @@ export function jobSuite(name: string, create: CreateCluster): void {
       },
     );
 
+    test('returns from a broken node to the one on which it failed only once', async () => {
+      const { world, leader, others, until } = await startCluster(create(2));
+      const error = gate();
+      let runs = 0;
+      void leader.raft.whileLeader(fail, { retry: true });
+      void others[0].raft.whileLeader(() => ++runs === 1 && error.shut.then(fail), { retry: true });
+      await world.advance(25 * L);
+      error.open();
+      await until(() => runs === 2, 10 * L);
+    });
+
+    test('names resign() in its reports once it has failed on every node', async () => {
+      const { world, members } = await startCluster(create(2));
+      const messages: string[] = [];
+      for (const { raft } of members) {
+        raft.on('error', ({ message }) => void messages.push(message));
+        void raft.whileLeader(fail, { retry: true });
+      }
+      await world.advance(12 * L);
+      const health = members.find(({ raft }) => raft.isLeader())?.service.metrics().health;
+      expect(messages[0]).not.toContain('resign');
+      for (const message of [messages.at(-1), health?.jobFaults[0]?.message])
+        expect(message).toMatch(/leadership stays here.*resign\(\)/);
+    });
+
+    test.runIf(RUNS_ALL)(
+      'without retry, reaches a restarted node soon, however old the failure is',
+      async () => {
+        const { world, members, until } = await startCluster(create(2));
+        for (const { raft } of members) raft.whileLeader(fail).catch(ignore);
+        await world.advance(180 * L);
+        const { raft, service } = members.find((member) => !member.raft.isLeader()) as JobMember;
+        let hasRun = false;
+        void service.stop();
+        void service.start();
+        void raft.whileLeader(() => (hasRun = true));
+        await until(() => hasRun, 40 * L);
+      },
+    );
+
     test('is reported in the health status until the job is retried', async () => {
       const { leader, until } = await startCluster(create(1));
       const signals: AbortSignal[] = [];

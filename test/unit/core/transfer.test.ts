@@ -190,6 +190,19 @@ describe('leadership transfer', () => {
 });
 
 describe('standBack()', () => {
+  test.each([
+    [true, false, C],
+    [false, true, B],
+    [true, true, B],
+  ])('prefers a voter without a job fault (b: %s, c: %s)', (onB, onC, successor) => {
+    const node = winner(2 * L);
+    node.core.receivedBeatReply(B, { ...ack(2 * L), jobFault: onB }, 2 * L);
+    node.core.receivedBeatReply(C, { ...ack(2 * L), ip: C, jobFault: onC }, 2 * L);
+    node.core.takeOutputs();
+    node.core.standBack(0, 2 * L + 1);
+    expect(node.core.takeOutputs()).toMatchObject([{ to: [successor], request: { type: 'transfer' } }]);
+  });
+
   test('transfers leadership and rejects incoming transfers until the backoff ends', () => {
     const node = winner(2 * L);
     node.core.receivedBeatReply(B, ack(2 * L), 2 * L);

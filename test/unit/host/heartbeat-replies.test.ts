@@ -69,7 +69,7 @@ describe('when a follower host replies to a heartbeat', () => {
   });
 
   test("each group receives a copy of the reply with the group's own term", () => {
-    expect(acknowledged().replyFor(7)).toMatchObject({
+    expect(acknowledged().replyFor(7, 'g0')).toMatchObject({
       ip: A,
       term: 7,
       requestTerm: 7,

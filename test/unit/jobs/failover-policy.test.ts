@@ -59,14 +59,6 @@ describe('after a job has failed on the leader', () => {
     expect(owner.transfers).toEqual([C, D, B, C]);
   });
 
-  test('leadership moves to a peer with healthy jobs, even if that peer led recently', () => {
-    const { owner, failover } = newFailover();
-    for (const ip of [B, A, C]) failover.onLeader(ip);
-    owner.peersWithFault.add(B);
-    void failover.transfer(owner);
-    expect(owner.transfers).toEqual([C]);
-  });
-
   test('the leader prefers a restarted peer to a peer where the job still fails', () => {
     const { owner, failover } = newFailover();
     for (const ip of [B, C, A]) failover.onLeader(ip);
@@ -103,28 +95,75 @@ describe('after a job with `retry` has failed', () => {
 });
 
 describe('when a node with a failed job (no `retry` option) is re-elected', () => {
-  test('the node hands over leadership again, with exponential backoff', async () => {
-    const { owner, world, failover } = newFailover();
+  /** Returns the times of the handovers within the next `count` election timeouts. */
+  async function repeats(
+    { owner, world, failover }: ReturnType<typeof newFailover>,
+    count: number,
+    isIdle: boolean,
+  ) {
     failover.onLeader(A);
     const times: number[] = [];
-    for (let timeouts = 0; timeouts <= 141; timeouts++, await world.advance(L))
-      if (failover.tryRepeat(owner)) times.push(timeouts);
-    expect(times).toEqual([1, 21, 61, 141]);
+    for (let timeouts = 0; timeouts <= count; timeouts++, await world.advance(L))
+      if (failover.tryRepeat(owner, isIdle)) times.push(timeouts);
+    return times;
+  }
+
+  test.each(['peersWithFault', 'peersWithFailedJob'] as const)(
+    'the wait between handovers doubles if all peers are %s',
+    async (set) => {
+      const setup = newFailover();
+      setup.owner[set].add(B).add(C);
+      expect(await repeats(setup, 141, true)).toEqual([1, 21, 61, 141]);
+    },
+  );
+
+  test('the wait is at most 40 election timeouts while one peer is healthy', async () => {
+    const setup = newFailover();
+    setup.owner.peersWithFailedJob.add(B);
+    expect(await repeats(setup, 141, true)).toEqual([1, 21, 61, 101, 141]);
+  });
+
+  test.each([
+    [599, [1]],
+    [600, [1, 81]],
+  ])(
+    'the wait doubles if it interrupts other work, until leadership stays away for 600 s (away: %i s)',
+    async (away, times) => {
+      const setup = newFailover();
+      expect(await repeats(setup, 141, false)).toEqual([1, 21, 61, 141]);
+      for (const ip of [B, C]) {
+        setup.failover.onLeader(ip);
+        await setup.world.advance((away * L) / 2);
+      }
+      expect(await repeats(setup, 100, false)).toEqual(times);
+    },
+  );
+
+  test.each([
+    [false, 6],
+    [true, 5],
+  ])('another job counts as such work (registered: %s)', async (hasOtherJob, transfers) => {
+    const owner = new FakeOwner();
+    if (hasOtherJob) void owner.runner.whileLeader(() => {});
+    owner.runner.whileLeader(() => Promise.reject(new Error('no spool'))).catch(() => {});
+    for (let timeouts = 0; timeouts < 170; timeouts++, await owner.world.advance(L))
+      if (!owner.hasLease) owner.elect();
+    expect(owner.transfers).toHaveLength(transfers);
   });
 
   test('another job failure resets the backoff between handovers', async () => {
     const { owner, world, failover } = newFailover();
     failover.onLeader(A);
     await world.advance(L);
-    failover.tryRepeat(owner);
+    failover.tryRepeat(owner, true);
     failover.resetRepeats();
-    expect(failover.tryRepeat(owner)).toBe(true);
+    expect(failover.tryRepeat(owner, true)).toBe(true);
   });
 
   test('the node stays the leader while all peers are down', async () => {
     const { owner, world, failover } = newFailover();
     owner.successors = [];
     await world.advance(L);
-    expect(failover.tryRepeat(owner)).toBe(false);
+    expect(failover.tryRepeat(owner, true)).toBe(false);
   });
 });

@@ -1,4 +1,4 @@
-import type { Member } from 'raftbeat';
+import type { Logger, Member } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { HostCluster, leads } from '../../support/virtual/host-cluster.js';
@@ -8,14 +8,14 @@ import { NodeCluster, smallNumbers } from '../../support/virtual/node-cluster.js
 const [BACKUP, PREFERRED, LEADER] = [A, B, C];
 const MEMBERS: readonly Member[] = [BACKUP, PREFERRED, LEADER].map((ip, at) => ({ ip, priority: at + 1 }));
 
-function nodes(registry: boolean) {
-  const cluster = new NodeCluster(MEMBERS, { random: smallNumbers(), registry });
+function nodes(registry: boolean, options: { logger?: Logger } = {}) {
+  const cluster = new NodeCluster(MEMBERS, { random: smallNumbers(), registry, ...options });
   const node = (ip: string) => cluster.node(ip);
   return { cluster, elector: node, service: node };
 }
 
-function groups() {
-  const cluster = new HostCluster(MEMBERS, { groups: 1, balance: false });
+function groups(options: { logger?: Logger } = {}) {
+  const cluster = new HostCluster(MEMBERS, { groups: 1, balance: false, ...options });
   return {
     cluster,
     elector: (ip: string) => cluster.group(ip),
@@ -26,7 +26,7 @@ function groups() {
 type Setup = ReturnType<typeof nodes> | ReturnType<typeof groups>;
 
 /** Returns the recipients of the transfers that were sent after the first `skip` requests. */
-const transferTargets = ({ cluster }: Setup, skip: number) =>
+const transferTargets = ({ cluster }: Pick<Setup, 'cluster'>, skip: number) =>
   cluster.network.sent
     .slice(skip)
     .filter(({ request }) => JSON.stringify(request).includes('"type":"transfer"'))
@@ -146,6 +146,19 @@ describe.each([
     });
   });
 
+  test('is a healthy voter even if a job fails before that voter has acknowledged the new leader', async () => {
+    const setup = await afterFailedJob(false);
+    const { cluster, elector } = setup;
+    cluster.network.treat((_from, to) => (to === LEADER ? { does: 'carry', replyMs: H / 2 } : null));
+    elector(BACKUP)
+      .whileLeader(() => Promise.reject(new Error('no spool')))
+      .catch(() => {});
+    const asked = cluster.network.sent.length;
+    void elector(LEADER).resign();
+    await cluster.advance(2 * H);
+    expect(transferTargets(setup, asked)).toEqual([BACKUP, LEADER]);
+  });
+
   test('is the preferred voter again once its health shows no fault', async () => {
     const { cluster, elector, successor } = await afterFailedJob(true);
     await cluster.advance(45 * L);
@@ -154,13 +167,36 @@ describe.each([
   });
 });
 
-test('a preferred voter that lacks the last batch is not the successor', async () => {
-  const { cluster, elector, successor } = await start(nodes(true));
-  const heal = cluster.network.treat((_from, to) => (to === PREFERRED ? LOSE : null));
-  await cluster.settle(elector(LEADER).publish('key', 1));
-  heal();
-  void elector(LEADER).resign();
-  expect(await successor()).toBe(BACKUP);
+test('balancing does not return groups to a host that has given them up and gone silent', async () => {
+  const cluster = new HostCluster([A, B, C], { groups: 6, heartbeatMs: 4 * H });
+  await cluster.spread();
+  cluster.network.treat((_from, to) => (cluster.network.serves(to) ? null : LOSE));
+  for (let round = 0; round < 4; round++) {
+    await cluster.advance(L - (cluster.now % L) + (round * L) / 4);
+    await cluster.stop(cluster.site(C));
+    const asked = cluster.network.sent.length;
+    await cluster.advance(2 * L);
+    expect(transferTargets({ cluster }, asked)).not.toContain(C);
+    await cluster.spread();
+  }
+});
+
+describe.each([
+  ['node', (logger: Logger) => nodes(false, { logger })],
+  ['host', (logger: Logger) => groups({ logger })],
+])('a stopping %s', (_kind, create) => {
+  test.each([false, true])('logs its transfer only if it fails (fails: %s)', async (fails) => {
+    const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+    const { cluster, service } = await start(create(logger));
+    if (fails) await service(PREFERRED).stop();
+    logger.warn.mockClear();
+    await cluster.world.settle(service(LEADER).stop(), L);
+    const entry = [
+      expect.objectContaining({ node: LEADER, event: 'stop', code: 'UNREACHABLE' }),
+      expect.stringMatching(/could not transfer leadership (of group g0 )?at shutdown.*b:1/),
+    ];
+    expect(logger.warn.mock.calls).toEqual(fails ? [entry] : []);
+  });
 });
 
 test('a host that leaves a group hands it to the preferred host', async () => {

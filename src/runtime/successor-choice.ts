@@ -1,0 +1,30 @@
+import type { RaftCore } from '../core/core.js';
+import { allowedSuccessors, hasWholeLog, preferredSuccessors } from '../core/successors.js';
+
+/** What the caller of a handover says about the successor. Without either field, the core chooses. */
+export interface SuccessorChoice {
+  /** The voter that the user has named. It gets the transfer even if it is not ready. */
+  readonly to?: string | undefined;
+  /** The voter that balancing or a job failover has picked. It must still be allowed at the time of the transfer. */
+  readonly suggested?: string | undefined;
+}
+
+/** Resigns at once, and returns the successor. @throws any RaftError that `RaftCore.resign` throws */
+export function resignNow(core: RaftCore, now: number, choice: SuccessorChoice): string {
+  return core.resign(now, targetOf(core, choice, false));
+}
+
+/** Whether this node leads, and the voter that should take over lacks a part of the log. */
+export function isSuccessorBehind(core: RaftCore, choice: SuccessorChoice): boolean {
+  if (core.registry === null || !core.peers.isProtocolLeader) return false;
+  const successor = targetOf(core, choice, true) ?? preferredSuccessors(core, true)[0];
+  return successor !== undefined && !hasWholeLog(core, core.peers.spelled(successor));
+}
+
+function targetOf(
+  core: RaftCore,
+  { to, suggested }: SuccessorChoice,
+  mayCatchUp: boolean,
+): string | undefined {
+  return to ?? allowedSuccessors(core, mayCatchUp).find((ip) => ip === suggested);
+}
