@@ -12,6 +12,9 @@ describe.each(['nodes', 'groups'] as const)('%s elect a new leader', (kind) => {
     ['vote requests', ['vote', 'groups']],
   ])("while a queue redelivers a dead leader's %s", async (_, types) => {
     const service = await elected(kind);
+    // No promise denies the vote requests of a transfer.
+    await service.finish(service.leader.raft.resign());
+    await service.world.advance(L);
     const { leader, network, world } = service;
     const copies = network.sent.filter(
       ({ from, request }) => from === leader.ip && types.includes(request.type),
