@@ -31,7 +31,6 @@ export interface LinkWeather {
  * - `leave`: a `RaftHost` leaves one of its groups.
  * - `late`: a node that is not running stays down. At time 0, this delays its first start.
  * - `abandon`: a crash after which the node stays down even when the faults end.
- * - `redeliver`: a node's latest heartbeats and vote requests are delivered again and again, as by a queue.
  */
 export type FaultKind =
   | 'weather'
@@ -56,8 +55,7 @@ export type FaultKind =
   | 'priority'
   | 'leave'
   | 'late'
-  | 'abandon'
-  | 'redeliver';
+  | 'abandon';
 
 /** A node action that can trigger a fault. */
 export type FaultTrigger = 'votes' | 'campaigns' | 'acknowledges' | 'wins' | 'saves' | 'resigns';
@@ -80,6 +78,8 @@ export interface Fault {
    */
   readonly choice: number;
   readonly weather?: LinkWeather;
+  /** Until this time, a queue keeps redelivering the node's last heartbeats and vote requests before the fault. */
+  readonly redeliverUntil?: number;
 }
 
 export interface ScheduleOptions {
@@ -119,7 +119,6 @@ const CAN_WAIT: Readonly<Record<FaultKind, boolean>> = {
   leave: true,
   late: false,
   abandon: true,
-  redeliver: false,
 };
 
 /** Every {@link FaultKind}. */

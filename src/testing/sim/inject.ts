@@ -82,10 +82,6 @@ const INJECTORS: Readonly<Record<FaultKind, Injector>> = {
     machine.blockedBy = 'abandon';
     return undefined;
   },
-  redeliver: ({ sim, machine, fault: { at, ms, choice } }) => {
-    sim.network.redeliver(machine.ip, (0.2 + choice / 2) * machine.leaderTimeoutMs, at + ms);
-    return undefined;
-  },
   diskError: ({ machine: { disk }, fault }) => {
     disk.nextWriteFailure = fault.choice < 0.5 ? 'keepsFormer' : 'keepsNew';
     return () => {
@@ -222,6 +218,12 @@ export function inject(sim: Simulation, schedule: readonly Fault[], clockError: 
   const waiting = new Set<Fault>();
   const begin = async (fault: Fault, machine: Machine, group?: string): Promise<void> => {
     sim.state.timeline.add(machine.ip, `fault: ${JSON.stringify(fault, rounded)}`);
+    if (fault.redeliverUntil !== undefined)
+      sim.network.redeliver(
+        machine.ip,
+        (0.2 + fault.choice / 2) * machine.leaderTimeoutMs,
+        fault.redeliverUntil,
+      );
     const undo = await INJECTORS[fault.kind]({ sim, fault, machine, group, clockError });
     if (undo !== undefined) scheduler.at(fault.at + fault.ms, undo);
   };

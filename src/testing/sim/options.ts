@@ -23,10 +23,7 @@ export interface SimOptions {
    * @default random: from 0.2 to 3
    */
   readonly latencyMs?: number;
-  /**
-   * The kinds of fault to inject. `redeliver` accompanies `crash` and `abandon`.
-   * @default all, except `redeliver` if `nodes` or `hosts` is set
-   */
+  /** The kinds of fault to inject. @default all */
   readonly faults?: readonly FaultKind[];
   /**
    * An explicit fault schedule, such as all or part of the schedule in a report.

@@ -91,7 +91,6 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
   const { groups, machines, leaderTimeoutMs } = cluster;
   const abandons = new SimRandom(seed, 'abandon').chance(0.4);
   const kinds = faults
-    .filter((kind) => kind !== 'redeliver')
     .filter((kind) => kind !== 'abandon' || abandons)
     .filter((kind) => kind !== 'wipe' || cluster.hasWipes)
     .filter((kind) => kind !== 'leave' || groups !== null)
@@ -109,18 +108,20 @@ export function drawSchedule(options: SimOptions, cluster: Cluster, phases: numb
     ...Array.from({ length: phases }, (_, phase) => drawFaults(optionsOf(phase))).flat(),
   ];
   // A custom class may be an older build, which fails under redelivery.
-  const redelivers = options.faults?.includes('redeliver') ?? (options.nodes ?? options.hosts) === undefined;
-  return redelivers ? schedule.flatMap((fault) => [...redeliveryAt(fault, cluster), fault]) : schedule;
+  const redelivers =
+    (options.nodes ?? options.hosts) === undefined && new SimRandom(seed, 'queue').chance(0.5);
+  return redelivers ? schedule.map((fault) => withRedelivery(fault, cluster)) : schedule;
 }
 
 /**
  * Makes a queue redeliver the last messages of a node that crashes. If the node stays down, that continues through
  * the fault-free phase, in which the others must elect a leader.
  */
-function redeliveryAt(fault: Fault, cluster: Cluster): readonly Fault[] {
-  if (fault.when !== undefined || (fault.kind !== 'crash' && fault.kind !== 'abandon')) return [];
-  const ms = fault.kind === 'crash' ? fault.ms : phaseMs(cluster) - (fault.at % phaseMs(cluster));
-  return [{ ...fault, kind: 'redeliver', ms }];
+function withRedelivery(fault: Fault, cluster: Cluster): Fault {
+  const { kind, at, ms } = fault;
+  if (kind === 'crash') return { ...fault, redeliverUntil: at + ms };
+  const phaseEnd = Math.ceil(at / phaseMs(cluster)) * phaseMs(cluster);
+  return kind === 'abandon' ? { ...fault, redeliverUntil: phaseEnd } : fault;
 }
 
 /** Generates faults that make one random host join late in some of the groups. */

@@ -8,14 +8,11 @@ test.each([{}, { registry: true }, { groups: 2 }])(
   'the simulator detects followers that accept redelivered heartbeats (%o)',
   async (kind) => {
     const bug = vi.spyOn(SeenHeartbeats.prototype, 'check').mockImplementation(() => {});
-    const options = { seed: 0, faults: ['abandon', 'redeliver'] as const, ...kind };
-    let found: string | undefined;
-    while (found === undefined && options.seed < 40) {
-      options.seed++;
-      found = (await simulate(options)).violations[0]?.check;
-      bug.mockClear();
-    }
-    expect(found).toMatch(/^L/);
+    const schedule = [
+      { kind: 'abandon', peer: 'leader', other: 0, choice: 0, at: 20_000, ms: 0, redeliverUntil: 60_000 },
+    ] as const;
+    const options = { seed: 1, schedule, ...kind };
+    expect((await simulate(options)).violations[0]).toMatchObject({ check: 'L1' });
 
     bug.mockRestore();
     const report = await simulate(options);
