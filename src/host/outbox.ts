@@ -120,9 +120,7 @@ export class Outbox {
     if (request.type === 'vote' && (this.#recent.isUnreachable || this.#host.heartbeats.isDown(this.#to)))
       return;
     const isQuery = request.type === 'peer' && request.id !== undefined;
-    // With `bootstrap`, do not wait for a peer that has never replied. The group can start without that peer,
-    // and the request could take a whole timeout to fail.
-    const isAwaited = !(isQuery && groupDriver.bootstrap && !this.#hasReplied);
+    const isAwaited = !isQuery || this.#awaitsQueryOf(groupDriver);
     const entry = { groupDriver, request, isAwaited, onSettled };
     if (isQuery) {
       // Keep only one query per group, because a group with an empty store repeats its query until it gets a
@@ -146,6 +144,15 @@ export class Outbox {
   onHeartbeat(): void {
     this.#recent = { messages: 0, isUnreachable: false };
     if (this.#rejoinRequests.size > 0 || this.#waiting.length > 0) this.#flushLater();
+  }
+
+  /** Whether a group with an empty store must wait for the outcome of its query before its next step. */
+  #awaitsQueryOf({ bootstrap }: GroupDriver): boolean {
+    if (this.#hasReplied) return true;
+    // With `bootstrap`, the group can start without this peer, and the query could take a whole timeout to fail.
+    if (bootstrap) return false;
+    // A transport that connects lazily may lose the first message, so let the groups in it ask again.
+    return this.#hasFailed || this.#inFlight > 0 || this.#rejoinRequests.size >= MAX_BATCH_SIZE;
   }
 
   #flushLater(): void {
@@ -235,18 +242,7 @@ export class Outbox {
       this.#host.onReplies();
     };
     if (leftMs <= 0) onFailure(TOO_MANY);
-    else
-      this.#host.requests.begin([this.#to], message, onReply, onFailure, this.#deadlineMs(entries, leftMs));
-  }
-
-  /**
-   * The first queries to a host get a short deadline. A transport that connects lazily may lose them, and their
-   * groups cannot ask again until they have failed.
-   */
-  #deadlineMs(entries: readonly QueuedRequest[], leftMs: number): number {
-    const isFirst =
-      !this.#hasReplied && !this.#hasFailed && entries.every(({ request }) => request.type === 'peer');
-    return isFirst ? Math.min(leftMs, this.#host.options.timing.heartbeatMs) : leftMs;
+    else this.#host.requests.begin([this.#to], message, onReply, onFailure, leftMs);
   }
 
   #deliver(entry: QueuedRequest, reply: unknown): void {

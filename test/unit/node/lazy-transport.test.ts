@@ -17,3 +17,11 @@ test.each(['nodes', 'groups'] as const)(
     expect(service.world.now).toBeLessThan(2 * L);
   },
 );
+
+test.each(['nodes', 'groups'] as const)('new %s accept a first reply that is merely slow', async (kind) => {
+  const service = new Service(kind);
+  service.network.treat(() => ({ does: 'carry', replyMs: L / 3 }));
+  await service.runTo(2);
+  expect(service.network.sent).not.toEqual([]);
+  expect(service.network.sent.filter(({ signal }) => signal.aborted)).toEqual([]);
+});
