@@ -1,7 +1,7 @@
 import { RaftError } from '../core/errors.js';
 import type { Beat, Beats } from '../core/messages.js';
 
-/** At least this many heartbeats are remembered. A copy of an older one is accepted once more. */
+/** At least this many heartbeats are remembered. A copy of a forgotten one counts as new. */
 const GENERATION_SIZE = 256;
 
 /**

@@ -51,6 +51,14 @@ describe.each([
     ]);
   });
 
+  test('names up to three lost jobs in full', async () => {
+    const { world, raft, warnings, restart } = await start();
+    for (const name of ['a', 'b', 'c']) void raft.whileLeader(() => {}, { name });
+    await restart();
+    await world.advance(3 * L);
+    expect(warnings).toEqual([expect.stringContaining('job "c". stop() ends')]);
+  });
+
   test('does not warn about jobs that were canceled, or are registered again soon after the election', async () => {
     const { world, raft, warnings, restart, addSchedule } = await start();
     const cancel = new AbortController();

@@ -11,7 +11,7 @@ describe.each(['nodes', 'groups'] as const)('%s elect a new leader', (kind) => {
     ['heartbeats', ['beat', 'beats']],
     ['vote requests', ['vote', 'groups']],
   ])("while a queue redelivers a dead leader's %s", async (_, types) => {
-    const service = await elected(kind);
+    const service = await elected(kind, { usesRecord: true });
     // No promise denies the vote requests of a transfer.
     await service.finish(service.leader.raft.resign());
     await service.world.advance(L);

@@ -74,6 +74,17 @@ describe.each([
     expect(calls).toEqual([[FIELDS, MESSAGE]]);
   });
 
+  test.each([
+    [{ transports: [] }, [FIELDS, MESSAGE]],
+    [{ add() {}, remove() {}, transports() {} }, [FIELDS, MESSAGE]],
+    [{ add() {}, remove() {}, transports: {} }, [MESSAGE, FIELDS]],
+  ])("has the message first only for a logger with all of winston's members: %o", (members, expected) => {
+    const calls: unknown[] = [];
+    const print = (...args: unknown[]) => calls.push(args);
+    warn({ ...members, info: print, warn: print, error: print });
+    expect(calls).toEqual([expected]);
+  });
+
   test('is readable if a logger prints only its first argument', () => {
     const seen: unknown[] = [];
     const print = (message: unknown) => seen.push(`${message}`, JSON.parse(JSON.stringify(message)));

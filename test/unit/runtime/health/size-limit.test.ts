@@ -1,4 +1,4 @@
-import type { RaftNode } from 'raftbeat';
+import { RaftError, type RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
 import { RpcClient } from '../../../../src/runtime/rpc-client.js';
 import { A, B, C, L } from '../../../support/constants.js';
@@ -85,7 +85,8 @@ describe('a size limit', () => {
   }
 
   test('is reported after five failures, whatever smaller requests succeed in between', async () => {
-    const { send, report } = setUp();
+    const { world, send, report } = setUp();
+    await world.advance(600_000);
     await send(2_000, 4);
     await send(1_400);
     expect(report).not.toHaveBeenCalled();
@@ -126,6 +127,13 @@ describe('a size limit', () => {
     const { link, send, request } = setUp(maxRequestBytes);
     link.limit = 10;
     await send(length);
+    expect(request).toHaveBeenCalledTimes(1);
+  });
+
+  test('is not probed when the node stops', () => {
+    const { rpc, request } = setUp();
+    rpc.ask(B, { type: 'read', key: 'x'.repeat(2_000) }).catch(() => {});
+    rpc.abortAll(new RaftError('NOT_RUNNING', 'stopped'));
     expect(request).toHaveBeenCalledTimes(1);
   });
 
