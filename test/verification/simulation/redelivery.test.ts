@@ -4,7 +4,7 @@ import { SeenHeartbeats } from '../../../src/runtime/seen-heartbeats.js';
 
 afterEach(() => vi.restoreAllMocks());
 
-test.each([{}, { registry: true }, { groups: 2 }])(
+test.each([{}, { registry: true, seed: 3 }, { groups: 2 }])(
   'the simulator detects followers that accept redelivered heartbeats (%o)',
   async (kind) => {
     const bug = vi.spyOn(SeenHeartbeats.prototype, 'check').mockImplementation(() => {});
