@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { forbidUnhandledRejections } from '../support/promises.js';
 import { fail, hang } from '../support/schedules/schedule-cluster.js';
 import { type Instance, type Kind, Service } from '../support/schedules/service.js';
-import { slowTest, sweepOr } from '../support/sweeps.js';
+import { slowTest, sweep, sweepOr } from '../support/sweeps.js';
 import { fragmentOf, recipesOf } from './documents.js';
 
 forbidUnhandledRejections();
@@ -22,7 +22,7 @@ const RECIPES = {
   NestJS: `${transformSync(provider, { loader: 'ts' }).code} const it = new PoolCheck({ pool }, jobs); return it.check.bind(it);`,
 };
 
-describe.each(Object.entries(RECIPES))('the %s check', (_, recipe) => {
+describe.each(sweep(Object.entries(RECIPES)))('the %s check', (_, recipe) => {
   /** Starts a service whose runs are due at 40 s, and then every minute. */
   async function start(kind: Kind, brokenQuery: () => unknown, count = 3) {
     const service = new Service(kind, { usesRecord: true, leaderTimeoutMs: 5_000, handoverMs: 5_000 });
