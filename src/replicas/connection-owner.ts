@@ -9,7 +9,7 @@ import { LoginBackoff } from './login-backoff.js';
  * The age at which a connection is replaced. The goal is a new connection at least once a minute, so this
  * value leaves ten seconds for the replacement to log in.
  */
-const MAX_LIFETIME_MS = 50_000;
+export const DEFAULT_LIFETIME_MS = 50_000;
 const MAX_RETRY_MS = 5_000;
 /** A shorter wait for a login takes no significant time from its call. */
 const MIN_GRACE_MS = 20;
@@ -38,7 +38,7 @@ export interface Connector<Connection> {
   survives?(error: unknown): boolean;
   /** The user's limit for a login. It applies only if it is longer than the default. */
   loginTimeoutMs?(): number | undefined;
-  /** The user's limit for a connection's age. It applies only if it is shorter than the default. */
+  /** The user's limit for a connection's age. It applies only if it is positive. */
   lifetimeMs?(): number;
 }
 
@@ -88,11 +88,11 @@ export class ConnectionOwner<Connection extends OwnedConnection> implements Conn
 
   get lifetimeMs(): number {
     const ms = this.#connector.lifetimeMs?.() ?? 0;
-    return ms > 0 ? Math.min(ms, MAX_LIFETIME_MS) : MAX_LIFETIME_MS;
+    return ms > 0 ? ms : DEFAULT_LIFETIME_MS;
   }
 
   async run<Result>(signal: AbortSignal, work: (connection: Connection) => Promise<Result>): Promise<Result> {
-    const keepAlive = setInterval(() => {}, MAX_LIFETIME_MS);
+    const keepAlive = setInterval(() => {}, DEFAULT_LIFETIME_MS);
     try {
       return await abortable(signal, () => this.#calls.run(() => this.#call(signal, work)));
     } finally {

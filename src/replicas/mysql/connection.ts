@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createConnection, type Connection as Driver } from 'mysql2';
 import { RaftError } from '../../core/errors.js';
@@ -20,7 +21,16 @@ import { CREATE_TABLE, SET_UP_SESSION, withLiterals } from './sql.js';
 /** Runs on each new connection, and rejects if the connection must not be used. */
 export type ConnectionCheck = (connection: Connection) => Promise<void>;
 
-export function connectorFor(settings: ConnectionOptions, check?: ConnectionCheck): Connector<Connection> {
+/** How a record connects, and how often. */
+export interface Target {
+  readonly settings: ConnectionOptions;
+  readonly lifetimeMs: number;
+}
+
+export function connectorFor(
+  { settings, lifetimeMs }: Target,
+  check?: ConnectionCheck,
+): Connector<Connection> {
   return {
     async open(signal) {
       const connection = new Connection(settings);
@@ -33,6 +43,7 @@ export function connectorFor(settings: ConnectionOptions, check?: ConnectionChec
     },
     risksBlock: isFailedHandshake,
     loginTimeoutMs: () => settings.connectTimeout,
+    lifetimeMs: () => lifetimeMs,
   };
 }
 
@@ -89,6 +100,7 @@ export class Connection implements OwnedConnection {
 
   destroy(reason: unknown): void {
     this.#closed.abort(reason);
+    resetIfUnanswered(this.#socket);
     // The driver's own destroy() waits for the server to close its side.
     this.#socket.destroy();
   }
@@ -112,5 +124,20 @@ export class Connection implements OwnedConnection {
           start((error, result) => (error ? reject(error) : resolve(result as Result))),
         ),
     );
+  }
+}
+
+/**
+ * Resets a connection that the server has not greeted. When a stalled server continues, it counts each one that was
+ * closed normally as a failed handshake, and blocks the host. It cannot attribute one that was reset.
+ */
+function resetIfUnanswered(
+  socket: Partial<Pick<Socket, 'readyState' | 'bytesRead' | 'resetAndDestroy'>> & Duplex,
+): void {
+  if (socket.readyState !== 'open' || socket.bytesRead !== 0) return;
+  try {
+    socket.resetAndDestroy?.();
+  } catch {
+    // Only a plain TCP socket can be reset, and not a Unix socket or a TLS tunnel.
   }
 }

@@ -72,8 +72,19 @@ export function isFailedHandshake(error: unknown): boolean {
 export function explainHandshake(cause: unknown): unknown {
   const { code, fatal } = Object(cause);
   if (code !== 'HANDSHAKE_SSL_ERROR') return cause;
-  const message = `the TLS handshake with MySQL failed: ${reasonOf(cause)}. Check that the certificate is for this host, and pass a private CA as ssl: { ca }. ${BLOCK_RISK}`;
+  const remedy = wasCut(Object(cause))
+    ? 'The connection was cut, so check the server, the network and any proxy'
+    : 'Check that the certificate is for this host, and pass a private CA as ssl: { ca }';
+  const message = `the TLS handshake with MySQL failed: ${reasonOf(cause)}. ${remedy}. ${BLOCK_RISK}`;
   return Object.assign(new Error(message, { cause }), { code, fatal });
+}
+
+/**
+ * The driver overwrites the code of a TLS error. Node sets `syscall` for a socket error, and `localAddress` if the
+ * peer closed the connection during the handshake.
+ */
+function wasCut(error: object): boolean {
+  return 'syscall' in error || 'localAddress' in error;
 }
 
 export function mayLackFunction(error: unknown): boolean {

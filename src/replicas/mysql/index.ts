@@ -1,18 +1,32 @@
 /** @module raftbeat/mysql */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { ConnectionOptions } from 'mysql2';
-import { RaftError } from '../../core/errors.js';
+import { checkOption, RaftError } from '../../core/errors.js';
+import { MAX_MS } from '../../core/timing.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { ConnectionOwner } from '../connection-owner.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { ConnectionOwner, DEFAULT_LIFETIME_MS } from '../connection-owner.js';
 import type { SharedRecord } from '../record.js';
 import { withSchedulesRecord } from '../schedules-record.js';
 import { SelfClosingOwner } from '../self-closing-owner.js';
-import { type ConnectionCheck, connectorFor } from './connection.js';
+import { type ConnectionCheck, connectorFor, type Target } from './connection.js';
 import { Row } from './row.js';
 import { settingsOf } from './settings.js';
 import { MAX_NAME_BYTES, SELECT_FLUSH_SETTING, UPDATE_NOTHING } from './sql.js';
 
-const recordsByName = new Map<string, { settings: ConnectionOptions; record: SharedRecord }[]>();
+/** Options of {@link inMysql}. */
+export interface MysqlOptions {
+  /**
+   * The age at which each connection is replaced, in ms, from 1000 to 2^31 - 1. Raise it if the account limits its
+   * logins per hour. If the server's address moves, two leaders can last this long.
+   *
+   * @default 50_000
+   */
+  readonly connectionLifetimeMs?: number | undefined;
+}
+
+const recordsByName = new Map<string, { target: Target; record: SharedRecord }[]>();
 
 /**
  * Returns a `SharedRecord` that stores its value in one row of the table `raftbeat_records` in MySQL or
@@ -34,7 +48,11 @@ const recordsByName = new Map<string, { settings: ConnectionOptions; record: Sha
  * const raft = new Replica({ record, stopOnSignals: true });
  * ```
  */
-export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord {
+export function inMysql(
+  urlOrOptions: string | URL | ConnectionOptions,
+  name: string,
+  options: MysqlOptions = {},
+): SharedRecord {
   const settings = settingsOf(urlOrOptions);
   // The message omits the rejected name, which may be a misplaced argument with a password.
   if (typeof name !== 'string' || name === '' || Buffer.byteLength(name) > MAX_NAME_BYTES)
@@ -42,25 +60,33 @@ export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: st
       'BAD_OPTION',
       `name must be a string of 1 to ${MAX_NAME_BYTES} bytes, as in inMysql(url, 'billing')`,
     );
-  return recordOf(settings, name);
+  return recordOf({ settings, lifetimeMs: lifetimeOf(options) }, name);
 }
 
-function recordOf(settings: ConnectionOptions, name: string): SharedRecord {
+function lifetimeOf(options: MysqlOptions): number {
+  const { connectionLifetimeMs: ms = DEFAULT_LIFETIME_MS, ...unknown } = options ?? {};
+  checkUnknownOptions('inMysql', unknown);
+  const isValid = typeof ms === 'number' && ms >= 1_000 && ms <= MAX_MS;
+  checkOption('connectionLifetimeMs', isValid, `a number of milliseconds from 1000 to ${MAX_MS}`, ms);
+  return ms;
+}
+
+function recordOf(target: Target, name: string): SharedRecord {
   // Schedules that each call inMysql() must not each open a connection, and compete for the row.
   const known = recordsByName.get(name) ?? [];
-  const same = known.find((each) => isDeepStrictEqual(each.settings, settings));
+  const same = known.find((each) => isDeepStrictEqual(each.target, target));
   if (same !== undefined) return same.record;
-  const open = (other: string): SharedRecord => recordOf(settings, other);
-  const record = withSchedulesRecord(createRecord(settings, name), name, open, [MAX_NAME_BYTES, 'bytes']);
-  recordsByName.set(name, [...known, { settings, record }]);
+  const open = (other: string): SharedRecord => recordOf(target, other);
+  const record = withSchedulesRecord(createRecord(target, name), name, open, [MAX_NAME_BYTES, 'bytes']);
+  recordsByName.set(name, [...known, { target, record }]);
   return record;
 }
 
-function createRecord(settings: ConnectionOptions, name: string): SharedRecord {
+function createRecord(target: Target, name: string): SharedRecord {
   return {
-    ...new Row(new SelfClosingOwner(connectorFor(settings)), name),
+    ...new Row(new SelfClosingOwner(connectorFor(target)), name),
     dedicated(warn) {
-      const owner = new ConnectionOwner(connectorFor(settings, leaseChecks(warn)), warn);
+      const owner = new ConnectionOwner(connectorFor(target, leaseChecks(warn)), warn);
       return { ...new Row(owner, name), close: () => owner.close() };
     },
   };

@@ -1,5 +1,5 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { ConnectionOwner, type Connector } from '../connection-owner.js';
+import { ConnectionOwner, type Connector, DEFAULT_LIFETIME_MS } from '../connection-owner.js';
 import type { DedicatedRecord } from '../record.js';
 import { Connection } from './connection.js';
 import type { Pool, Query } from './driver.js';
@@ -60,7 +60,7 @@ export class LeaseRow {
       probe: (connection, signal) => connection.query('SELECT 1', signal),
       survives: isContention,
       loginTimeoutMs: () => this.#pool.options.connectionTimeoutMillis,
-      lifetimeMs: () => Number(this.#pool.options.maxLifetimeSeconds) * 1_000,
+      lifetimeMs: () => Math.min(Number(this.#pool.options.maxLifetimeSeconds) * 1_000, DEFAULT_LIFETIME_MS),
     };
     const owner = new ConnectionOwner(connector, warn);
     const query: Query = (text, signal) => owner.run(signal, (connection) => connection.send(text));

@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { join } from 'node:path';
 import type { ConnectionOptions } from 'mysql2';
 import { inMysql } from 'raftbeat/mysql';
@@ -80,6 +81,29 @@ describe.skipIf(product === null)('inMysql with TLS', () => {
     expect(await read({ uri: `${db.url}?ssl={"rejectUnauthorized":false}`, ssl: false as never })).toBeNull();
     expect(await accepts()).toBe(before + 1);
   });
+
+  test.each(['end', 'resetAndDestroy'] as const)(
+    'handshakes that are cut by %s() back off, and are not blamed on the certificate',
+    async (cut) => {
+      const ca = await install('DNS:localhost');
+      const logins: number[] = [];
+      const relay = createServer((client) => {
+        const server = connect(db.server.port, '127.0.0.1').on('error', () => {});
+        server.pipe(client.on('error', () => {}).on('close', () => server.destroy()));
+        if (logins.push(performance.now()) > 3) client.pipe(server);
+        // The request for TLS has 36 bytes, and the TLS handshake follows.
+        else client.on('data', () => client.bytesRead > 36 && client[cut]());
+      });
+      await once(relay.listen(0, '127.0.0.1'), 'listening');
+      cleanups.push(() => void relay.close());
+      const { port } = relay.address() as AddressInfo;
+      const replica = newReplica(inMysql({ uri: db.url, port, ssl: { ca } }, cut));
+      await replica.elect();
+      expect(logins[3]! - logins[0]!).toBeGreaterThan(6_900);
+      expect(replica.warnings[0]).toMatch(/^RECORD_UNAVAILABLE.*was cut.*5 minutes/);
+      expect(replica.warnings[0]).not.toContain('certificate');
+    },
+  );
 
   test('an untrusted certificate causes a warning and few logins, and a trusted one ends the outage', async () => {
     const ca = await install('DNS:localhost');

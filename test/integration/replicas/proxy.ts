@@ -16,6 +16,8 @@ export class FaultyProxy implements Disposable {
   /** The port that new connections go to. */
   target = 0;
   isPartitioned = false;
+  /** Whether a client's reset reaches the server as a reset, as it does through HAProxy. */
+  forwardsResets = false;
   roundTripMs = 0;
   lateMs = 0;
   /** The number of bytes that the server has sent. */
@@ -75,6 +77,7 @@ export class FaultyProxy implements Disposable {
     });
     server.on('data', (data) => (fault === 'reset' ? client.destroy() : later(() => client.write(data))));
     server.on('close', () => later(() => client.end()));
+    client.on('error', () => this.forwardsResets && server.readyState === 'open' && server.resetAndDestroy());
     client.on('close', () => later(() => server.end()));
   }
 

@@ -125,6 +125,10 @@ export class Kubernetes {
     await this.#ready();
   }
 
+  stall(): Disposable {
+    return this.#api.stall();
+  }
+
   async end(): Promise<void> {
     await this.#api.end();
     await this.#etcd.end();

@@ -22,6 +22,8 @@ export interface Postgres {
   crash(): Promise<void>;
   /** Starts the server after a crash, and waits for recovery. */
   recover(): Promise<void>;
+  /** Stalls new logins. */
+  stall(): Disposable;
   /** Starts a streaming standby from a base backup. */
   standby(): Promise<Postgres>;
   /** Turns a standby into a primary. */
@@ -76,6 +78,7 @@ async function launch([program, ...args]: readonly string[], settings: readonly 
       await run(`${bin}/pg_ctl`, ['stop', '-D', directory, '-m', 'immediate'], user);
     },
     recover: () => server.restart().then(ready),
+    stall: () => server.stall(),
     standby: () => launch(['pg_basebackup', ...address, '-U', 'postgres', '-c', 'fast', '-N', '-R'], []),
     promote: async () => {
       await run(`${bin}/pg_ctl`, ['promote', '-D', directory], user);

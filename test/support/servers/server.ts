@@ -54,6 +54,12 @@ export class Server {
     await this.#waitForPort();
   }
 
+  /** Freezes the process, whose port still accepts connections, until the result is disposed. */
+  stall(): Disposable {
+    this.#process.kill('SIGSTOP');
+    return { [Symbol.dispose]: () => void this.#process.kill('SIGCONT') };
+  }
+
   async end(): Promise<void> {
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return;
     const ended = once(this.#process, 'exit');

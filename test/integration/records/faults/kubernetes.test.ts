@@ -12,6 +12,7 @@ function serverOf(cluster: Kubernetes, other: Kubernetes): FaultServer {
   return {
     url,
     crash: () => cluster.crash(),
+    stall: () => cluster.stall(),
     recover: () => cluster.restart(),
     end: () => cluster.end(),
     // The API server reloads its certificate when the files change.

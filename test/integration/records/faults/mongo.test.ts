@@ -16,6 +16,7 @@ async function start(): Promise<FaultServer> {
   return {
     url: `mongodb://app:right@${server.address}/billing?directConnection=true`,
     crash: () => server.end(),
+    stall: () => server.stall(),
     recover: () => server.restart(),
     async end() {
       await client.close();

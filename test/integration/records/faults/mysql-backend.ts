@@ -12,6 +12,13 @@ async function start(product: MysqlProduct): Promise<FaultServer> {
     crash: () => server.end(),
     recover: () => server.restart(),
     end,
+    stall: () => server.stall(),
+    // The server never blocks 127.0.0.1, so count the aborted logins whose address it could read.
+    async countFailedHandshakes() {
+      const count = async (name: string) =>
+        Number((await sql('SHOW GLOBAL STATUS LIKE ?', [name]))[0]?.['Value']);
+      return (await count('Aborted_connects')) - (await count('Connection_errors_peer_address'));
+    },
     async changeCredentials() {
       await sql(`ALTER USER app IDENTIFIED BY 'new'`);
       return () => sql(`ALTER USER app IDENTIFIED BY 'right'`);

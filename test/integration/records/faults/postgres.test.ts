@@ -4,13 +4,14 @@ import { hasPostgres, startPostgres } from '../../../support/servers/postgres.js
 import { connectionFaultSuite, type FaultServer } from './suite.js';
 
 async function start(): Promise<FaultServer> {
-  const { url, port, crash, recover, end } = await startPostgres();
+  const { url, port, crash, recover, stall, end } = await startPostgres();
   const admin = new pg.Pool({ connectionString: url }).on('error', () => {});
   await admin.query(`CREATE ROLE app LOGIN PASSWORD 'right'; GRANT ALL ON SCHEMA public TO app`);
   return {
     url: `postgres://app:right@127.0.0.1:${port}/postgres`,
     crash,
     recover,
+    stall,
     end: () => admin.end().then(end),
     async changeCredentials() {
       await admin.query(`ALTER ROLE app PASSWORD 'new'`);

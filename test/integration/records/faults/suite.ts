@@ -1,8 +1,10 @@
 // The connection faults that every built-in record must survive, as a lease and for schedules.
+
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, type ExpectStatic, test, vi } from 'vitest';
 import { ConnectionOwner } from '../../../../src/replicas/connection-owner.js';
 import { readDocument } from '../../../docs/documents.js';
+import { cleanups } from '../../../support/cleanups.js';
 import { compiled } from '../../../support/compiled.js';
 import { Run } from '../../../support/runs.js';
 import { FaultyProxy } from '../../replicas/proxy.js';
@@ -16,6 +18,10 @@ export interface FaultServer {
   crash(): Promise<unknown>;
   recover(): Promise<unknown>;
   end(): Promise<unknown>;
+  /** Leaves new connections unanswered until the result is disposed. */
+  stall(): Disposable;
+  /** Omit it if this kind of server never blocks a host. */
+  countFailedHandshakes?(): Promise<number>;
   /** Makes new connections fail, by changing a password or a certificate. Returns a function that undoes it. */
   changeCredentials(): Promise<() => Promise<unknown>>;
   /** Omit it if this kind of server has no read-only mode. */
@@ -171,6 +177,26 @@ export function connectionFaultSuite({ start, hasReadOnlyMode, hasLocks, pooled 
     expect(both.users[0]?.problems.join()).not.toContain('RECORD_ROLLED_BACK');
   });
 
+  test('after the server stalls, work continues, and abandoned logins do not count against the host', async ({
+    expect,
+  }) => {
+    await using both = await bothWorking(expect);
+    const before = await first.countFailedHandshakes?.();
+    {
+      using _stall = first.stall();
+      for (const { proxy } of both.users) {
+        proxy.forwardsResets = true;
+        proxy.closeConnections();
+      }
+      await expect.poll(() => both.users[0]?.failedCalls).toBeGreaterThan(4);
+    }
+    await both.each((user) => user.works());
+    await both.each((user) => user.expectEveryRun());
+    // Each user may close one spare login just after the server has greeted it.
+    if (before !== undefined)
+      expect((await first.countFailedHandshakes!()) - before).toBeLessThanOrEqual(USES.length);
+  });
+
   test.runIf(hasLocks)('while the row is locked, waiting writes do not pile up', async ({ expect }) => {
     await using both = await bothWorking(expect);
     const lock = await first.lock!(both.users.map(({ name }) => name));
@@ -238,12 +264,12 @@ export function connectionFaultSuite({ start, hasReadOnlyMode, hasLocks, pooled 
           priority: 0,
         });
         await first.setReadOnly!(true);
+        cleanups.push(() => first.setReadOnly!(false));
         await both.each((user) => user.reports(/read.only/));
         await expect.poll(() => observer.replica.leader).toBeNull();
         await expectMoved(expect, leader, await move(leader, observer));
         await expectMoved(expect, schedules, await move(schedules));
         await expect.poll(() => observer.replica.leader?.ip).toBe(leader.replica.label);
-        await first.setReadOnly!(false);
       },
     );
 
@@ -252,15 +278,18 @@ export function connectionFaultSuite({ start, hasReadOnlyMode, hasLocks, pooled 
     }) => {
       await using both = await bothWorking(expect);
       const undo = await first.changeCredentials();
-      if (isOwned('lease')) await both.users[0]?.reports(/RECONNECT_FAILED/);
-      await both.each((user) => user.works());
-      await both.each((user) => user.expectUndisturbed());
-      await both.each(async (user) => {
-        user.proxy.closeConnections();
-        await expect.poll(() => user.failedCalls).toBeGreaterThan(1);
-        await user.reports(/RECORD_UNAVAILABLE|SCHEDULE_STATE_FAILED/);
-      });
-      await undo();
+      try {
+        if (isOwned('lease')) await both.users[0]?.reports(/RECONNECT_FAILED/);
+        await both.each((user) => user.works());
+        await both.each((user) => user.expectUndisturbed());
+        await both.each(async (user) => {
+          user.proxy.closeConnections();
+          await expect.poll(() => user.failedCalls).toBeGreaterThan(1);
+          await user.reports(/RECORD_UNAVAILABLE|SCHEDULE_STATE_FAILED/);
+        });
+      } finally {
+        await undo();
+      }
       await both.each((user) => user.works());
       await both.each((user) => user.expectEveryRun());
     });
