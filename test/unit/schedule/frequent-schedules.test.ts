@@ -78,6 +78,19 @@ describe('the warning about the volume of writes', () => {
   });
 
   test.each([
+    [1_000, []],
+    [
+      1_001,
+      [expect.stringMatching(/more than 500 MB to it in 1439 min.*500 kB each time.*Spread the schedules/)],
+    ],
+  ])('with %i writes of 500 kB on each of three days, in no pattern', (count, expected) => {
+    const messages: string[] = [];
+    const volume = new WriteVolume(({ message }) => messages.push(message));
+    for (let write = 0; write < 3 * count; write++) volume.add(7 + (write * 86_400_000) / count, 500_000, []);
+    expect(messages).toEqual(expected);
+  });
+
+  test.each([
     [10, 1],
     [0, 0],
   ])('with %d other schedules in the record, the elector emits %d', async (others, count) => {
