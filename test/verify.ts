@@ -130,7 +130,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   'slow-jobs': {
     about:
       "each page's first schedule and each framework example, with a slow job, in a pause, a deploy and kill -9",
-    needs: 'Linux, micromamba, postgresql, mariadb-server-core, mariadb-client-core, redis-server',
+    needs: 'Linux, micromamba, postgresql, mariadb-server-core, mariadb-client, redis-server',
     minutes: 3,
     commands: [tests('integration/slow-jobs')],
   },
