@@ -105,15 +105,22 @@ groups:
         annotations:
           summary: 'Schedule {{ $labels.schedule }} is no longer registered on any instance'
 
-      # 26 hours suits daily schedules. For other periods, copy the rule and filter on the `schedule` label.
+      # A due run gets two hours, plus as long as the longest recent attempt took. The first run ever gets a day more.
+      # OpenTelemetry reports 0 for a schedule that is paused or gone.
+      # The last line catches a future timestamp, which a node with a wrong clock may have stored.
       - alert: ScheduleNotSucceeding
-        # abs() also catches a future timestamp, which a node with a wrong clock may have stored.
-        expr: abs(time() - max by (schedule) (raftbeat_schedule_last_success_timestamp_seconds{job="billing"})) > 26 * 3600
+        expr: |
+          time() - max by (schedule) (raftbeat_schedule_oldest_due_timestamp_seconds{job="billing"} > 0)
+            > 2 * 3600 + max by (schedule) (max_over_time(raftbeat_schedule_last_duration_seconds{job="billing"}[8d]))
+          or time() - max by (schedule) (raftbeat_schedule_oldest_due_timestamp_seconds{job="billing"} > 0) > 26 * 3600
+            unless on (schedule) raftbeat_schedule_last_duration_seconds{job="billing"}
+          or max by (schedule) (raftbeat_schedule_last_success_timestamp_seconds{job="billing"}) - time() > 26 * 3600
         annotations:
-          summary: 'Schedule {{ $labels.schedule }} has not succeeded for 26 hours'
+          summary: 'Schedule {{ $labels.schedule }} has been due for hours without a success'
 
-      # OpenTelemetry reports 0 for a paused schedule.
+      # OpenTelemetry reports 0 for a paused schedule. After a pause, the leader needs a moment to skip the old runs.
       - alert: ScheduleOverdue
         expr: time() - max by (schedule) (raftbeat_schedule_next_run_timestamp_seconds{job="billing"} > 0) > 15 * 60
+        for: 2m
         annotations:
           summary: 'Schedule {{ $labels.schedule }} is more than 15 minutes behind'

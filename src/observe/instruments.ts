@@ -172,6 +172,13 @@ export const INSTRUMENTS: readonly Instrument[] = [
     ['schedule'],
   ),
   gauge(
+    'schedule.oldest_due_timestamp',
+    's',
+    'Unix time of the oldest due run of a schedule that no success has followed',
+    ofSchedules('oldestDueAtMs'),
+    ['schedule'],
+  ),
+  gauge(
     'schedule.last_duration',
     's',
     'Duration of the last attempt of a schedule that was not interrupted',
@@ -259,7 +266,7 @@ function jobFaults(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
   }));
 }
 
-function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs' | 'lastDurationMs'): Read {
+function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs' | 'oldestDueAtMs' | 'lastDurationMs'): Read {
   return ({ schedules = [] }) =>
     schedules.flatMap((status) => sampleOf(status, name, { schedule: status.name }));
 }

@@ -128,6 +128,8 @@ const metrics = {
         result: 'failed',
         isManual: true,
       },
+      oldestDueAtMs: ms,
+      recentlyLostRuns: { firstMs: ms, lastMs: ms },
       lostRuns: { firstMs: ms, lastMs: ms },
       attemptCounts: { succeeded: 1, failed: 1, interrupted: 1 },
     },

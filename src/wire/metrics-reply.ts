@@ -230,6 +230,11 @@ export interface ScheduleStatus {
   readonly lastSuccessAtMs: number | null;
   /** When the next run is due. It is in the past while the schedule is behind, and null during a pause. */
   readonly nextRunAtMs: number | null;
+  /**
+   * The oldest due time that no success has followed. It is in the future while the schedule is up to date. Absent
+   * during a pause, and until a leader has stored this `cron` and `timeZone`.
+   */
+  readonly oldestDueAtMs?: number;
   /** When the schedule was paused. Absent if it is not paused. */
   readonly pausedAtMs?: number;
   /** The `scheduledAt` of a manual run that has not started yet. */
@@ -238,6 +243,8 @@ export interface ScheduleStatus {
   readonly lostRuns?: { readonly firstMs: number; readonly lastMs: number };
   /** Set for five minutes after this process gives up on a run or skips one, even if a later run succeeds. */
   readonly hasRecentLoss?: boolean;
+  /** The `lostRuns` that this process first saw within the last five minutes, even if a later run has succeeded. */
+  readonly recentlyLostRuns?: { readonly firstMs: number; readonly lastMs: number };
   /** The duration of the last attempt that succeeded, failed or timed out. */
   readonly lastDurationMs?: number;
   /** The outcomes of the attempts in this process, since the schedule was registered. */

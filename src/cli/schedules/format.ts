@@ -1,4 +1,5 @@
 // Formats the output of `raftbeat schedules`. Names and errors come from the application, so all of it is sanitized.
+
 import {
   canRunAgain,
   elapsedMsOf,
@@ -9,6 +10,7 @@ import {
   troubledRunsOf,
 } from '../../wire/attempts.js';
 import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
+import { describeRecentLoss } from '../../wire/recent-loss.js';
 import { type ActionReply, MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.js';
 import { describeUnreadable } from '../../wire/unreadable.js';
 import { sanitize, UNPRINTABLE } from '../command.js';
@@ -47,7 +49,7 @@ export function describeList(report: Report): string {
   ]);
   const problems = [
     ...describeUnreadable(report),
-    ...schedules.flatMap(({ fault }) => fault?.message ?? []),
+    ...schedules.flatMap(problemsOf),
     ...jobFaults.map((fault) => describeJobFault(instance, fault)),
   ];
   return paragraphs(
@@ -65,7 +67,7 @@ export function describeSchedule(report: Report): string {
   const [schedule] = report.schedules;
   if (schedule === undefined) return describeList(report);
   if (schedule.unreadable?.wasRead === false) return lines(headline(report), ...describeUnreadable(report));
-  const { name, cron, timeZone, attempts, fault, lastRun, requestedRunAtMs } = schedule;
+  const { name, cron, timeZone, attempts, lastRun, requestedRunAtMs } = schedule;
   const rows = attempts.map((attempt) => [
     time(attempt.scheduledAtMs),
     `${attempt.attempt}${attempt.isManual ? ' (manual)' : ''}`,
@@ -83,7 +85,7 @@ export function describeSchedule(report: Report): string {
       ...(lastRun?.retryAtMs ? [`Next attempt: ${time(lastRun.retryAtMs)}`] : []),
       ...(requestedRunAtMs === undefined ? [] : [`Requested run: ${time(requestedRunAtMs)}`]),
       ...describeUnreadable(report),
-      ...(fault ? [fault.message] : []),
+      ...problemsOf(schedule),
     ),
     table(['SCHEDULED AT', 'ATTEMPT', 'INSTANCE', 'STARTED', 'DURATION', 'RESULT', 'ERROR'], rows) ||
       'No attempts are recorded.',
@@ -99,8 +101,14 @@ function headline({ instance, kind, isRunning, leader, errors }: Report): string
   return `${status}.${errors ? '' : " Errors are hidden; use the cluster's secret, or a token with `errors: true`."}`;
 }
 
-function stateOf({ fault, pausedAtMs, unreadable }: ScheduleReport): string {
-  const states = [unreadable && 'unknown', fault?.state, pausedAtMs !== undefined && 'paused'];
+function problemsOf(schedule: ScheduleReport): readonly string[] {
+  return [schedule.fault?.message, describeRecentLoss(schedule)].flatMap((text) => text ?? []);
+}
+
+function stateOf(schedule: ScheduleReport): string {
+  const { fault, pausedAtMs, unreadable } = schedule;
+  const loss = describeRecentLoss(schedule) && 'run lost';
+  const states = [unreadable && 'unknown', fault?.state, loss, pausedAtMs !== undefined && 'paused'];
   return states.filter(Boolean).join(', ') || 'ok';
 }
 

@@ -1,5 +1,7 @@
 // What a schedule's report means for an operator.
+
 import { isIncomplete, type Outcome, outcomeOfRun } from '../../wire/attempts.js';
+import { describeRecentLoss } from '../../wire/recent-loss.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Label } from './format.js';
 
@@ -28,7 +30,8 @@ export function troubleOf(schedule: ScheduleReport): Label | null {
   if (fault?.state === 'failed') return [last !== null && isIncomplete(last) ? 'failed' : 'run lost', 'bad'];
   if (typeof lastRun?.retryAtMs === 'number') return ['retrying', 'fair'];
   if (fault !== null) return ['late', 'fair'];
-  return last !== null && isIncomplete(last) ? outcomeOf(last) : null;
+  if (last !== null && isIncomplete(last)) return outcomeOf(last);
+  return describeRecentLoss(schedule) === null ? null : ['run lost', 'fair'];
 }
 
 export function statusOf(schedule: ScheduleReport): Label {

@@ -1,5 +1,6 @@
 import { canRunAgain, elapsedMsOf, runningAttemptOf, troubledRunsOf } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
+import { describeRecentLoss } from '../../wire/recent-loss.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Action } from './actions.js';
 import { drawBars } from './bars.js';
@@ -102,6 +103,7 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
     atMs,
     attempt: attempts.findLast(({ scheduledAtMs }) => scheduledAtMs === atMs),
   }));
+  const recentLoss = describeRecentLoss(schedule);
   const isRange = lostRuns !== undefined && lostRuns.firstMs !== lostRuns.lastMs;
   // A fault that quotes the error would only repeat what follows.
   const isRepeated = runs.some(({ attempt }) => attempt?.error && fault?.message.includes(attempt.error));
@@ -126,6 +128,7 @@ function drawTrouble(schedule: ScheduleReport, { controls }: RowOptions): Child 
     'div',
     { class: `trouble ${trouble[1]}`, 'data-key': 'trouble' },
     fault !== null && (isRange || !isRepeated) && html('p', 'error', fault.message),
+    recentLoss !== null && html('p', 'error', recentLoss),
     lastOutcomeOf(schedule)?.wasAborted === true && html('p', '', ABORTED),
     ...items,
   );

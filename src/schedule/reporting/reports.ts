@@ -6,13 +6,11 @@ import { ATTEMPT_FIELDS, type ScheduleLog } from '../../runtime/reporting/report
 import { maskUrls } from '../../runtime/short-error.js';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { type AttemptNotes, entryOf, recentOf } from '../state/recent.js';
+import { RECENT_LOSS_MS } from '../state/seen-loss.js';
 import type { Loss, Run, Runs, State } from '../state/state.js';
 import type { FailedRuns } from './failed-runs.js';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
-
-/** Spans several scrapes, because the next run may succeed, and clear a loss, before the first of them. */
-const RECENT_LOSS_MS = 5 * 60_000;
 
 /** A rolling deploy can interrupt a run twice. More interruptions may be crashes that look like deploys. */
 const SUSPICIOUS_HANDOVERS = 3;

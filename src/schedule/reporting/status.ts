@@ -1,15 +1,18 @@
 import { shortError } from '../../runtime/short-error.js';
 import type { ScheduleAttempt, ScheduleRunStatus, ScheduleStatus } from '../../wire/metrics-reply.js';
 import type { UnreadableState } from '../../wire/schedules.js';
+import type { Calendar } from '../calendar/calendar.js';
 import type { Registration } from '../registration.js';
 import { recentOf } from '../state/recent.js';
-import { decodeState, INITIAL, type Run, type State } from '../state/state.js';
+import { decodeState, INITIAL, isUnfinished, type Run, type State } from '../state/state.js';
 import { durationOf } from './reports.js';
 
 export function statusOf({ name, calendar, clock, seen, reports }: Registration): ScheduleStatus {
   const { run, lastSuccessAtMs, pausedAtMs, requestedRunAtMs, loss } = seen.state;
   const lastDurationMs = lastDurationOf(seen.state);
   const next = seen.nextDueMs;
+  const oldestDueAtMs = oldestDueOf(seen.state, calendar);
+  const recentlyLostRuns = seen.loss.recentRuns(clock.wallNow());
   return {
     name,
     cron: calendar.cron,
@@ -17,10 +20,12 @@ export function statusOf({ name, calendar, clock, seen, reports }: Registration)
     lastRun: run && runStatusOf(run),
     lastSuccessAtMs,
     nextRunAtMs: next === Infinity ? null : next,
+    ...(oldestDueAtMs < Infinity && { oldestDueAtMs }),
     ...(pausedAtMs !== undefined && { pausedAtMs }),
     ...(requestedRunAtMs !== undefined && { requestedRunAtMs }),
     ...(loss !== undefined && { lostRuns: { firstMs: loss.firstMs, lastMs: loss.lastMs } }),
     ...(reports.hasRecentLoss(clock.wallNow()) && { hasRecentLoss: true }),
+    ...(recentlyLostRuns !== null && { recentlyLostRuns }),
     ...(lastDurationMs !== null && { lastDurationMs }),
     attemptCounts: reports.counts,
   };
@@ -34,6 +39,16 @@ export function unreadableOf({ store, seen }: Registration): UnreadableState | n
   } catch (cause) {
     return { wasRead: seen.state !== INITIAL, reason: shortError(cause) };
   }
+}
+
+/** See `ScheduleStatus.oldestDueAtMs`. Times before the current definition or the end of a pause do not count. */
+function oldestDueOf(state: State, calendar: Calendar): number {
+  const { definitions, run, lastSuccessAtMs, pausedAtMs, resumedAtMs = 0 } = state;
+  const [definition] = definitions;
+  if (pausedAtMs !== undefined || definition?.id !== calendar.id) return Infinity;
+  const dueMs = calendar.next(Math.max(definition.firstSeenAtMs, resumedAtMs, lastSuccessAtMs ?? 0));
+  // A manual or catch-up run can be for any past time, so it counts from its start.
+  return isUnfinished(run) ? Math.min(dueMs, run.startedAtMs) : dueMs;
 }
 
 /** Ignores interrupted attempts, because after a crash their end is unknown. */

@@ -1,5 +1,6 @@
 import type { Clock } from '../../runtime/clock.js';
 import type { Calendar } from '../calendar/calendar.js';
+import { SeenLoss } from './seen-loss.js';
 import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './state.js';
 
 /**
@@ -10,6 +11,7 @@ import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './stat
 export class SeenState {
   /** The state that was seen last. */
   state: State = INITIAL;
+  readonly loss: SeenLoss = new SeenLoss();
   /**
    * Runs that were due at or before this time must not start. The field is set only while recorded runs are
    * missing from the stored state, which happens after a deletion or a restore from backup.
@@ -94,6 +96,7 @@ export class SeenState {
   observe(state: State, hasSeenAll: boolean): void {
     const previous = this.state;
     this.state = state;
+    this.loss.observe(state, this.#clock.wallNow());
     if (state.run?.result === 'succeeded') this.#successes[kindOf(state.run)] = state.run;
     const [current] = state.definitions;
     const seenMs = this.#cursorMs;

@@ -35,6 +35,10 @@ tests:
         values: 0x330
       - series: 'raftbeat_schedule_next_run_timestamp_seconds{job="billing", ip="a", schedule="report"}'
         values: 86400x330
+      - series: 'raftbeat_schedule_oldest_due_timestamp_seconds{job="billing", ip="a", schedule="report"}'
+        values: 86400x330
+      - series: 'raftbeat_schedule_last_duration_seconds{job="billing", ip="a", schedule="report"}'
+        values: 1x330
     alert_rule_test:
       - { eval_time: 24h, alertname: ScheduleOverdue, exp_alerts: [] }
       - { eval_time: 25h, alertname: ScheduleNotSucceeding, exp_alerts: [] }
@@ -47,7 +51,7 @@ tests:
         alertname: ScheduleNotSucceeding
         exp_alerts:
           - exp_labels: { schedule: report }
-            exp_annotations: { summary: Schedule report has not succeeded for 26 hours }
+            exp_annotations: { summary: Schedule report has been due for hours without a success }
 
   - name: JobHung fires while a scheduled run hangs, and JobFailed once a job has failed
     interval: 1m

@@ -20,7 +20,7 @@ export class Scrapes {
     this.#seconds = intervalSeconds;
   }
 
-  async add(...registries: readonly Registry[]): Promise<void> {
+  async add(...registries: readonly Pick<Registry, 'metrics'>[]): Promise<void> {
     const scrape = new Map<string, number>();
     const text = (await Promise.all(registries.map((registry) => registry.metrics()))).join('\n');
     for (const [, name = '', labels, value] of text.matchAll(/^(\w+)\{(.*)\} (\S+)$/gm)) {
@@ -52,7 +52,7 @@ export class Scrapes {
     onTestFinished(() => rm(folder, { recursive: true }));
     const file = join(folder, 'test.json');
     // On a real server, the rules are not evaluated in step with the scrapes.
-    const interval = this.#seconds < 60 ? { evaluation_interval: `${this.#seconds - 1}s` } : {};
+    const interval = { evaluation_interval: `${this.#seconds < 60 ? this.#seconds - 1 : this.#seconds}s` };
     await writeFile(file, JSON.stringify({ rule_files: [RULES], ...interval, tests: [scenario] }));
     const { stdout } = await promisify(execFile)('promtool', ['test', 'rules', file]);
     expect(stdout).toContain('SUCCESS');

@@ -109,6 +109,7 @@ export const HOST: HostMetrics = {
       },
       lastSuccessAtMs: 1_700_017_202_000,
       nextRunAtMs: 1_700_103_600_000,
+      oldestDueAtMs: 1_700_103_600_000,
     },
     {
       name: 'eu/new',

@@ -131,7 +131,7 @@ test('the names and units of the metrics follow Prometheus conventions', async (
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(36);
+  expect(metrics).toHaveLength(37);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');
@@ -164,6 +164,7 @@ test('the Prometheus exporter reports the last success, next run and attempts of
     'raftbeat_schedule_last_success_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700017202',
     'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700103600',
     'raftbeat_schedule_next_run_timestamp_seconds{ip="h:1",schedule="eu/new"} 1700092800',
+    'raftbeat_schedule_oldest_due_timestamp_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1700103600',
     'raftbeat_schedule_last_duration_seconds{ip="h:1",schedule="eu/<b>report</b>"} 1',
     'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="succeeded"} 1',
     'raftbeat_schedule_attempts_total{ip="h:1",schedule="eu/<b>report</b>",outcome="failed"} 1',

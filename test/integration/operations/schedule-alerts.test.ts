@@ -1,0 +1,152 @@
+// Runs the shipped alert rules on weeks of schedules with different periods, as both exporters report them.
+import { DataPointType, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
+import { Registry } from 'prom-client';
+import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
+import { exportToPrometheus } from 'raftbeat/prometheus';
+import { Replica } from 'raftbeat/replicas';
+import { controlSchedule, type ScheduleOptions, schedule } from 'raftbeat/schedule';
+import { MemoryRecord } from 'raftbeat/testing';
+import { describe, expect, test } from 'vitest';
+import { isInstalled } from '../../support/debian.js';
+import { fail } from '../../support/schedules/schedule-cluster.js';
+import { World } from '../../support/virtual/time.js';
+import { Scrapes } from './scrapes.js';
+
+const HOUR = 3_600_000;
+const ignore = (): void => {};
+const hang = () => new Promise(ignore);
+
+/** Renders OpenTelemetry's metrics with the names and labels that monitoring.md asks for. */
+class Collector extends MetricReader {
+  protected async onForceFlush(): Promise<void> {}
+  protected async onShutdown(): Promise<void> {}
+
+  async metrics(): Promise<string> {
+    const { metrics } = (await this.collect()).resourceMetrics.scopeMetrics[0]!;
+    const lines = metrics.flatMap(({ descriptor: { name, unit }, dataPointType, dataPoints }) => {
+      const suffix = (unit === 's' ? '_seconds' : '') + (dataPointType === DataPointType.SUM ? '_total' : '');
+      return dataPoints.map(({ attributes, value }) => {
+        const labels = Object.entries(attributes).map(
+          ([key, text]) => `${key.replace('raftbeat.', '')}="${text}"`,
+        );
+        return `${name.replaceAll('.', '_')}${suffix}{${labels}} ${value}`;
+      });
+    });
+    return lines.join('\n');
+  }
+}
+
+/** A service with one replica, which is scraped once an hour. */
+class Service {
+  readonly world = new World();
+  readonly clock = this.world.host();
+  readonly #lease = new MemoryRecord();
+  readonly #record = new MemoryRecord();
+  readonly #scrapes = [new Scrapes(3_600), new Scrapes(3_600)];
+  #exporters: Pick<Registry, 'metrics'>[] = [];
+  raft = this.#start();
+
+  #start(): Replica {
+    // The long timeout makes the weeks pass quickly.
+    const raft = new Replica({
+      record: this.#lease,
+      label: 'a',
+      clock: this.clock,
+      leaderTimeoutMs: HOUR / 2,
+    });
+    const [registry, collector] = [new Registry(), new Collector()];
+    exportToPrometheus(raft, registry);
+    exportToOpenTelemetry(raft, new MeterProvider({ readers: [collector] }).getMeter('service'));
+    this.#exporters = [registry, collector];
+    void raft.on('error', ignore).on('warning', ignore).start();
+    return raft;
+  }
+
+  async deploy(): Promise<void> {
+    await this.world.settle(this.raft.stop(), HOUR);
+    this.raft = this.#start();
+  }
+
+  schedule(
+    name: string,
+    cron: string,
+    job: () => unknown = ignore,
+    options: Partial<ScheduleOptions> = {},
+  ): void {
+    void schedule(this.raft, { name, cron, timeZone: 'UTC', record: this.#record, ...options }, job);
+  }
+
+  async run(hours: number): Promise<void> {
+    for (let hour = 0; hour < hours; hour++) {
+      await this.world.advance(HOUR - (this.world.now % HOUR));
+      for (const [at, scrapes] of this.#scrapes.entries()) await scrapes.add(this.#exporters[at]!);
+    }
+  }
+
+  /** @param expected the schedules for which each alert has fired */
+  async expectAlerts(expected: Record<string, readonly string[]>): Promise<void> {
+    const labels = Object.entries(expected).flatMap(([alert, names]) =>
+      names.map((name) => `alertname="${alert}",schedule="${name}"`),
+    );
+    for (const scrapes of this.#scrapes) await scrapes.expectAlerts(labels, '40d');
+  }
+}
+
+describe.skipIf(!(await isInstalled('promtool', 'prometheus')))(
+  'under both exporters, the alert rules',
+  () => {
+    test('stay silent for five healthy weeks with deploys and a pause', async () => {
+      const service = new Service();
+      const succeeded = new Set<string>();
+      const crons = {
+        frequent: '*/15 * * * *',
+        daily: '0 3 * * *',
+        weekly: '0 3 * * 4',
+        monthly: '0 3 1 * *',
+      };
+      const control = async (action: 'pause' | 'resume') => {
+        for (const name of ['frequent', 'daily', 'weekly'])
+          await service.world.settle(controlSchedule(service.raft, name)[action](), HOUR);
+      };
+      await service.run(1);
+      for (let week = 0; week < 5; week++) {
+        await service.deploy();
+        for (const [name, cron] of Object.entries(crons))
+          service.schedule(name, cron, () => succeeded.add(name));
+        service.schedule(
+          'slow',
+          '0 3 * * 6',
+          () => new Promise<void>((done) => service.clock.setTimer(done, 9 * HOUR)),
+        );
+        await service.run(24);
+        if (week === 1) await control('pause');
+        if (week === 2) await control('resume');
+        await service.run(6 * 24);
+      }
+      expect(succeeded.size).toBe(4);
+      await service.expectAlerts({});
+    });
+
+    test('fire for each kind of failure, and only report a removed schedule as missing', async () => {
+      const service = new Service();
+      const removal = new AbortController();
+      let isBroken = false;
+      await service.run(1);
+      service.schedule('removed', '0 3 * * *', ignore, { signal: removal.signal });
+      service.schedule('fails', '0 3 * * 4', () => isBroken && fail());
+      service.schedule('hangs', '0 3 * * 4', () => isBroken && hang());
+      service.schedule('hangs daily', '0 3 * * *', () => isBroken && hang());
+      service.schedule('never succeeds', '0 3 20 * *', hang);
+      await service.run(7 * 24);
+      isBroken = true;
+      removal.abort();
+      await service.run(7 * 24);
+      await service.expectAlerts({
+        ScheduleNotSucceeding: ['fails', 'hangs', 'hangs daily', 'never succeeds'],
+        ScheduleLostRun: ['fails'],
+        ScheduleOverdue: ['hangs daily'],
+        ScheduleMissing: ['removed'],
+      });
+    });
+  },
+);

@@ -1,0 +1,88 @@
+import { describe, expect, test } from 'vitest';
+import { describeList, describeSchedule } from '../../../src/cli/schedules/format.js';
+import { statusOf } from '../../../src/observe/page/diagnosis.js';
+import { describeRecentLoss } from '../../../src/wire/recent-loss.js';
+import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { elected, type Instance, KINDS } from '../../support/schedules/service.js';
+import { singleNode } from '../../support/schedules/stored-state.js';
+
+const reportOf = ({ status, faults, attempts }: Instance) => ({
+  ...status,
+  fault: faults[0] ?? null,
+  attempts,
+});
+
+describe.each(KINDS)('on %s, the page and the command of every instance', (kind) => {
+  test('show skipped runs after a later run has succeeded', async () => {
+    const service = await elected(kind);
+    service.add(
+      {},
+      ({ scheduledAt }, instance) => scheduledAt.getTime() === wallMs(10) && instance.work(33_000),
+    );
+    await service.runTo(55);
+    for (const schedule of service.instances.map(reportOf)) {
+      expect(schedule.fault).toBeNull();
+      expect(statusOf(schedule)[0]).toBe('run lost');
+      for (const format of [describeList, describeSchedule]) {
+        const text = format({ instance: 'a', schedules: [schedule], jobFaults: [] } as never);
+        expect(text).toContain('run lost');
+        expect(text).toContain(`the runs from ${iso(20)} through ${iso(30)}`);
+      }
+    }
+  });
+
+  test('stop showing a run that has been made up for', async () => {
+    const service = await elected(kind);
+    service.add({ maxAttempts: 1 }, () => service.starts.length === 1 && fail());
+    await service.runTo(13);
+    // Until then, the fault describes it.
+    expect(describeRecentLoss(reportOf(service.leader))).toBeNull();
+    await service.finish(service.leader.control.runNow({ scheduledAt: new Date(wallMs(10)) }));
+    await service.runTo(17);
+    expect(service.instances.map(reportOf).map(describeRecentLoss)).toEqual([null, null, null]);
+  });
+});
+
+test('a loss is shown for as long as the metric reports it', async () => {
+  const { cluster } = singleNode(
+    { maxAttempts: 1 },
+    ({ scheduledAt }) => scheduledAt.getTime() <= wallMs(20) && fail(),
+  );
+  await cluster.runTo(319);
+  expect(cluster.status).toMatchObject({
+    hasRecentLoss: true,
+    recentlyLostRuns: { firstMs: wallMs(10), lastMs: wallMs(20) },
+  });
+  await cluster.runTo(321);
+  expect(describeRecentLoss({ ...cluster.status!, fault: null, attempts: [] })).toBeNull();
+});
+
+test.each([
+  [{ hasRecentLoss: true }, 'on a run; see the log'],
+  [
+    { fault: { state: 'retrying' }, lostRuns: { firstMs: wallMs(1), lastMs: wallMs(1) } },
+    `the run for ${iso(1)}`,
+  ],
+])('describes the loss in %j', (fields, text) => {
+  expect(describeRecentLoss({ name: 'report', ...fields } as never)).toContain(text);
+});
+
+test('the oldest due time stays while runs fail, and moves with a success or a pause', async () => {
+  let job: () => unknown = fail;
+  const { cluster } = singleNode({ maxAttempts: 1 }, () => job());
+  const dueAt = async (seconds: number) => {
+    await cluster.runTo(seconds);
+    return cluster.status?.oldestDueAtMs;
+  };
+  expect(cluster.status).not.toHaveProperty('oldestDueAtMs');
+  expect([await dueAt(5), await dueAt(35)]).toEqual([wallMs(10), wallMs(10)]);
+  await cluster.finish(cluster.control.pause());
+  expect(await dueAt(65)).toBeUndefined();
+  await cluster.finish(cluster.control.resume());
+  expect(await dueAt(69)).toBe(wallMs(70));
+  job = () => {};
+  expect(await dueAt(72)).toBe(wallMs(80));
+  job = () => new Promise(() => {});
+  await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(10)) }));
+  expect(await dueAt(75)).toBeCloseTo(wallMs(72), -3);
+});
