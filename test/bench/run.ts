@@ -33,6 +33,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [],
     short: ['--seconds', '6', '--clients', '25', '--kills', '1', '--rounds', '4'],
   },
+  handover: { programs: ['handover'], needs: [], short: ['--rounds', '10'] },
   import: { programs: ['import'], needs: [], short: ['--runs', '10'] },
   keys: { programs: ['keys', 'keys/open'], needs: [], short: ['--stored', '50000', '--rounds', '1'] },
   rest: {
