@@ -45,15 +45,20 @@ interface SimNode extends JobMember {
   jobs: readonly Registration[];
   /** The term in which the node last emitted a `JOB_NOT_RUNNING` warning. */
   warnedIn: number | null;
+  /** When the node was last seen without a hung job. */
+  notHungAt: number;
+  /** When the node was last seen with a job fault, or restarting. */
+  troubledAt: number;
 }
 
 const ignore = (): void => {};
 
 /**
- * Runs randomly misbehaving jobs and API calls, and checks three guarantees through the public API:
+ * Runs randomly misbehaving jobs and API calls, and checks four guarantees through the public API:
  * - Jobs never overlap.
  * - If a job is not running on the leader, the leader always reports the problem.
  * - One failing job does not make the cluster unavailable.
+ * - No handover goes to a node with a hung job while another node is healthy.
  *
  * A quorum always stays connected, so every change of leader is a planned handover.
  */
@@ -73,6 +78,7 @@ export class JobSimulation {
   #restarting: SimNode | null = null;
   #isChaotic = true;
   #ledAt = 0;
+  #elected: { readonly node: SimNode; readonly term: number; readonly at: number } | null = null;
   /** The current leader's fencing token, and the time at which the simulation first saw that token. */
   #leadership = { token: null as number | null, since: 0 };
 
@@ -80,7 +86,13 @@ export class JobSimulation {
     this.#cluster = cluster;
     this.#random = new SimRandom(seed, 'jobs');
     this.#sleep = sleeper(cluster.world);
-    this.#nodes = cluster.members.map((member) => ({ ...member, jobs: [], warnedIn: null }));
+    this.#nodes = cluster.members.map((member) => ({
+      ...member,
+      jobs: [],
+      warnedIn: null,
+      notHungAt: 0,
+      troubledAt: 0,
+    }));
     delayTransferReplies(cluster.network, () =>
       this.#isChaotic ? this.#random.pick([1, 0.7 * L, 2 * L]) : 1,
     );
@@ -109,6 +121,7 @@ export class JobSimulation {
     for (let elapsed = 0; elapsed < ms && this.violations.length === 0; elapsed += SAMPLE_MS) {
       await this.#cluster.world.advance(SAMPLE_MS);
       this.#checkNotIdle(this.#leader);
+      this.#noteFaults();
       onSample(this.#leader);
     }
   }
@@ -121,6 +134,7 @@ export class JobSimulation {
     };
     node.registry?.listen('progress', disturb(0.7));
     node.raft.on('error', disturb(0.4));
+    node.raft.on('makeLeader', ({ term }) => node.raft.isLeader() && this.#checkSuccessor(node, term));
     node.raft.on('makeLeader', disturb(0.2));
     node.service.on('warning', ({ code }) => {
       if (code === 'JOB_NOT_RUNNING') node.warnedIn = node.raft.fencingToken;
@@ -214,7 +228,7 @@ export class JobSimulation {
     return Math.round(this.#random.skewed(1, maxMs));
   }
 
-  // ---- The three guarantees
+  // ---- The four guarantees
 
   #checkNoOverlap(node: SimNode, job: Registration): void {
     if (!node.raft.isLeader()) this.#violate('overlap: a job started on a node that is not the leader');
@@ -222,6 +236,27 @@ export class JobSimulation {
     for (const run of this.#working)
       if (run.node !== node && this.#cluster.world.now < run.abortedAt + HANDOVER_MS)
         this.#violate(`overlap: a job of term ${run.token} is still running`);
+  }
+
+  #noteFaults(): void {
+    const { now } = this.#cluster.world;
+    for (const node of this.#nodes) {
+      const { jobFaults } = node.service.metrics().health;
+      if (!jobFaults.some(({ state }) => state === 'hung')) node.notHungAt = now;
+      if (jobFaults.length > 0 || node === this.#restarting) node.troubledAt = now;
+    }
+  }
+
+  #checkSuccessor(node: SimNode, term: number): void {
+    const { now } = this.#cluster.world;
+    const former = this.#elected;
+    this.#elected = { node, term, at: now };
+    this.#noteFaults();
+    // The former leader needs time to learn of a change in its peers' jobs. Early in its term, its previous
+    // transfer can also time out, after which a healthy peer is not ready until the next heartbeat.
+    if (former?.term !== term - 1 || now - former.at < L + SAMPLE_MS || now - node.notHungAt < L) return;
+    if (this.#nodes.some((other) => other !== former.node && now - other.troubledAt > 3 * L))
+      this.#violate('successor: a node with a hung job took over, although another node is healthy');
   }
 
   #checkNotIdle(leader: SimNode | undefined): void {
