@@ -129,8 +129,9 @@ export const FIELDS: {
   lease: [
     ...(['others', 'voters', 'requiredAcks', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
     ...(['aheadMs', 'lostAt', 'majoritySentAt'] as const),
-    // This only affects the default successor, and the model tries every successor.
+    // These only affect the default successor, and the model tries every successor.
     'failing',
+    'jobFaults',
   ],
   // The model omits `existingClusterReply`, which is set only with a registry, and `unlistedBy`, which stays
   // empty because all nodes have the same member list.
