@@ -88,7 +88,8 @@ for (const kind of KINDS) {
       gaps.push(await measure(nodes, kind));
   console.log(kind.name);
   for (const { name, gaps } of sides) {
-    const elections = gaps.filter((ms) => ms > TIMEOUT_MS / 2).length;
+    // An election starts one timeout after the last heartbeat, which may be a fifth of a timeout old.
+    const elections = gaps.filter((ms) => ms >= 0.8 * TIMEOUT_MS).length;
     console.log(`  ${name}: ${describe(rangeOf(gaps))} ms; ${elections} of ${gaps.length} became elections`);
   }
   const [own, baseline] = sides;
