@@ -1,6 +1,7 @@
 import type { VoteReply } from '../../core/messages.js';
 import type { Report } from './checks.js';
 import type { GroupMember } from './state.js';
+import type { TermAndVote } from './term-checker.js';
 
 /**
  * Checks that a candidate starts a new term only after a pre-vote quorum or a leadership transfer (L2), and
@@ -22,9 +23,9 @@ export class ElectionChecker {
     return this.#winners.size;
   }
 
-  onPreVoteRequest(member: GroupMember, number: number, term: number, now: number): void {
+  onPreVoteRequest(member: GroupMember, number: number, { term, voteFor }: TermAndVote, now: number): void {
     if (member.round?.number !== number)
-      member.round = { number, term, openedAt: now, grants: new Set([member.name]) };
+      member.round = { number, term, voteFor, openedAt: now, grants: new Set([member.name]) };
   }
 
   /**

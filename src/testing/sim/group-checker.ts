@@ -51,7 +51,7 @@ export class GroupChecker {
     const term = preVote ? peer.term - 1 : peer.term;
     this.terms.onSent(name, { term, voteFor: peer.voteFor }, from.stored);
     if (preVote) {
-      this.elections.onPreVoteRequest(from, round, peer.term, this.#now);
+      this.elections.onPreVoteRequest(from, round, peer, this.#now);
       if (process.runtime.hasQueuedMessages)
         this.report('L2', ip, 'requests pre-votes before processing its queued messages');
       return;
@@ -155,7 +155,8 @@ export class GroupChecker {
     const what = preVote ? 'grants its pre-vote to' : 'votes for';
     if (!transfer) this.promises.checkVote(from.ip, peer.ip, what, this.#now, arrival.order);
     if (preVote) return;
-    this.#cancelPreVoteRound(from, arrival);
+    const isRepeat = from.round?.term === peer.term + 1 && from.round.voteFor === peer.ip;
+    if (!isRepeat) this.#cancelPreVoteRound(from, arrival);
     this.#trigger(from, 'votes');
   }
 

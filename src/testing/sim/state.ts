@@ -48,6 +48,8 @@ interface Round {
   readonly number: number;
   readonly term: number;
   readonly openedAt: number;
+  /** The node's vote in the term before `term`, when it opened the round. */
+  readonly voteFor: string | null;
   readonly grants: Set<string>;
 }
 
