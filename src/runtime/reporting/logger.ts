@@ -4,7 +4,7 @@ import type { Clock } from '../clock.js';
 export interface LogFields {
   /** The id of the node, host or replica that logs. */
   readonly node: string;
-  readonly event: 'start' | 'stop' | 'makeLeader' | 'leaderLost' | 'schedule' | 'warning' | 'error';
+  readonly event: 'start' | 'makeLeader' | 'leaderLost' | 'schedule' | 'warning' | 'error';
   /** The group that the log entry is about. Only a host sets this field. */
   readonly group?: string;
   /** The schedule that the log entry is about. */

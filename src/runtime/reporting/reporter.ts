@@ -70,7 +70,7 @@ export class Reporter {
     const subject = group === undefined ? 'leadership' : `leadership of group ${group}`;
     const text = `could not transfer ${subject} at shutdown, so there may be no leader for an election timeout: ${message}`;
     debug('%s', text);
-    this.#log?.writeLimited('warn', { ...this.#fields('stop', group), code }, `raftbeat: ${text}`);
+    this.#log?.writeLimited('warn', { ...this.#fields('warning', group), code }, `raftbeat: ${text}`);
   }
 
   /** @param group the name of the group that emitted the event, on a host */

@@ -192,7 +192,7 @@ describe.each([
     logger.warn.mockClear();
     await cluster.world.settle(service(LEADER).stop(), L);
     const entry = [
-      expect.objectContaining({ node: LEADER, event: 'stop', code: 'UNREACHABLE' }),
+      expect.objectContaining({ node: LEADER, event: 'warning', code: 'UNREACHABLE' }),
       expect.stringMatching(/could not transfer leadership (of group g0 )?at shutdown.*b:1/),
     ];
     expect(logger.warn.mock.calls).toEqual(fails ? [entry] : []);
