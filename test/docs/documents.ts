@@ -109,7 +109,8 @@ export function linksOf({
   path,
   text,
 }: Document): readonly { readonly to: string; readonly anchor: string }[] {
-  return [...text.matchAll(/\]\((?!https?:)([^)#]*)#?([^)]*)\)/g)].map(([, to = '', anchor = '']) => {
+  const prose = text.replaceAll(/^```[\s\S]*?^```/gm, '');
+  return [...prose.matchAll(/\]\((?!https?:)([^)#]*)#?([^)]*)\)/g)].map(([, to = '', anchor = '']) => {
     return { to: to === '' ? path : join(dirname(path), to), anchor };
   });
 }
