@@ -3,20 +3,17 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
-/** The packed releases. Add a tarball for each new release. */
-export const RELEASED = ['0.1.0', '0.2.0', '111a770', 'ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const;
-/**
- * The releases since 0.2.0. `111a770` is a later build of 0.2.0, `ae39967` and `19cd40e5` are builds of 0.3.0,
- * `fc2324ef` is 0.4.0, and `058a8558` is 0.5.0.
- */
-export const RECENT = ['0.2.0', '111a770', 'ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const;
+/** The packed releases. Add a tarball for each new release. `-2` marks a second build of a version. */
+export const RELEASED = ['0.1.0', '0.2.0', '0.2.0-2', '0.3.0', '0.3.0-2', '0.4.0', '0.5.0', '0.6.0'] as const;
+/** The releases since 0.2.0. */
+export const RECENT = ['0.2.0', '0.2.0-2', '0.3.0', '0.3.0-2', '0.4.0', '0.5.0', '0.6.0'] as const;
 /**
  * The directory for unpacked releases. It is inside node_modules, so that they can resolve their
  * dependencies.
  */
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/raftbeat/', import.meta.url));
 
-/** A released version, by default `111a770`. Its files stay unpacked until this object is disposed of. */
+/** A released version, by default `0.2.0-2`. Its files stay unpacked until this object is disposed of. */
 export class Previous implements Disposable {
   /** The folder of the package. */
   readonly root: string;
@@ -24,7 +21,7 @@ export class Previous implements Disposable {
   readonly dist: string;
   readonly #directory: string;
 
-  constructor(version: (typeof RELEASED)[number] = '111a770') {
+  constructor(version: (typeof RELEASED)[number] = '0.2.0-2') {
     mkdirSync(CACHE, { recursive: true });
     this.#directory = mkdtempSync(join(CACHE, 'previous-'));
     this.root = join(this.#directory, 'package');

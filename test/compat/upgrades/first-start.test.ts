@@ -5,16 +5,16 @@ import { A, B, C, L } from '../../support/constants.js';
 import { Previous } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
 
-async function load(release: 'ae39967' | '19cd40e5' | 'fc2324ef' | '058a8558'): Promise<Version> {
+async function load(release: '0.3.0' | '0.3.0-2' | '0.4.0' | '0.5.0'): Promise<Version> {
   const previous = new Previous(release);
   afterAll(() => previous[Symbol.dispose]());
   return versionOf(previous);
 }
 const RELEASES: Readonly<Record<string, Version>> = {
-  ae39967: await load('ae39967'),
-  '19cd40e5': await load('19cd40e5'),
-  fc2324ef: await load('fc2324ef'),
-  '058a8558': await load('058a8558'),
+  '0.3.0': await load('0.3.0'),
+  '0.3.0-2': await load('0.3.0-2'),
+  '0.4.0': await load('0.4.0'),
+  '0.5.0': await load('0.5.0'),
 };
 
 const members = [A, B, C];

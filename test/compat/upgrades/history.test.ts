@@ -9,10 +9,10 @@ import { World } from '../../support/virtual/time.js';
 
 const ERROR = 'the mailbox of a customer is full';
 
-test.each(['ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const)(
+test.each(['0.3.0', '0.3.0-2', '0.4.0', '0.5.0'] as const)(
   'with %s, no run repeats, the history survives, and only a release with history shows the error',
   async (version) => {
-    const hasHistory = version === 'fc2324ef' || version === '058a8558';
+    const hasHistory = version === '0.4.0' || version === '0.5.0';
     using previous = new Previous(version);
     const old = {
       ...(await previous.import<typeof current>('./replicas')),

@@ -8,7 +8,7 @@ import { attemptsOn, wallMs } from '../../support/schedules/schedule-cluster.js'
 import { World } from '../../support/virtual/time.js';
 
 test('a schedule alternates between an interval and a cron expression on 0.4.0, and keeps its history', async () => {
-  using previous = new Previous('fc2324ef');
+  using previous = new Previous('0.4.0');
   const withInterval = { ...current, ...currentSchedule, cron: '@every 25s' };
   const old = {
     ...(await previous.import<typeof current>('./replicas')),

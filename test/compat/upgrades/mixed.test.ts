@@ -49,7 +49,7 @@ describe('under simulated faults, every invariant holds', () => {
     await expectNoViolations(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
   });
 
-  test.each(['ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const)(
+  test.each(['0.3.0', '0.3.0-2', '0.4.0', '0.5.0', '0.6.0'] as const)(
     'when a cluster mixes release %s and the current version',
     async (version) => {
       using release = new Previous(version);

@@ -1,4 +1,4 @@
-// Release ae39967 could strand a cluster, that is, leave it permanently without a leader. These tests strand
+// Release 0.3.0 could strand a cluster, that is, leave it permanently without a leader. These tests strand
 // a cluster on that release, and then upgrade it.
 import { type RaftNode, recoverCluster } from 'raftbeat';
 import { afterAll, assert, describe, expect, test } from 'vitest';
@@ -7,7 +7,7 @@ import { Previous } from '../../support/previous-release.js';
 import { LOSE } from '../../support/virtual/network.js';
 import { CURRENT, VirtualCluster, versionOf } from './virtual-cluster.js';
 
-const previous = new Previous('ae39967');
+const previous = new Previous('0.3.0');
 afterAll(() => previous[Symbol.dispose]());
 const OLD = await versionOf(previous);
 

@@ -39,7 +39,7 @@ class NextBroadcastTransport extends BroadcastTransport {
 const NextBroadcast = inTurn<ChannelOptions, BroadcastTransport>(BroadcastTransport, NextBroadcastTransport);
 
 /** Returns a harness for each transport, which mixes a released version with the current one. */
-async function mixedWith(version: '111a770' | '19cd40e5' | 'fc2324ef' | '058a8558') {
+async function mixedWith(version: '0.2.0-2' | '0.3.0-2' | '0.4.0' | '0.5.0') {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   const http = await previous.import<typeof import('raftbeat/http')>('./http');
@@ -61,10 +61,10 @@ async function mixedWith(version: '111a770' | '19cd40e5' | 'fc2324ef' | '058a855
 }
 
 describe.each([
-  ...(await mixedWith('111a770')),
-  ...(await mixedWith('19cd40e5')),
-  ...(await mixedWith('fc2324ef')),
-  ...(await mixedWith('058a8558')),
+  ...(await mixedWith('0.2.0-2')),
+  ...(await mixedWith('0.3.0-2')),
+  ...(await mixedWith('0.4.0')),
+  ...(await mixedWith('0.5.0')),
   [
     'BroadcastTransport',
     'the next version',

@@ -10,10 +10,10 @@ import { gate, outcome } from '../../support/promises.js';
 import { World } from '../../support/virtual/time.js';
 
 const NEW = { ...current, ...currentReplicas, ...currentSchedule };
-const [WITHOUT_HISTORY, WITH_HISTORY] = [await load('19cd40e5'), await load('fc2324ef')];
-const WITH_RUN_LEASES = await load('058a8558');
+const [WITHOUT_HISTORY, WITH_HISTORY] = [await load('0.3.0-2'), await load('0.4.0')];
+const WITH_RUN_LEASES = await load('0.5.0');
 
-async function load(version: '19cd40e5' | 'fc2324ef' | '058a8558'): Promise<typeof NEW> {
+async function load(version: '0.3.0-2' | '0.4.0' | '0.5.0'): Promise<typeof NEW> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {

@@ -170,7 +170,7 @@ describe('raftbeat schedules with the secret', () => {
   });
 
   test('explains that a node runs an older release', async () => {
-    using old = new Previous('19cd40e5');
+    using old = new Previous('0.3.0-2');
     const { RaftNode: OldNode } = await old.import<typeof import('raftbeat')>('.');
     const { HttpTransport: OldTransport } = await old.import<typeof import('raftbeat/http')>('./http');
     const ip = await loneNode({ secret: SECRET, ui: { token: TOKEN } }, OldNode, OldTransport);

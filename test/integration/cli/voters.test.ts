@@ -95,7 +95,7 @@ test('`raftbeat state --voters` succeeds on a `RaftHost` cluster until one host 
   expect(await exitCode('--voters', `${members[0]}`)).toBe(1);
 });
 
-test.each(['ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const)(
+test.each(['0.3.0', '0.3.0-2', '0.4.0', '0.5.0'] as const)(
   '`raftbeat state --voters` ignores and prints the groups that an upgrade from %s adds and drops',
   async (version) => {
     using previous = new Previous(version);

@@ -12,15 +12,15 @@ import { describeOnKubernetes } from './cluster.js';
 import { connect } from './open.js';
 
 const CURRENT = { ...replicas, ...schedules, ...mysql };
-const LATEST = { '058a8558': await load('058a8558') };
-const RELEASED = { '19cd40e5': await load('19cd40e5'), fc2324ef: await load('fc2324ef'), ...LATEST };
+const LATEST = { '0.5.0': await load('0.5.0') };
+const RELEASED = { '0.3.0-2': await load('0.3.0-2'), '0.4.0': await load('0.4.0'), ...LATEST };
 
-async function load(version: '19cd40e5' | 'fc2324ef' | '058a8558'): Promise<typeof CURRENT> {
+async function load(version: '0.3.0-2' | '0.4.0' | '0.5.0'): Promise<typeof CURRENT> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {
     // Earlier releases have no MySQL record.
-    ...(version === '058a8558' ? await previous.import<typeof mysql>('./mysql') : mysql),
+    ...(version === '0.5.0' ? await previous.import<typeof mysql>('./mysql') : mysql),
     ...(await previous.import<typeof replicas>('./replicas')),
     ...(await previous.import<typeof schedules>('./schedule')),
   };

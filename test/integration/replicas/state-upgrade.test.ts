@@ -5,7 +5,7 @@ import { Previous } from '../../support/previous-release.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
 import { call, poolOn, sharedServer } from './support.js';
 
-const releases = [new Previous('ae39967'), new Previous('19cd40e5'), new Previous('fc2324ef')];
+const releases = [new Previous('0.3.0'), new Previous('0.3.0-2'), new Previous('0.4.0')];
 afterAll(() => releases.map((release) => release[Symbol.dispose]()));
 const [older, newer, latest] = (await Promise.all(
   releases.map((release) => release.import<typeof current>('./replicas')),
@@ -61,9 +61,9 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
     const run = (version: typeof current, text: string) => append(version, select(newPool()), hasLease, text);
 
     test.each([
-      ['ae39967', older],
-      ['19cd40e5', newer],
-      ['fc2324ef', latest],
+      ['0.3.0', older],
+      ['0.3.0-2', newer],
+      ['0.4.0', latest],
     ])('the state of %s is used, and a rollback finds it', async (_release, released) => {
       await run(released, 'a');
       expect([await run(current, 'b'), await run(current, 'c'), await run(released, 'd')]).toEqual([
@@ -79,7 +79,7 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
       expect(await run(current, 'c')).toBe(`${found ?? ''}b`);
     });
 
-    test('a new state is stored where 19cd40e5 looks for it', async () => {
+    test('a new state is stored where 0.3.0-2 looks for it', async () => {
       await older.inPostgres(select(newPool()), 'other').swap(null, 'x', call());
       await run(current, 'a');
       expect(await run(newer, 'b')).toBe('a');
@@ -137,7 +137,7 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
     expect(await append(current, newPool(), false, 'c')).toBeNull();
   });
 
-  test('if the pool stays full, a new state starts as in 19cd40e5, with a warning', async () => {
+  test('if the pool stays full, a new state starts as in 0.3.0-2, with a warning', async () => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     await append(older, selectInQuery(newPool()), false, 'a');
     const pool = poolOn(server.port, { user: 'app', password: 'right', max: 1 });
@@ -155,7 +155,7 @@ describe.skipIf(!(await hasPostgres()))('the state of schedules after an upgrade
     ['throws', () => Promise.reject(new Error('no tenant'))],
     ['sends invalid SQL', () => newPool().query('SET search_path TO ')],
   ])(
-    'if `pool.query()` %s outside a request, a new state starts as in 19cd40e5, with a warning',
+    'if `pool.query()` %s outside a request, a new state starts as in 0.3.0-2, with a warning',
     async (_, query) => {
       const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
       await append(older, selectInQuery(newPool()), false, 'a');

@@ -7,7 +7,7 @@ import { Previous } from '../../support/previous-release.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
 import { poolOn, schemas, sharedServer } from './support.js';
 
-const VERSIONS = ['ae39967', '19cd40e5', 'fc2324ef', '058a8558'] as const;
+const VERSIONS = ['0.3.0', '0.3.0-2', '0.4.0', '0.5.0'] as const;
 
 describe.skipIf(!(await hasPostgres())).each(VERSIONS)(
   'replicas of %s and of this version',

@@ -11,7 +11,7 @@ export interface Versions {
 
 /** The dot hides these files from the repository's `tsc`. Each project checks them with its own settings. */
 const FIXTURES = new URL('.app', import.meta.url);
-const RELEASE = fileURLToPath(new URL('../../upgrades/raftbeat-19cd40e5.tgz', import.meta.url));
+const RELEASE = fileURLToPath(new URL('../../upgrades/raftbeat-0.3.0-2.tgz', import.meta.url));
 
 /** Runs the generator behind `nest new`, without the CLI's prompts and its hundreds of dependencies. */
 const GENERATE = `

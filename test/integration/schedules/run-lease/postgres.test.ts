@@ -34,7 +34,7 @@ describe.runIf(await hasPostgres())('with runLeaseMs on PostgreSQL,', () => {
   });
 
   test.concurrent('a rolling upgrade from 0.4.0 and a rollback lose no run', async ({ expect }) => {
-    using previous = new Previous('fc2324ef');
+    using previous = new Previous('0.4.0');
     await using service = new Deployment(postgres.url);
     // The job outlasts `handoverMs`, so each stop leaves an unfinished attempt to the next leader.
     const current = { cron: '*/3 * * * * *', jobMs: 2_000 };

@@ -21,7 +21,7 @@ async function writesOfOneRun(world: World, record: MemoryRecord): Promise<numbe
 }
 
 test('in 0.4.0, a long run makes two writes', async () => {
-  using previous = new Previous('fc2324ef');
+  using previous = new Previous('0.4.0');
   const replicas = await previous.import<{ Replica: typeof Replica }>('./replicas');
   const schedules = await previous.import<{ schedule: typeof schedule }>('./schedule');
   const [world, record] = [new World(), new MemoryRecord()];
