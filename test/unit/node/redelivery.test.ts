@@ -13,7 +13,7 @@ describe.each(['nodes', 'groups'] as const)('%s elect a new leader', (kind) => {
   ])("while a queue redelivers a dead leader's %s", async (_, types) => {
     const service = await elected(kind, { usesRecord: true });
     // No promise denies the vote requests of a transfer.
-    await service.finish(service.leader.raft.resign());
+    await service.finish<unknown>(service.leader.raft.resign());
     await service.world.advance(L);
     const { leader, network, world } = service;
     const copies = network.sent.filter(

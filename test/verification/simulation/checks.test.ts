@@ -66,7 +66,7 @@ describe('the invariant checker', () => {
       granted: true,
     } as const;
     const a = memberOf('a');
-    elections.onPreVoteRequest(a, 7, 1, 0);
+    elections.onPreVoteRequest(a, 7, { term: 1, voteFor: null }, 0);
     elections.onVoteReply(a, 'b', { ...granted, round: 7 });
     elections.onCampaign(a, 1, false);
     elections.onVoteReply(a, 'b', granted);
