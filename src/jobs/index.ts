@@ -60,12 +60,20 @@ export interface Jobs extends Replica {
 export async function startJobs(options: ReplicaOptions<AnyKind>): Promise<Jobs> {
   const replica = new Replica({ ...options, stopOnSignals: options?.stopOnSignals ?? true });
   const lease = options.record;
-  const defaultLeaseMs = Math.max(DEFAULT_RUN_LEASE_MS, minRunLeaseMs(SCHEDULING.of(replica).host));
+  const { host, generation } = SCHEDULING.of(replica);
+  const firstGeneration = generation();
+  const hasStopped = (): boolean => generation() !== firstGeneration && !replica.metrics().isRunning;
+  const defaultLeaseMs = Math.max(DEFAULT_RUN_LEASE_MS, minRunLeaseMs(host));
   const schedule: Jobs['schedule'] = (given, job) => {
     const resolved = resolveSchedule(given);
     const [invalid] = ignoredValues(given);
     if (invalid !== undefined) throw new RaftError('BAD_OPTION', invalid.problem);
     const { name, record = recordBeside(lease, name), runLeaseMs = defaultLeaseMs } = resolved;
+    // A signal can stop the replica while the program is still starting. A schedule would keep that process alive.
+    if (hasStopped()) {
+      const message = `schedule ${JSON.stringify(name)} is ignored, because the replica has stopped. To restart, await start() before you register it`;
+      return host.warn({ code: 'JOB_NOT_RUNNING', message });
+    }
     // This rejects only if the replica fails. Leave that unhandled, so that the process ends instead of
     // serving without its jobs.
     void startSchedule(replica, given, { ...resolved, record, runLeaseMs }, job);

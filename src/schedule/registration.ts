@@ -179,9 +179,10 @@ function storeOpener(
     if (hasRegistry)
       return () => inRegistry(raft as RaftNode, name, sharedOf(host).registryWrites, isHalfFull);
     const alternative = hasRegistry === false ? ', or set `registry: true` on every node' : '';
+    const method = leaseRecord === undefined ? '' : '. If you use startJobs, call jobs.schedule() instead';
     throw new RaftError(
       'BAD_OPTION',
-      `record: schedule ${JSON.stringify(name)} has nowhere to keep its state; pass a record that only this service uses, such as inPostgres(pool, \`\${serviceName}-schedules\`)${alternative}`,
+      `record: schedule ${JSON.stringify(name)} has nowhere to keep its state; pass a record that only this service uses, such as inPostgres(pool, \`\${serviceName}-schedules\`)${alternative}${method}`,
     );
   }
   checkOption(

@@ -142,3 +142,20 @@ test('a failed start leaves no listener or timer behind', async () => {
   expect(process.listenerCount('SIGTERM')).toBe(before);
   expect(vi.getTimerCount()).toBe(0);
 });
+
+test('a stopped replica ignores a schedule with a warning, and accepts it after a restart', async () => {
+  const [job, warn] = [vi.fn(), vi.fn()];
+  const jobs = (await start()).on('warning', warn);
+  await Promise.all([jobs.stop(), runTo(-100)]);
+  jobs.schedule(REPORT, job);
+  await runTo(-90);
+  expect(vi.getTimerCount()).toBe(0);
+  expect(warn).toHaveBeenCalledExactlyOnceWith({
+    code: 'JOB_NOT_RUNNING',
+    message: expect.stringContaining('has stopped'),
+  });
+  await jobs.start();
+  jobs.schedule(REPORT, job);
+  await runTo(1);
+  expect(job).toHaveBeenCalledOnce();
+});
