@@ -105,15 +105,17 @@ groups:
         annotations:
           summary: 'Schedule {{ $labels.schedule }} is no longer registered on any instance'
 
-      # A due run gets two hours, plus as long as the longest recent attempt took. The first run ever gets a day more.
+      # A due run gets two hours, plus the duration of the longest attempt in five weeks.
+      # A schedule that has never succeeded gets 26 hours, because its duration is unknown.
       # OpenTelemetry reports 0 for a schedule that is paused or gone.
       # The last line catches a future timestamp, which a node with a wrong clock may have stored.
       - alert: ScheduleNotSucceeding
         expr: |
           time() - max by (schedule) (raftbeat_schedule_oldest_due_timestamp_seconds{job="billing"} > 0)
-            > 2 * 3600 + max by (schedule) (max_over_time(raftbeat_schedule_last_duration_seconds{job="billing"}[8d]))
+            > 2 * 3600 + max by (schedule) (max_over_time(raftbeat_schedule_last_duration_seconds{job="billing"}[5w]))
+            and on (schedule) raftbeat_schedule_last_success_timestamp_seconds{job="billing"} != 0
           or time() - max by (schedule) (raftbeat_schedule_oldest_due_timestamp_seconds{job="billing"} > 0) > 26 * 3600
-            unless on (schedule) raftbeat_schedule_last_duration_seconds{job="billing"}
+            unless on (schedule) raftbeat_schedule_last_success_timestamp_seconds{job="billing"} != 0
           or max by (schedule) (raftbeat_schedule_last_success_timestamp_seconds{job="billing"}) - time() > 26 * 3600
         annotations:
           summary: 'Schedule {{ $labels.schedule }} has been due for hours without a success'

@@ -5,22 +5,25 @@ export const RECENT_LOSS_MS: number = 5 * 60_000;
 
 /** Remembers a stored loss for as long as the leader's metrics report it, so that any instance can show it. */
 export class SeenLoss {
-  #last: { readonly runs: Runs; readonly seenAtMs: number } | null = null;
+  #runs: Runs | null = null;
+  #lostAtMs = -Infinity;
 
-  observe({ loss, run }: State, nowMs: number): void {
-    const known = this.#last?.runs;
-    if (loss !== undefined) {
-      const { firstMs, lastMs } = loss;
-      if (firstMs !== known?.firstMs || lastMs !== known.lastMs)
-        this.#last = { runs: { firstMs, lastMs }, seenAtMs: nowMs };
+  observe({ loss, run }: State): void {
+    if (loss === undefined) {
+      const { firstMs, lastMs } = this.#runs ?? {};
+      const isMadeUpFor = firstMs === lastMs && firstMs === run?.scheduledAtMs;
+      if (isMadeUpFor) this.#runs = null;
+      return;
     }
-    // The only lost run has been made up for.
-    else if (run?.scheduledAtMs === known?.firstMs && known?.firstMs === known?.lastMs) this.#last = null;
+    const { firstMs, lastMs, clearedFromMs } = loss;
+    this.#runs = { firstMs, lastMs };
+    // Use stored times, or a process that has just started would take an old loss for a recent one.
+    // `clearedFromMs` is the time of a skip, or the due time of a failed run.
+    const failedAtMs = run?.scheduledAtMs === lastMs ? run.finishedAtMs : null;
+    this.#lostAtMs = Math.max(this.#lostAtMs, failedAtMs ?? clearedFromMs);
   }
 
   recentRuns(nowMs: number): Runs | null {
-    return this.#last !== null && Math.abs(nowMs - this.#last.seenAtMs) < RECENT_LOSS_MS
-      ? this.#last.runs
-      : null;
+    return Math.abs(nowMs - this.#lostAtMs) < RECENT_LOSS_MS ? this.#runs : null;
   }
 }

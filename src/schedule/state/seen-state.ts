@@ -96,7 +96,7 @@ export class SeenState {
   observe(state: State, hasSeenAll: boolean): void {
     const previous = this.state;
     this.state = state;
-    this.loss.observe(state, this.#clock.wallNow());
+    this.loss.observe(state);
     if (state.run?.result === 'succeeded') this.#successes[kindOf(state.run)] = state.run;
     const [current] = state.definitions;
     const seenMs = this.#cursorMs;

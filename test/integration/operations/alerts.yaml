@@ -32,7 +32,7 @@ tests:
     interval: 5m
     input_series:
       - series: 'raftbeat_schedule_last_success_timestamp_seconds{job="billing", ip="a", schedule="report"}'
-        values: 0x330
+        values: 1x330
       - series: 'raftbeat_schedule_next_run_timestamp_seconds{job="billing", ip="a", schedule="report"}'
         values: 86400x330
       - series: 'raftbeat_schedule_oldest_due_timestamp_seconds{job="billing", ip="a", schedule="report"}'

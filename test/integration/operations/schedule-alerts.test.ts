@@ -97,6 +97,12 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))(
   () => {
     test('stay silent for five healthy weeks with deploys and a pause', async () => {
       const service = new Service();
+      let attempts = 0;
+      // Its first attempt fails at once, and every other week it has nothing to do.
+      const slow = () =>
+        ++attempts === 1
+          ? fail()
+          : attempts % 2 === 0 && new Promise<void>((done) => service.clock.setTimer(done, 9 * HOUR));
       const succeeded = new Set<string>();
       const crons = {
         frequent: '*/15 * * * *',
@@ -113,11 +119,7 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))(
         await service.deploy();
         for (const [name, cron] of Object.entries(crons))
           service.schedule(name, cron, () => succeeded.add(name));
-        service.schedule(
-          'slow',
-          '0 3 * * 6',
-          () => new Promise<void>((done) => service.clock.setTimer(done, 9 * HOUR)),
-        );
+        service.schedule('slow', '0 3 * * 6', slow);
         await service.run(24);
         if (week === 1) await control('pause');
         if (week === 2) await control('resume');

@@ -4,7 +4,7 @@ import { statusOf } from '../../../src/observe/page/diagnosis.js';
 import { describeRecentLoss } from '../../../src/wire/recent-loss.js';
 import { fail, iso, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { elected, type Instance, KINDS } from '../../support/schedules/service.js';
-import { singleNode } from '../../support/schedules/stored-state.js';
+import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 const reportOf = ({ status, faults, attempts }: Instance) => ({
   ...status,
@@ -85,4 +85,21 @@ test('the oldest due time stays while runs fail, and moves with a success or a p
   job = () => new Promise(() => {});
   await cluster.finish(cluster.control.runNow({ scheduledAt: new Date(wallMs(10)) }));
   expect(await dueAt(75)).toBeCloseTo(wallMs(72), -3);
+});
+
+test.each([
+  [-600, false],
+  [-60, true],
+])('after a success, a new process shows a run that failed at %i s: %s', async (seconds, isShown) => {
+  const dueMs = wallMs(-900);
+  const loss = { cause: 'failed', firstMs: dueMs, lastMs: dueMs, clearedFromMs: dueMs } as const;
+  const run = storedRun(-900, { result: 'failed', finishedAtMs: wallMs(seconds) });
+  const { cluster } = singleNode(
+    {},
+    undefined,
+    new ScheduleRecord().edit({ cursorMs: wallMs(0), loss, run }),
+  );
+  await cluster.runTo(11);
+  expect(cluster.status).not.toHaveProperty('lostRuns');
+  expect(cluster.status?.recentlyLostRuns !== undefined).toBe(isShown);
 });
