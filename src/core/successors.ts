@@ -25,15 +25,24 @@ export function hasWholeLog({ registry }: Core, ip: string): boolean {
  * Returns the voters that may take over: the ready ones without a job fault, or else all ready ones.
  *
  * @param mayCatchUp whether a voter counts as ready although it lacks a part of the log
+ * @param isCandidate limits the voters to which the rule is applied
  */
-export function allowedSuccessors(core: Core, mayCatchUp = false): readonly string[] {
+export function allowedSuccessors(
+  core: Core,
+  mayCatchUp = false,
+  isCandidate: (ip: string) => boolean = () => true,
+): readonly string[] {
   const { lease } = core.state;
+  const { heartbeatMs, requestTimeoutMs } = core.timing;
+  // With frequent heartbeats, a distant voter is always several of them behind.
+  const maxLagMs = Math.max(MAX_LAG_HEARTBEATS * heartbeatMs, heartbeatMs + requestTimeoutMs);
   const freshest = Math.max(...core.peers.otherVoters.map((ip) => lease.sentAt(ip)));
   const ready = electableVoters(core).filter(
     (ip) =>
+      isCandidate(ip) &&
       (mayCatchUp || hasWholeLog(core, ip)) &&
       !core.registry?.isLearner(ip) &&
-      freshest - lease.sentAt(ip) < MAX_LAG_HEARTBEATS * core.timing.heartbeatMs &&
+      freshest - lease.sentAt(ip) < maxLagMs &&
       !lease.state.failing.has(ip),
   );
   const healthy = ready.filter((ip) => !lease.state.jobFaults.has(ip));

@@ -12,8 +12,10 @@ export interface LeaseOptions {
   readonly timing: Timing;
   readonly clock: Clock;
   readonly warn: (warning: RaftWarning) => void;
-  /** Whether this replica has a hung job, or a failed job that has not recovered yet. */
+  /** Whether this replica has a failed `retry` job that has not recovered yet. */
   readonly hasFailedJob: () => boolean;
+  /** Whether any job has failed or is hung. The replica then lets others go first, but still asks for its turn. */
+  readonly hasJobFault?: () => boolean;
 }
 
 const RELEASED = 'it released its lease';
@@ -251,8 +253,8 @@ export class RecordLease {
    * intervals. The other replicas poll once per interval, so they can take the lease first.
    */
   get #deferralMs(): number {
-    const { hasFailedJob, timing } = this.#options;
-    return hasFailedJob() ? 2 * timing.heartbeatMs : 0;
+    const { hasFailedJob, hasJobFault, timing } = this.#options;
+    return hasFailedJob() || hasJobFault?.() ? 2 * timing.heartbeatMs : 0;
   }
 
   /**

@@ -1,4 +1,4 @@
-import { allowedSuccessors } from '../core/successors.js';
+import { allowedSuccessors, electableVoters } from '../core/successors.js';
 import type { Election } from './jobs/types.js';
 import type { Mailbox } from './mailbox.js';
 
@@ -33,9 +33,15 @@ export class CoreElection implements Election {
    * Returns the live voters that could succeed this leader. Under the Nacos rules every other voter counts as
    * live, because a Nacos leader does not track acknowledgements.
    */
-  liveSuccessors(): readonly string[] {
+  liveSuccessors(isCandidate?: (ip: string) => boolean): readonly string[] {
     const { core } = this.#mailbox;
-    return core.peers.isNacos ? core.peers.otherVoters : allowedSuccessors(core, true);
+    return core.peers.isNacos ? core.peers.otherVoters : allowedSuccessors(core, true, isCandidate);
+  }
+
+  hasUnheardVoter(): boolean {
+    const { core } = this.#mailbox;
+    const { lease } = core.state;
+    return electableVoters(core).some((ip) => lease.sentAt(ip) === -Infinity && !lease.state.failing.has(ip));
   }
 
   peerHasFault(ip: string): boolean {
@@ -46,8 +52,9 @@ export class CoreElection implements Election {
    * Transfers leadership. The Nacos protocol has no leadership transfer, so under the Nacos rules the leader
    * instead steps down and does not campaign in the next election.
    */
-  transfer(to?: string): Promise<unknown> {
-    if (!this.#mailbox.core.peers.isNacos) return this.#mailbox.transferLeadership({ suggested: to });
+  transfer(to?: string, isCandidate?: (ip: string) => boolean): Promise<unknown> {
+    if (!this.#mailbox.core.peers.isNacos)
+      return this.#mailbox.transferLeadership({ suggested: to, isCandidate });
     return this.#mailbox.post((core, now) => core.standBack(2 * core.timing.leaderTimeoutMs, now));
   }
 

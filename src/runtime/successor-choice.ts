@@ -1,12 +1,14 @@
 import type { RaftCore } from '../core/core.js';
 import { allowedSuccessors, hasWholeLog, preferredSuccessors } from '../core/successors.js';
 
-/** What the caller of a handover says about the successor. Without either field, the core chooses. */
+/** What the caller of a handover says about the successor. Without any field, the core chooses. */
 export interface SuccessorChoice {
   /** The voter that the user has named. It gets the transfer even if it is not ready. */
   readonly to?: string | undefined;
   /** The voter that balancing or a job failover has picked. It must still be allowed at the time of the transfer. */
   readonly suggested?: string | undefined;
+  /** The voters among which `suggested` was picked. By default, it was picked among all. */
+  readonly isCandidate?: ((ip: string) => boolean) | undefined;
 }
 
 /** Resigns at once, and returns the successor. @throws any RaftError that `RaftCore.resign` throws */
@@ -23,8 +25,8 @@ export function isSuccessorBehind(core: RaftCore, choice: SuccessorChoice): bool
 
 function targetOf(
   core: RaftCore,
-  { to, suggested }: SuccessorChoice,
+  { to, suggested, isCandidate }: SuccessorChoice,
   mayCatchUp: boolean,
 ): string | undefined {
-  return to ?? allowedSuccessors(core, mayCatchUp).find((ip) => ip === suggested);
+  return to ?? allowedSuccessors(core, mayCatchUp, isCandidate).find((ip) => ip === suggested);
 }

@@ -87,5 +87,8 @@ function isSameCode(a: JobFunction, b: JobFunction): boolean {
   return source === String(b) && (a.name === b.name || !source.includes('[native code]'));
 }
 
-/** Lets a replica ask the node that it wraps whether a job has failed or is hung. */
+/** Lets a replica read `JobRunner.hasFailedJob` from the node that it wraps. */
 export const HAS_FAILED_JOB: HiddenGetter<boolean> = new HiddenGetter('has failed job');
+
+/** Does the same for `JobRunner.shouldAvoidLeadership`. */
+export const HAS_JOB_FAULT: HiddenGetter<boolean> = new HiddenGetter('has job fault');

@@ -25,6 +25,9 @@ const HEALTHY_REPEAT = 40;
 /** Once leadership has stayed away for this long, earlier failovers no longer lengthen that interval. */
 const SETTLED_MS = 600_000;
 
+/** How often per `requestTimeoutMs` a new leader checks whether the remaining voters have answered. */
+const POLLS_PER_WAIT = 50;
+
 /** How many recent leaders to remember. This exceeds the number of voters in any practical cluster. */
 const MAX_RECENT_LEADERS = 32;
 
@@ -75,13 +78,12 @@ export class JobFailover {
    * caller must hand over.
    */
   tryBegin(election: Election): boolean {
-    return election.liveSuccessors().some((ip) => this.#deservesTurn(ip)) && this.#begin();
+    return this.#hasUntriedPeer(election) && this.#begin();
   }
 
   /** Whether there are peers that could take over, but the failing `retry` job has failed on all of them. */
   hasFailedEverywhere(election: Election): boolean {
-    const live = election.liveSuccessors();
-    return live.length > 0 && !live.some((ip) => this.#deservesTurn(ip));
+    return election.liveSuccessors().length > 0 && !this.#hasUntriedPeer(election);
   }
 
   /**
@@ -115,15 +117,23 @@ export class JobFailover {
   }
 
   /** Transfers leadership to the peer that should try the failed job next. */
-  async transfer(election: Election): Promise<unknown> {
+  async transfer(election: Election, hasCrashed: () => boolean = () => false): Promise<unknown> {
     const { clock, timing } = this.#options;
     // A job can fail before a new leader has heard from every peer. Wait for them before settling for a faulty one.
-    const waitMs = this.#leaderSince + timing.requestTimeoutMs - clock.now();
-    if (waitMs > 0 && election.liveSuccessors().some((ip) => election.peerHasFault(ip)))
-      await new Promise<void>((resolve) => clock.setTimer(resolve, waitMs));
-    const successor = this.#successor(election);
+    const until = this.#leaderSince + timing.requestTimeoutMs;
+    const mayFindBetter = (): boolean =>
+      election.liveSuccessors().some((ip) => election.peerHasFault(ip)) && election.hasUnheardVoter();
+    while (clock.now() < until && !hasCrashed() && mayFindBetter())
+      await new Promise<void>((resolve) => clock.setTimer(resolve, timing.requestTimeoutMs / POLLS_PER_WAIT));
+    // Apply the rule only to the peers that deserve a turn. A fault of another job must not rule out the last of them.
+    const isCandidate = this.#hasUntriedPeer(election) ? this.#deservesTurn : undefined;
+    const successor = this.#successor(election.liveSuccessors(isCandidate));
     if (successor !== undefined) this.#noteTurn(successor);
-    return election.transfer(successor);
+    return election.transfer(successor, isCandidate);
+  }
+
+  #hasUntriedPeer(election: Election): boolean {
+    return election.liveSuccessors(this.#deservesTurn).some(this.#deservesTurn);
   }
 
   #begin(): boolean {
@@ -138,18 +148,16 @@ export class JobFailover {
    * last succeeded. It is also true if the peer no longer reports a failure, because it has restarted or run
    * the job successfully.
    */
-  #deservesTurn(ip: string): boolean {
-    return !this.turns.has(ip) || !this.#owner.peerHasFailedJob(ip);
-  }
+  readonly #deservesTurn = (ip: string): boolean => !this.turns.has(ip) || !this.#owner.peerHasFailedJob(ip);
 
   /**
    * Returns the live peer that has gone the longest without being the leader. With the core's default
    * successor, leadership could bounce between two broken nodes and never reach a healthy third node.
    */
-  #successor(election: Election): string | undefined {
+  #successor(allowed: readonly string[]): string | undefined {
     const rank = (ip: string): number => this.#recentLeaders.indexOf(ip);
-    const live = election.liveSuccessors().toSorted((a, b) => rank(a) - rank(b));
-    return live.find((ip) => this.#deservesTurn(ip)) ?? live[0];
+    const live = allowed.toSorted((a, b) => rank(a) - rank(b));
+    return live.find(this.#deservesTurn) ?? live[0];
   }
 
   #noteTurn(ip: string): void {

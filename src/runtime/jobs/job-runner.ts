@@ -539,6 +539,7 @@ export class JobRunner {
    * an election follows.
    */
   async #failOver(election: Election): Promise<void> {
-    await detached(() => this.#handOver(election, () => this.#failover.transfer(election))).catch(() => {});
+    const transfer = (): Promise<unknown> => this.#failover.transfer(election, () => this.hasCrashed);
+    await detached(() => this.#handOver(election, transfer)).catch(() => {});
   }
 }

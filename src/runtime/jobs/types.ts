@@ -56,11 +56,13 @@ export interface Election {
   /** Whether this node is the leader and has a voter that it could transfer leadership to. */
   canTransfer(): boolean;
   /** Returns the voters that may take over once they have caught up; see `allowedSuccessors`. */
-  liveSuccessors(): readonly string[];
+  liveSuccessors(isCandidate?: (ip: string) => boolean): readonly string[];
+  /** Whether a voter that may lead has neither answered nor failed a request in this term. */
+  hasUnheardVoter(): boolean;
   /** Whether the peer `ip` is known to have a failed or hung job. */
   peerHasFault(ip: string): boolean;
   /** Gives up leadership without waiting for jobs, preferably to `to`. */
-  transfer(to?: string): Promise<unknown>;
+  transfer(to?: string, isCandidate?: (ip: string) => boolean): Promise<unknown>;
   /**
    * Steps down if this node still leads. A save in progress can delay this, so `isWanted` is checked
    * immediately before the node steps down.

@@ -62,6 +62,7 @@ export class FakeOwner implements JobOwner, Election {
   holdsLease = () => this.hasLease;
   canTransfer = () => this.hasLease && this.successors.length > 0;
   liveSuccessors = () => this.successors;
+  hasUnheardVoter = () => false;
   leaseLeftMs = () => L;
   pendingStart = () => this.start;
   peerHasFault = (ip: string) => this.peersWithFault.has(ip);

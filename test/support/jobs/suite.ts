@@ -290,6 +290,19 @@ export function jobSuite(name: string, create: CreateCluster): void {
       await until(() => runs === 2, 10 * L);
     });
 
+    test('reaches the only node on which it works, although another job has failed there', async () => {
+      const { world, leader, others, until } = await startCluster(create(3));
+      let runs = 0;
+      void leader.raft.whileLeader(() => runs++, { retry: true });
+      await world.advance(L);
+      leader.raft.whileLeader(fail).catch(ignore);
+      await world.advance(3 * L);
+      // These failures are so slow that the first node's backoff ends before the second node fails.
+      for (const { raft } of others)
+        void raft.whileLeader(() => sleeper(world)(25 * L).then(fail), { retry: true });
+      await until(() => runs > 1, 120 * L);
+    });
+
     test('names resign() in its reports once it has failed on every node', async () => {
       const { world, members } = await startCluster(create(2));
       const messages: string[] = [];
@@ -304,7 +317,8 @@ export function jobSuite(name: string, create: CreateCluster): void {
         expect(message).toMatch(/leadership stays here.*resign\(\)/);
     });
 
-    test.runIf(RUNS_ALL)(
+    // A replica cannot learn of a repaired peer.
+    test.runIf(RUNS_ALL && name !== 'Replica')(
       'without retry, reaches a restarted node soon, however old the failure is',
       async () => {
         const { world, members, until } = await startCluster(create(2));

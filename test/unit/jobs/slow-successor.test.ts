@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import { A, B, C, H, L } from '../../support/constants.js';
+import { fail } from '../../support/schedules/schedule-cluster.js';
+import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.js';
+
+test('a failed job reaches a voter whose round trip spans several heartbeats', async () => {
+  const { cluster, leader, followers } = await electedCluster({ heartbeatMs: 30 });
+  const [near, far] = followers;
+  cluster.network.treat((_from, to) => (to === far.ip ? { does: 'carry', replyMs: 90 } : null));
+  await cluster.advance(L);
+  for (const { node } of [leader, near]) void node.whileLeader(fail, { retry: true });
+  await cluster.advance(2 * L);
+  expect(cluster.leaders).toEqual([far.ip]);
+});
+
+test('a new leader whose job fails does not wait if every voter has answered', async () => {
+  const cluster = new NodeCluster([A, B]);
+  await cluster.elect();
+  await cluster.advance(L);
+  const since = cluster.now;
+  await cluster.settle(Promise.allSettled(cluster.peers.map(({ node }) => node.whileLeader(fail))));
+  expect(cluster.now - since).toBeLessThan(H / 4);
+});
+
+test.each([true, false])(
+  "a stop ends a new leader's wait for a silent voter only after a crash (crashed: %s)",
+  async (crashed) => {
+    const cluster = new NodeCluster([A, B, C]);
+    const { leader, followers } = await cluster.elect();
+    const [next, silent] = followers;
+    cluster.network.isolate(silent.ip);
+    await cluster.advance(L / 2);
+    for (const { node } of [leader, next]) void node.whileLeader(fail, { retry: true });
+    await cluster.until(() => next.errors.length > 0);
+    await cluster.advance(1);
+    const since = cluster.now;
+    await cluster.settle(next.node.stop({ crashed }));
+    expect(cluster.now - since < H / 4).toBe(crashed);
+  },
+);
