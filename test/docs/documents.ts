@@ -115,9 +115,12 @@ export function linksOf({
   });
 }
 
-/** Returns the anchors that GitHub generates for a document's headings. */
+/**
+ * Returns the anchors that work both on GitHub and on the documentation site. A heading with a code span has
+ * none, because TypeDoc drops the span from its anchor and GitHub does not.
+ */
 export function anchorsOf(text: string): readonly string[] {
-  return [...text.matchAll(/^#+ (.*)$/gm)].map(([, heading = '']) =>
+  return [...text.matchAll(/^#+ ([^`\n]*)$/gm)].map(([, heading = '']) =>
     heading
       .toLowerCase()
       .replaceAll(/[^\w -]/g, '')
