@@ -1,6 +1,5 @@
 import type { RaftError } from '../core/errors.js';
 import type { RaftEvents } from '../core/events.js';
-import { detached } from '../runtime/async-context.js';
 import { CoreElection } from '../runtime/core-election.js';
 import { notRunning } from '../runtime/errors.js';
 import { describeHandover } from '../runtime/health/waits.js';
@@ -9,6 +8,7 @@ import { type JobOwner, JobRunner, type JobRunnerOptions } from '../runtime/jobs
 import type { ScheduleHost, Scheduling } from '../runtime/jobs/schedule-host.js';
 import { LeaderView, type ViewOwner } from '../runtime/leader-view.js';
 import type { InstanceView } from '../runtime/operations/report.js';
+import { detached } from '../runtime/process/async-context.js';
 import type { SuccessorChoice } from '../runtime/successor-choice.js';
 import type { Waiters } from '../runtime/waiters.js';
 import { handoverHeadline } from '../wire/handover-text.js';

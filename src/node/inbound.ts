@@ -1,7 +1,7 @@
-import { detached } from '../runtime/async-context.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
+import { detached } from '../runtime/process/async-context.js';
 import type { Counters } from '../runtime/reporting/counters.js';
 import type { Receive } from '../runtime/transport.js';
 import type { RaftMetrics } from '../wire/metrics-reply.js';

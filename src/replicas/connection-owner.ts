@@ -1,5 +1,5 @@
-import { detached } from '../runtime/async-context.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import { detached } from '../runtime/process/async-context.js';
 import { reasonOf } from '../runtime/reason.js';
 import { abortable } from './abortable.js';
 import { CallLimit } from './call-limit.js';

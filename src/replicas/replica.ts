@@ -11,7 +11,6 @@ import {
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import { RaftNode } from '../node/node.js';
 import { REPLICA_LABEL } from '../node/replica-label.js';
-import { detached } from '../runtime/async-context.js';
 import type { Elector } from '../runtime/elector.js';
 import { notRunning } from '../runtime/errors.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
@@ -26,6 +25,7 @@ import { viewOf } from '../runtime/operations/report.js';
 import { resolveRuntimeOptions } from '../runtime/options/options.js';
 import type { StopArgument } from '../runtime/options/stop-options.js';
 import { signalOf } from '../runtime/options/wait-options.js';
+import { detached } from '../runtime/process/async-context.js';
 import { Counters } from '../runtime/reporting/counters.js';
 import { isHandled } from '../runtime/reporting/listeners.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';

@@ -1,6 +1,6 @@
 import { createDebug } from '../workarounds/esbuild/debug.js';
-import { detached } from './async-context.js';
-import type { ExitSignals } from './exit-signals.js';
+import { detached } from './process/async-context.js';
+import type { ExitSignals } from './process/exit-signals.js';
 import { Waiters } from './waiters.js';
 
 const debug = createDebug('raftbeat:node');

@@ -2,7 +2,7 @@ import type { RaftCore } from '../core/core.js';
 import { RaftError } from '../core/errors.js';
 import type { NacosDatumOutput, Output, SaveOutput } from '../core/outputs.js';
 import type { DatumChange } from '../core/registry/datums.js';
-import { detached } from './async-context.js';
+import { detached } from './process/async-context.js';
 import { resignNow, type SuccessorChoice } from './successor-choice.js';
 
 /** The limit on inbound requests that queue up during a save. */

@@ -4,7 +4,7 @@
  */
 import type { ChildProcess } from 'node:child_process';
 import { existsSync, writeFileSync } from 'node:fs';
-import { detached } from '../../runtime/async-context.js';
+import { detached } from '../../runtime/process/async-context.js';
 import type { Injection } from './ledger.js';
 
 export const EMULATES_SIGNALS: boolean = process.platform === 'win32';

@@ -3,7 +3,7 @@
 import type { IncomingMessage, RequestOptions } from 'node:http';
 import type { Agent } from 'node:https';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
-import { detached } from '../../runtime/async-context.js';
+import { detached } from '../../runtime/process/async-context.js';
 import { abortable } from '../abortable.js';
 import type { OwnedConnection } from '../connection-owner.js';
 import { unreference } from '../self-closing-owner.js';

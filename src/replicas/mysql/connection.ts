@@ -2,7 +2,7 @@ import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { type ConnectionOptions, createConnection, type Connection as Driver } from 'mysql2';
 import { RaftError } from '../../core/errors.js';
-import { detached } from '../../runtime/async-context.js';
+import { detached } from '../../runtime/process/async-context.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { checkCertificateAgainst } from '../../workarounds/mysql-tls.js';
 import { abortable } from '../abortable.js';

@@ -1,5 +1,5 @@
 import { systemClock } from '../clock.js';
-import { warnOnExit } from '../exit-warnings.js';
+import { warnOnExit } from '../process/exit-warnings.js';
 import type { RunningJobs } from './running-jobs.js';
 import type { JobOwner, JobRunnerOptions } from './types.js';
 

@@ -35,9 +35,9 @@
 import type { RaftError } from '../../core/errors.js';
 import type { PeerSnapshot } from '../../core/peer.js';
 import type { JobFault, JobStatus } from '../../wire/metrics-reply.js';
-import { detached } from '../async-context.js';
 import { notRunning } from '../errors.js';
 import { checkUnknownOptions } from '../options/unknown-options.js';
+import { detached } from '../process/async-context.js';
 import { Waiters } from '../waiters.js';
 import { EndedJobs, type RegisteredJob } from './ended-jobs.js';
 import { FailedJobs } from './failed-jobs.js';

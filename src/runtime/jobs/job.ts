@@ -1,7 +1,7 @@
 import { RaftError } from '../../core/errors.js';
 import type { JobFault, JobStatus } from '../../wire/metrics-reply.js';
-import { detached } from '../async-context.js';
 import { errorField } from '../errors.js';
+import { detached } from '../process/async-context.js';
 import { reasonOf } from '../reason.js';
 import { maskUrls, shortError } from '../short-error.js';
 import { FailureStreak } from './failure-streak.js';

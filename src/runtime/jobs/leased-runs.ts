@@ -1,5 +1,5 @@
 import { type Clock, systemClock } from '../clock.js';
-import { warnOfLeasedRun } from '../exit-warnings.js';
+import { warnOfLeasedRun } from '../process/exit-warnings.js';
 import { RunningJobs } from './running-jobs.js';
 
 /**

@@ -1,5 +1,5 @@
-import { createContextStorage } from '../async-context.js';
 import type { Clock } from '../clock.js';
+import { createContextStorage } from '../process/async-context.js';
 
 /** One invocation of a job function. */
 interface Invocation {

@@ -9,10 +9,10 @@ import {
   type SchedulesReply,
   type SchedulesRequest,
 } from '../../wire/schedules.js';
-import { detached } from '../async-context.js';
 import type { RaftWarning } from '../health/warnings.js';
 import { HiddenGetter } from '../hidden-getter.js';
 import type { HostedSchedule, Scheduling } from '../jobs/schedule-host.js';
+import { detached } from '../process/async-context.js';
 import { reasonOf } from '../reason.js';
 import { type InstanceView, reportOf } from './report.js';
 

@@ -4,7 +4,7 @@ import { isSameNodeId } from '../../core/node-id.js';
 import { MAX_MS, resolveTiming, type Timing } from '../../core/timing.js';
 import { type Clock, systemClock } from '../clock.js';
 import type { RaftWarning } from '../health/warnings.js';
-import { ownProcess } from '../own-process.js';
+import { ownProcess } from '../process/own-process.js';
 import type { Logger, LoggerOption, MessageLogger, WithAnyLogger } from '../reporting/logger.js';
 import { inEitherOrder, withFields } from '../reporting/logger-adapters.js';
 import type { Transport } from '../transport.js';

@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { compiled } from '../../support/compiled.js';
 
 test('raftbeat does not retain the async context of the request that first loaded the library', async () => {
-  const module = await compiled(new URL('../../../src/runtime/async-context.ts', import.meta.url));
+  const module = await compiled(new URL('../../../src/runtime/process/async-context.ts', import.meta.url));
   const program = `
     const trace = new (require('node:async_hooks').AsyncLocalStorage)();
     trace.run('request', async () => {

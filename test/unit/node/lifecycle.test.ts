@@ -1,7 +1,7 @@
 import { RaftCore, RaftError, RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import type { ExitSignals } from '../../../src/runtime/exit-signals.js';
 import { Lifecycle } from '../../../src/runtime/lifecycle.js';
+import type { ExitSignals } from '../../../src/runtime/process/exit-signals.js';
 import { A, B, DEADLINE, H, L } from '../../support/constants.js';
 import { forbidUnhandledRejections, gate, outcome, settle } from '../../support/promises.js';
 import { EVERY_MINUTE, elected } from '../../support/schedules/service.js';

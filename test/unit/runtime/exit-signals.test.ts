@@ -2,7 +2,7 @@ import { EventEmitter } from 'node:events';
 import { MemoryNetwork, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { ExitSignals } from '../../../src/runtime/exit-signals.js';
+import { ExitSignals } from '../../../src/runtime/process/exit-signals.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { gate } from '../../support/promises.js';
 

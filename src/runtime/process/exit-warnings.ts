@@ -1,5 +1,5 @@
 // Warns about a process that exits while a node or host still has work to finish.
-import { builtInModule } from '../workarounds/built-in-modules.js';
+import { builtInModule } from '../../workarounds/built-in-modules.js';
 import { ownProcess } from './own-process.js';
 
 interface Unfinished {

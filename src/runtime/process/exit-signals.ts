@@ -3,13 +3,13 @@
  * also handles the signal, exiting is left to its handler.
  */
 
-import { RaftError } from '../core/errors.js';
-import { builtInModule } from '../workarounds/built-in-modules.js';
-import { signalExitListeners } from '../workarounds/signal-exit.js';
-import type { Clock } from './clock.js';
+import { RaftError } from '../../core/errors.js';
+import { builtInModule } from '../../workarounds/built-in-modules.js';
+import { signalExitListeners } from '../../workarounds/signal-exit.js';
+import type { Clock } from '../clock.js';
+import { reasonOf } from '../reason.js';
 import { printNow, warnIfOrphaned } from './exit-warnings.js';
 import { ownProcess, type Process } from './own-process.js';
-import { reasonOf } from './reason.js';
 
 type Stop = () => Promise<void>;
 
