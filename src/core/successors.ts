@@ -26,16 +26,18 @@ export function hasWholeLog({ registry }: Core, ip: string): boolean {
  *
  * @param mayCatchUp whether a voter counts as ready although it lacks a part of the log
  * @param isCandidate limits the voters to which the rule is applied
+ * @param roundTripMs how long an acknowledgement may take. With frequent heartbeats, a distant voter is always
+ *   several of them behind
  */
 export function allowedSuccessors(
   core: Core,
   mayCatchUp = false,
   isCandidate: (ip: string) => boolean = () => true,
+  roundTripMs: number = core.timing.requestTimeoutMs,
 ): readonly string[] {
   const { lease } = core.state;
-  const { heartbeatMs, requestTimeoutMs } = core.timing;
-  // With frequent heartbeats, a distant voter is always several of them behind.
-  const maxLagMs = Math.max(MAX_LAG_HEARTBEATS * heartbeatMs, heartbeatMs + requestTimeoutMs);
+  const { heartbeatMs } = core.timing;
+  const maxLagMs = Math.max(MAX_LAG_HEARTBEATS * heartbeatMs, heartbeatMs + roundTripMs);
   const freshest = Math.max(...core.peers.otherVoters.map((ip) => lease.sentAt(ip)));
   const ready = electableVoters(core).filter(
     (ip) =>
@@ -51,7 +53,8 @@ export function allowedSuccessors(
 
 /** Returns the allowed successors that have the highest priority. */
 export function preferredSuccessors(core: Core, mayCatchUp = false): readonly string[] {
-  const allowed = allowedSuccessors(core, mayCatchUp);
+  // Make no allowance for distance, because a voter that lags may also have just stopped.
+  const allowed = allowedSuccessors(core, mayCatchUp, undefined, 0);
   const priorityOf = (ip: string): number => core.peers.member(ip)?.priority ?? 0;
   const highest = Math.max(...allowed.map(priorityOf));
   return allowed.filter((ip) => priorityOf(ip) === highest);

@@ -38,3 +38,18 @@ test.each([true, false])(
     expect(cluster.now - since < H / 4).toBe(crashed);
   },
 );
+
+test('with frequent heartbeats, a stop passes over a preferred voter that has missed two of them', async () => {
+  const ips = [A, B, C, 'd:1', 'e:1'];
+  const members = ips.map((ip) => ({ ip, priority: ip === B ? 2 : 1 }));
+  const cluster = new NodeCluster(ips, { members, heartbeatMs: 20 });
+  const { leader } = await cluster.elect();
+  await cluster.advance(L);
+  if (leader.ip !== A) await cluster.settle(leader.node.resign(A));
+  await cluster.advance(L);
+  cluster.network.isolate(B);
+  await cluster.advance(50);
+  void cluster.node(A).stop();
+  await cluster.advance(H);
+  expect(cluster.leaders).toEqual([expect.stringMatching(/^[cde]/)]);
+});
