@@ -48,7 +48,8 @@ export class IdleWarnings {
   }
 
   #warn(fault: JobFault): void {
-    const advice = fault.state === 'failed' ? '. If another instance can run it, call resign()' : '';
+    const mayHelp = fault.state === 'failed' && this.#owner.election()?.canTransfer();
+    const advice = mayHelp ? '. If another instance can run it, call resign()' : '';
     const message = `this node is the leader, but a job is not running: ${fault.message}${advice}`;
     const failed = this.#failed.all.find((job) => job.fault === fault);
     this.#owner.onFault?.();

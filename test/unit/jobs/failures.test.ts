@@ -325,3 +325,21 @@ test("after a group's job fails on a host, leader balancing skips that host unti
   for (const group of raft.groups) void group.whileLeader(() => {});
   await hosts.until(() => hosts.isEven());
 });
+
+test.each([true, false])(
+  'under the Nacos rules, which lack resign(), no report recommends it (retry: %s)',
+  async (retry) => {
+    let draws = 0;
+    const cluster = new NodeCluster([A, B, C], { rules: 'nacos', random: () => (++draws * 0.37) % 1 });
+    await cluster.elect();
+    const messages: string[] = [];
+    for (const { node } of cluster.peers) {
+      node.on('error', ({ message }) => messages.push(message));
+      node.on('warning', ({ message }) => messages.push(message));
+      node.whileLeader(() => Promise.reject(new Error('broken')), { retry }).catch(() => {});
+    }
+    await cluster.advance(200 * L);
+    expect(messages.join()).toContain('broken');
+    expect(messages.join()).not.toContain('resign()');
+  },
+);
