@@ -5,7 +5,7 @@ import type { ConnectionOptions } from 'mysql2';
 import { checkOption, RaftError } from '../../core/errors.js';
 import { MAX_MS } from '../../core/timing.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { checkUnknownOptions, warnOfIgnoredOption } from '../../runtime/options/unknown-options.js';
 import { ConnectionOwner, DEFAULT_LIFETIME_MS } from '../connection-owner.js';
 import type { SharedRecord } from '../record.js';
 import { withSchedulesRecord } from '../schedules-record.js';
@@ -51,6 +51,14 @@ const recordsByName = new Map<string, { target: Target; record: SharedRecord }[]
 export function inMysql(
   urlOrOptions: string | URL | ConnectionOptions,
   name: string,
+  options?: MysqlOptions,
+): SharedRecord;
+// TypeScript infers from the last signature. With two parameters, a bound `inMysql` can be passed to `map`.
+/** Returns the record with the default options. */
+export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord;
+export function inMysql(
+  urlOrOptions: string | URL | ConnectionOptions,
+  name: string,
   options: MysqlOptions = {},
 ): SharedRecord {
   const settings = settingsOf(urlOrOptions);
@@ -64,6 +72,10 @@ export function inMysql(
 }
 
 function lifetimeOf(options: MysqlOptions): number {
+  if (typeof options === 'number' && options >= 1_000)
+    warnOfIgnoredOption(
+      `inMysql ignores a number as its options; write { connectionLifetimeMs: ${options} }`,
+    );
   const { connectionLifetimeMs: ms = DEFAULT_LIFETIME_MS, ...unknown } = options ?? {};
   checkUnknownOptions('inMysql', unknown);
   const isValid = typeof ms === 'number' && ms >= 1_000 && ms <= MAX_MS;

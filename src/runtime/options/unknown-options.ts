@@ -25,7 +25,11 @@ export function checkUnknownOptions(owner: string, unknown: object, protective: 
     if (typo !== undefined)
       throw new RaftError('BAD_OPTION', `${owner} has no option "${typo}"; did you mean "${option}"?`);
   }
-  const message = describe(owner, names);
+  warnOfIgnoredOption(describe(owner, names));
+}
+
+/** Emits the process warning `UNKNOWN_OPTION`, once for each message. */
+export function warnOfIgnoredOption(message: string): void {
   if (reported.has(message) || reported.size >= MAX_REPORTED) return;
   reported.add(message);
   const { process } = globalThis as { process?: { emitWarning?(message: string, options: object): void } };

@@ -73,3 +73,11 @@ test.each([999, 2 ** 31, Number.NaN, '60000'])('rejects connectionLifetimeMs: %s
     'connectionLifetimeMs: expected',
   );
 });
+
+test('warns about a lifetime in place of the options, but not about the index that map() passes', () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  expect(['a', 'b'].map(inMysql.bind(null, URL))[1]).toBe(inMysql(URL, 'b'));
+  expect(emitWarning).not.toHaveBeenCalled();
+  expect(inMysql(URL, 'a', 3_600_000 as never)).toBe(inMysql(URL, 'a'));
+  expect(emitWarning.mock.calls[0]?.[0]).toContain('{ connectionLifetimeMs: 3600000 }');
+});
