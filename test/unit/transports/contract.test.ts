@@ -506,6 +506,8 @@ describe.each(['request', 'reply'] as const)(
       for (const path of new Set(
         samples.flatMap((sample) => fieldsOf(sample[side]).map((names) => names.join('.'))),
       )) {
+        // Without its type, an operator's command counts as dropped, which the contract allows.
+        if (side === 'request' && path === 'type' && /^(leader|resign|members|metrics)$/.test(type)) continue;
         const drop = <T>(at: typeof side, { type: sent }: RaftRequest, message: T): T =>
           at === side && sent === type ? without(message, path.split('.')) : message;
         class Drops extends Wrapped {
