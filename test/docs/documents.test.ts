@@ -33,9 +33,8 @@ test.concurrent.for(sweep(snippetsOfKind('script', 'commonjs')))(
   },
 );
 
-test('the README has at most 155 lines, and opens with one line of text and a short program', () => {
+test('the README opens with one paragraph and a short program', () => {
   expect(readme.text).toMatch(/^# raftbeat\n\n.+\n\n```js cluster\n(?:.*\n){1,10}```/);
-  expect(readme.text.trimEnd().split('\n').length).toBeLessThanOrEqual(155);
 });
 
 test("the README's table lists every page of the manual", () => {

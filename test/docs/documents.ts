@@ -10,7 +10,7 @@ export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
  * - `script` (the default) and `commonjs`: it prints something and exits.
  * - `service`: it runs until SIGTERM, and prints "job" or "report" once its job runs.
  * - `postgres`, `mysql` and `mongodb`: a service that needs `DATABASE_URL`. On PostgreSQL, the page's
- *   `sql setup` block runs first.
+ *   `sql setup` block runs first, and a recipe without a pool gets the setup of postgres.md.
  * - `pod`: a service that needs a Kubernetes service account.
  * - `cluster`: a service that is started three times, with the variables that its page gives.
  * - `express`: a node with its own transport, which `express-transport.test.ts` runs under faults.
@@ -73,12 +73,22 @@ export function readDocument(path: string): Document {
   const text = readFileSync(join(ROOT, path), 'utf8');
   const slug = path.replace(/\.md$/, '').replaceAll('/', '-').toLowerCase();
   const fences = [...text.matchAll(/^```(js|ts)(?: (.+))?\n([\s\S]*?)^```/gm)];
-  const snippets = fences.map(([, language, tag = 'script', code = ''], index): Snippet => {
+  const snippets = fences.map(([, language, tag = 'script', shown = ''], index): Snippet => {
     const kind = KINDS.find((known) => known === tag);
     if (kind === undefined) throw new Error(`${path}: unknown code fence tag "${tag}"`);
+    const code = kind === 'postgres' ? withPostgresSetup(shown) : shown;
     return { name: `${slug}-${index}`, code, language: language as Snippet['language'], kind, page: text };
   });
   return { path, text, snippets };
+}
+
+/** Completes a recipe as its reader would, with the imports, `pool` and `jobs` of the program in postgres.md. */
+function withPostgresSetup(recipe: string): string {
+  if (recipe.includes('new pg.Pool')) return recipe;
+  const page = readFileSync(join(ROOT, 'src/docs/postgres.md'), 'utf8');
+  const [, pool, jobs] = /^```js postgres\n([\s\S]*?)^(const jobs = .*\n)/m.exec(page)!;
+  const startsReplica = /\b(startJobs|Replica)\(/.test(recipe);
+  return `${pool}${startsReplica ? '' : jobs}${recipe}`;
 }
 
 /** Returns a function that finds the page's program that contains `text`, and optionally replaces that text. */

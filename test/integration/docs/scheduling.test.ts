@@ -9,30 +9,30 @@ import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 const recipe = recipesOf('src/docs/scheduling.md');
 const operating = recipesOf('src/docs/operating-schedules.md');
 
-test('the admin route starts a manual run, and answers a request too many with an error', async ({
-  expect,
-}) => {
-  await using workspace = await Workspace.create();
-  const { code, ...snippet } = operating('runNow(');
-  // The manual run never ends, so the second request has to wait.
-  const slow = code.replace(
-    "for', scheduledAt);",
-    '$& if (scheduledAt.getFullYear() === 2025) return new Promise(() => {});',
-  );
-  const run = workspace.run([workspace.add({ ...snippet, code: slow })]);
-  const redo = () => fetch(workspace.withFreePorts('http://127.0.0.1:3000/redo'), { method: 'POST' });
-  await run.says(/sending the report/);
-  expect((await redo()).status).toBe(202);
-  await run.says(/2025-01-15T03:00/);
-  expect([(await redo()).status, (await redo()).status]).toEqual([202, 409]);
-});
-
 describe.runIf(await hasPostgres())('with PostgreSQL', () => {
   async function emptyDatabase() {
     const postgres = await startPostgres();
     onTestFinished(() => postgres.end());
     return { DATABASE_URL: postgres.url };
   }
+
+  test('the admin route starts a manual run, and answers a request too many with an error', async ({
+    expect,
+  }) => {
+    await using workspace = await Workspace.create();
+    const { code, ...snippet } = operating('runNow(');
+    // The manual run never ends, so the second request has to wait.
+    const slow = code.replace(
+      "for', scheduledAt);",
+      '$& if (scheduledAt.getFullYear() === 2025) return new Promise(() => {});',
+    );
+    const run = workspace.run([workspace.add({ ...snippet, code: slow })], await emptyDatabase());
+    const redo = () => fetch(workspace.withFreePorts('http://127.0.0.1:3000/redo'), { method: 'POST' });
+    await run.says(/sending the report/);
+    expect((await redo()).status).toBe(202);
+    await run.says(/2025-01-15T03:00/);
+    expect([(await redo()).status, (await redo()).status]).toEqual([202, 409]);
+  });
 
   test.for(['SIGINT', 'SIGTERM'] as const)('a long run finishes after %s', async (signal, { expect }) => {
     await using workspace = await Workspace.create();

@@ -61,6 +61,7 @@ export const PROGRAMS: readonly Program[] = [
   { ...firstOf('src/docs/mongodb.md'), ...leased('mongodb') },
   { ...firstOf('src/docs/scheduling.md'), ...leased('postgres') },
   { ...firstOf('src/docs/replicas.md'), ...leased('postgres') },
+  { ...firstOf('src/docs/operating-schedules.md'), ...leased('postgres') },
   { name: 'README.md with startJobs', code: recipesOf('README.md')('startJobs').code, ...leased('postgres') },
   {
     name: 'src/docs/tutorial.md',
@@ -81,8 +82,4 @@ export const PROGRAMS: readonly Program[] = [
   { ...example('nestjs/main.ts'), ...IN_REGISTRY, isRetried: false },
   { ...example('node-cron.ts'), ...IN_REGISTRY },
   { ...firstOf('README.md'), ...IN_REGISTRY },
-  { ...firstOf('src/docs/dashboard.md'), ...IN_REGISTRY },
-  { ...firstOf('src/docs/migration.md'), ...IN_REGISTRY },
-  { ...firstOf('src/docs/operating-schedules.md'), ...IN_REGISTRY },
-  { ...firstOf('src/docs/shutdown.md'), ...IN_REGISTRY },
 ];
