@@ -7,6 +7,7 @@
 // modules, so that a process loads only one copy. package.json arranges this with export conditions that
 // precede `require`: `module` for bundlers, and `module-sync` for Node.
 import { readFileSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { basename, posix } from 'node:path';
 import { build } from 'rolldown';
 import { tsImport } from 'tsx/esm/api';
@@ -25,8 +26,9 @@ await Promise.all([
 for (const name of libraries) {
   const esm = `${'../'.repeat(name.split('/').length)}${name}.js`;
   // The CommonJS declarations only re-export the ESM declarations. Otherwise a project that both imports and
-  // requires the package would see two distinct types for each class.
-  writeFileSync(`dist/cjs/${name}.d.cts`, `export * from '${esm}';\n`);
+  // requires the package would see two distinct types for each class. Before 5.8, and under
+  // "module": "node16", TypeScript resolves this re-export but reports an error for it.
+  writeFileSync(`dist/cjs/${name}.d.cts`, `// @ts-ignore\nexport * from '${esm}';\n`);
   // This `.cjs` file is meant for loaders that cannot require an ES module, but a bundler with custom export
   // conditions can also resolve to it. The file therefore tries the ES module first, and falls back to the
   // CommonJS build.
@@ -34,6 +36,22 @@ for (const name of libraries) {
     `dist/cjs/${name}.cjs`,
     `try {\n  module.exports = require('${esm}');\n} catch {\n  module.exports = require('./${basename(name)}-build.cjs');\n}\n`,
   );
+}
+
+// Pack only the declarations that an entry point reaches. The others stay in `dist`, because the incremental
+// `tsc -b` would not write a deleted file again when an entry point starts to need it.
+const shipped = reachableFrom(libraries).map((name) => `!/${name}.d.ts\n`);
+writeFileSync('dist/.npmignore', `*.d.ts\n${shipped.join('')}`);
+
+/** Returns the given modules, and all that their declarations import, directly or not. */
+function reachableFrom(entries) {
+  // `import` would first scan the whole compiler for its exports.
+  const { preProcessFile } = createRequire(import.meta.url)('typescript');
+  const names = new Set(entries);
+  for (const name of names)
+    for (const { fileName } of preProcessFile(readFileSync(`dist/${name}.d.ts`, 'utf8')).importedFiles)
+      if (fileName.startsWith('.')) names.add(nameOf(posix.join('dist', posix.dirname(name), fileName)));
+  return [...names];
 }
 
 function nameOf(file) {
