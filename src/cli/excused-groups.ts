@@ -1,4 +1,5 @@
 import { isSameNodeId } from '../core/node-id.js';
+import { leaderlessGroupsIn } from '../wire/phrases.js';
 import type { VotingStatus } from '../wire/voting-status.js';
 
 /** How many election timeouts a host gets to open its groups. */
@@ -72,9 +73,7 @@ type Leaderless = ReadonlyMap<ExcusedGroup['name'], boolean>;
 
 function leaderlessOn({ groupReport, leaderless, rejoining, health }: VotingStatus): Leaderless {
   // Older versions name up to three of these groups in their health text.
-  const inText = health?.text
-    .match(/^There is no leader in [1-3] of \d+ groups \((.+?)\)\. /)?.[1]
-    ?.split(', ');
+  const inText = leaderlessGroupsIn(health?.text ?? '');
   const named =
     groupReport?.leaderless ??
     (inText?.length === leaderless ? inText : []).map((name) => ({ name, isNew: false }));

@@ -11,8 +11,8 @@ import type { InstanceView } from '../runtime/operations/report.js';
 import { detached } from '../runtime/process/async-context.js';
 import type { SuccessorChoice } from '../runtime/successor-choice.js';
 import type { Waiters } from '../runtime/waiters.js';
-import { handoverHeadline } from '../wire/handover-text.js';
 import type { JobFault, JobStatus } from '../wire/metrics-reply.js';
+import { handoverHeadline } from '../wire/phrases.js';
 import { type GroupBackend, RaftGroup } from './group.js';
 import type { GroupCallbacks, GroupDriver } from './group-driver.js';
 

@@ -1,7 +1,7 @@
 import { describeDelay, describeJobFaults, stoppedHealth } from '../runtime/health/health.js';
 import { describeHandover, type PendingHandover } from '../runtime/health/waits.js';
-import { handoverHeadline } from '../wire/handover-text.js';
 import type { Health, RaftMetrics } from '../wire/metrics-reply.js';
+import { handoverHeadline } from '../wire/phrases.js';
 
 /**
  * Converts the inner node's health to the replica's health, which describes the shared record instead of a

@@ -1,7 +1,8 @@
 // How the page and the CLI tell raftbeat's own 401 from that of a proxy or of the application.
 
+import { TOKEN_REFUSAL } from '../../wire/phrases.js';
+
 export const TOKEN_CHALLENGE = 'Bearer realm="raftbeat"';
-export const TOKEN_REFUSAL = 'missing or invalid token';
 
 /** Either sign is enough, because some proxies rename `WWW-Authenticate` and others replace the body. */
 export function asksForToken(challenge: string | null | undefined, body: unknown): boolean {

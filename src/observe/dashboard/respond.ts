@@ -2,9 +2,9 @@
 import type { IncomingMessage } from 'node:http';
 import { type ErrorReply, RaftError, type RaftErrorCode, shortText } from '../../core/errors.js';
 import { isMisspelling } from '../../runtime/options/unknown-options.js';
+import { TOKEN_REFUSAL } from '../../wire/phrases.js';
 import { readAction, type SchedulesReply, type SchedulesRequest } from '../../wire/schedules.js';
 import { parseTime } from '../../wire/time.js';
-import { TOKEN_REFUSAL } from './challenge.js';
 import { dataResponse, htmlResponse, type PageResponse } from './responses.js';
 import { isSameToken, presentedToken } from './token.js';
 

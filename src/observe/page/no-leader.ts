@@ -1,13 +1,17 @@
 // Shortens `health.text` while there is no leader. That text is written for a log, and ends in disaster recovery.
 
+import {
+  NEXT_STEP,
+  NO_LEADER,
+  PREAMBLE,
+  RECORD_UNAVAILABLE,
+  RECOVER_COMMAND,
+  SYMPTOM,
+} from '../../wire/phrases.js';
+
 /** A full stop outside parentheses, which quote errors. */
 const SENTENCE_END = /\. (?![^(]*\))/;
-const HEADLINE = /^There is no leader\. /;
-/** The sentences that come before the cause. */
-const PREAMBLE = /^(There is no leader in|An event loop delay|\S+ is handing over|It is waiting for) /;
-const STEP = /^(Start|Call|If this persists)\b/;
-/** The sentences that describe a symptom, and give no advice. */
-const SYMPTOM = / (has not responded since|not running normally) /;
+const HEADLINE = new RegExp(`^${NO_LEADER}\\. `);
 
 export interface Summary {
   readonly cause: string;
@@ -19,11 +23,11 @@ export interface Summary {
 
 /** Returns null unless `text` explains why there is no leader. */
 export function summarizeNoLeader(text: string): Summary | null {
-  if (!text.startsWith('There is no leader')) return null;
+  if (!text.startsWith(NO_LEADER)) return null;
   const sentences = text.replace(HEADLINE, '').split(SENTENCE_END);
   const causes = sentences.findIndex((sentence) => !PREAMBLE.test(sentence)) + 1 || sentences.length;
   const rest = sentences.slice(causes);
-  const step = rest.find((sentence) => STEP.test(sentence)) ?? otherStepOf(text, rest);
+  const step = rest.find((sentence) => NEXT_STEP.test(sentence)) ?? otherStepOf(text, rest);
   return {
     cause: `${sentences.slice(0, causes).join('. ')}.`,
     nextStep: step === undefined ? '' : `${step}.`,
@@ -32,9 +36,9 @@ export function summarizeNoLeader(text: string): Summary | null {
 }
 
 function otherStepOf(text: string, rest: readonly string[]): string | undefined {
-  if (text.includes('`raftbeat recover'))
+  if (text.includes(RECOVER_COMMAND))
     return 'The cluster must be recovered by hand; the full diagnosis has the steps';
   const advice = rest.find((sentence) => !SYMPTOM.test(sentence));
-  if (advice !== undefined || !text.includes('cannot use the shared record')) return advice;
+  if (advice !== undefined || !text.includes(RECORD_UNAVAILABLE)) return advice;
   return 'Check the database or server that holds the record. The replicas keep retrying';
 }

@@ -1,4 +1,4 @@
-import { handoverHeadline } from '../../wire/handover-text.js';
+import { handoverHeadline } from '../../wire/phrases.js';
 import type { JobsReport } from '../../wire/schedules.js';
 
 /** The response to `?json`. */

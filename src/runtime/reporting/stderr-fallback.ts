@@ -1,4 +1,5 @@
 import type { RaftError, RaftErrorCode } from '../../core/errors.js';
+import { jobSubjectIn } from '../../wire/phrases.js';
 import type { RaftWarning } from '../health/warnings.js';
 
 /** Advice for errors that need an operator. */
@@ -23,9 +24,6 @@ const NOT_PRINTED: ReadonlySet<string> = new Set<RaftWarning['code']>([
 // could suppress the message about another job, or about a failed store.
 const MAX_JOBS_PER_CODE = 100;
 const MAX_CAUSES_PER_JOB = 100;
-
-/** Matches the words by which a message refers to a job or a schedule. */
-const JOB = /the whileLeader job(?: "(?:[^"\\]|\\.)*")?|schedule "(?:[^"\\]|\\.)*"/;
 
 /** The codes whose cause is in one group's own code. Other problems usually affect all groups alike. */
 const JOB_CODES: ReadonlySet<string> = new Set<RaftErrorCode>(['JOB_FAILED', 'LISTENER_FAILED']);
@@ -57,7 +55,7 @@ export class StderrFallback {
   print(event: 'error' | 'warning', { code, message }: RaftError | RaftWarning, group?: string): void {
     if (event === 'warning' && NOT_PRINTED.has(code)) return;
     const where = group === undefined ? '' : `in group ${JSON.stringify(group)}, `;
-    const job = (JOB_CODES.has(code) ? where : '') + (JOB.exec(message)?.[0] ?? '');
+    const job = (JOB_CODES.has(code) ? where : '') + (jobSubjectIn(message) ?? '');
     if (!this.#admit(code, job, causeOf(message))) return;
     const advice = ADVICE[code];
     const text = advice === undefined ? message : `${message}. What to do: ${advice}`;

@@ -3,7 +3,8 @@ import type { IncomingMessage } from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { tryParseJson } from '../../wire/parse-json.js';
-import { answeringId, mediaType } from './wire.js';
+import { answeringId } from '../../wire/phrases.js';
+import { mediaType } from './wire.js';
 
 /** The statuses with which a proxy reports that its backend is down. */
 const GATEWAY_ERRORS: ReadonlySet<unknown> = new Set([502, 503, 504]);

@@ -2,6 +2,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { RaftError, textOf } from '../../core/errors.js';
 import { isSameNodeId } from '../../core/node-id.js';
 import type { Receive } from '../../runtime/transport.js';
+import { misdirectedText } from '../../wire/phrases.js';
 import { AUTH_HEADER, type HttpAuth } from './auth.js';
 import { BaseHandler, type HttpReply, jsonResponse, remoteAddressOf } from './base-handler.js';
 import type { HttpSettings } from './options.js';
@@ -13,7 +14,6 @@ import {
   METHODS,
   MISDIRECTED,
   mediaType,
-  misdirectedText,
   TO_HEADER,
 } from './wire.js';
 

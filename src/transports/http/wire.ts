@@ -20,18 +20,6 @@ export const TO_HEADER = 'x-raftbeat-to';
 /** The status for a request that reached the wrong node (RFC 9110, section 15.5.20). */
 export const MISDIRECTED = 421;
 
-/** Returns the message with which the node `local` rejects a request for the node `to`. */
-export function misdirectedText(to: unknown, local: string): string {
-  return `request is addressed to ${to}, but this node is ${local}`;
-}
-
-/** Returns the `local` of a `misdirectedText`. Every release words that message alike, and sends no other field. */
-export function answeringId(message: unknown): string | undefined {
-  return typeof message === 'string'
-    ? /, but this node is ([^\s\p{Cc}]{1,300})$/u.exec(message)?.[1]
-    : undefined;
-}
-
 export function encodeHeader(ip: string): string {
   return encodeURIComponent(Buffer.from(ip).toString());
 }

@@ -1,9 +1,10 @@
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import { isSameNodeId } from '../../core/node-id.js';
+import { misdirectedText } from '../../wire/phrases.js';
 import { AUTH_HEADER, type HttpAuth } from '../http/auth.js';
 import { differentNode } from '../http/client-errors.js';
-import { decodeHeader, encodeHeader, misdirectedText, TO_HEADER } from '../http/wire.js';
+import { decodeHeader, encodeHeader, TO_HEADER } from '../http/wire.js';
 import type { LinkPeer } from './link.js';
 import { MessageSigner } from './message-signer.js';
 
