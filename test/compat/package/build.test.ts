@@ -2,6 +2,8 @@ import { build } from 'rolldown';
 import { expect, test, vi } from 'vitest';
 
 vi.mock('rolldown', () => ({ build: vi.fn() }));
+// Other tests are using the build.
+vi.mock('node:fs', async (original) => ({ ...(await original<object>()), writeFileSync: vi.fn() }));
 
 await import(new URL('../../../src/build.mjs', import.meta.url).href);
 const { external, output } = vi.mocked(build).mock.lastCall![0] as unknown as {

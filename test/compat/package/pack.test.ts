@@ -1,18 +1,23 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename } from 'node:path';
+import { basename, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { linksOf, readDocument } from '../../docs/documents.js';
+import { pack } from '../../support/tarball.js';
 
 const root = fileURLToPath(new URL('../../../', import.meta.url));
 const { exports, bin } = JSON.parse(readFileSync(`${root}package.json`, 'utf8'));
 
-/** Lists the published files without rebuilding, because other tests are using the build. */
-const args = ['pack', '--dry-run', '--json', '--ignore-scripts'];
-const [{ files }] = JSON.parse(execFileSync('npm', args, { cwd: root, encoding: 'utf8', stdio: 'pipe' }));
-const paths: readonly string[] = files.map(({ path }: { path: string }) => path);
+const builtAt = (): number => statSync(`${root}dist/index.js`).mtimeMs;
+const builtAtBeforePacking = builtAt();
+const paths: readonly string[] =
+  execFileSync('tar', ['-tzf', pack()], { encoding: 'utf8' }).match(/(?<=^package\/).+/gm) ?? [];
+
+const leaves = (target: unknown): string[] =>
+  typeof target === 'string' ? [target] : Object.values(target as object).flatMap(leaves);
 
 const ALLOWED = [
   /^package\.json$/,
@@ -28,6 +33,23 @@ const ALLOWED = [
 test('the package contains only the build output and the documentation', () => {
   expect(paths.filter((path) => !ALLOWED.some((pattern) => pattern.test(path)))).toEqual([]);
   for (const pattern of ALLOWED) expect(paths.some((path) => pattern.test(path))).toBe(true);
+});
+
+test('packing for a test leaves the build alone, because other tests are using it', () => {
+  expect(builtAt()).toBe(builtAtBeforePacking);
+});
+
+test('the package contains exactly the declarations that the compiler reaches from the entry points', () => {
+  const isDeclaration = (path: string): boolean => /\.d\.c?ts$/.test(path);
+  const entries = leaves(exports)
+    .filter(isDeclaration)
+    .map((path) => root + path);
+  const reached = ts
+    .createProgram(entries, { module: ts.ModuleKind.NodeNext, noLib: true, types: [] })
+    .getSourceFiles()
+    .map(({ fileName }) => relative(root, fileName).replaceAll(sep, '/'))
+    .filter((path) => path.startsWith('dist/'));
+  expect(paths.filter(isDeclaration).sort()).toEqual(reached.sort());
 });
 
 test('every built file has a source file', () => {
@@ -61,8 +83,6 @@ test('no file in the package refers to a source map, because source maps are not
 });
 
 test('the package contains every file that `exports` in package.json points to', () => {
-  const leaves = (target: unknown): string[] =>
-    typeof target === 'string' ? [target] : Object.values(target as object).flatMap(leaves);
   const targets = leaves(exports);
   const wanted = [...targets, ...Object.values(bin as Record<string, string>)];
   expect(wanted.length).toBeGreaterThan(20);

@@ -23,8 +23,8 @@ try {
   for (const file of ['package.json', 'package-lock.json'])
     copyFileSync(join(ROOT, file), join(folder, file));
   // Delete the dev dependencies instead of using `npm sbom --omit=dev`. That flag would also drop any runtime
-  // package that a dev dependency uses too.
-  npm('pkg', 'delete', 'devDependencies');
+  // package that a dev dependency uses too. Delete the optional peers too, which npm 10 would keep.
+  npm('pkg', 'delete', 'devDependencies', 'peerDependencies');
   npm('install', '--package-lock-only', '--offline', '--ignore-scripts');
   process.stdout.write(npm('sbom', '--package-lock-only', '--sbom-format=cyclonedx', '--sbom-type=library'));
 } finally {
