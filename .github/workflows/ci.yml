@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        node: [20, 22, 24]
+        node: [20, 22, 24, 26]
         group: [basics, packaging, programs, servers, records]
     runs-on: ubuntu-latest
     container:
@@ -33,6 +33,21 @@ jobs:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
       - run: .github/install-micromamba.sh
       - run: .ci/run ${{ inputs.full && '--full' || '' }} ${{ matrix.group }}
+  # The packed package on the oldest supported Node and TypeScript. The development tools run on a newer Node.
+  oldest:
+    runs-on: ubuntu-latest
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+        with:
+          node-version: 20.19.0
+      - run: echo "OLDEST_NODE=$(command -v node)" >> "$GITHUB_ENV"
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npx tsx test/compat/package/installed/run.ts --node "$OLDEST_NODE" --typescript 5.0
   laptops:
     strategy:
       fail-fast: false

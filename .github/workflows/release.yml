@@ -6,7 +6,21 @@ on:
     types: [published]
 permissions: {}
 jobs:
+  tag:
+    runs-on: ubuntu-latest
+    permissions:
+      contents: read
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - name: Compare the tag with the version
+        run: |
+          version=$(node --print "require('./package.json').version")
+          if [ "${GITHUB_REF_NAME#v}" != "$version" ]; then
+            echo "::error::The tag is $GITHUB_REF_NAME, but package.json has version $version"
+            exit 1
+          fi
   checks:
+    needs: tag
     uses: ./.github/workflows/ci.yml
     with:
       full: true

@@ -11,7 +11,8 @@ import { makeDirectory } from '../../support/temp-directory.js';
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const jobsOf = (workflow: string) =>
   parse(readFileSync(join(ROOT, `.github/workflows/${workflow}.yml`), 'utf8')).jobs;
-const [ci, nightly] = [jobsOf('ci'), jobsOf('nightly')];
+const [ci, nightly, release] = ['ci', 'nightly', 'release'].map(jobsOf);
+const { engines, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
 const GROUPS: readonly string[] = ci.run.strategy.matrix.group;
 const VERIFY = 'run --silent verify -- ';
 
@@ -59,6 +60,28 @@ test('the workflows run every part of npm run verify, except windows', async () 
   const existing = tsx('test/verify.ts').stdout.match(/(?<=^ {2})[\w-]+/gm) ?? [];
   const run = [...(await dryRun()).parts, ...nightly.verify.strategy.matrix.part, 'mutation'];
   expect(run.sort()).toEqual(existing.filter((part) => part !== 'windows').sort());
+});
+
+test('the ci workflow tests the oldest Node that `engines` allows', () => {
+  const oldest = `${engines.node.replace('>=', '')}.0`;
+  expect(ci.oldest.steps[1].with).toEqual({ 'node-version': oldest });
+});
+
+test.each([
+  [`v${version}`, 0],
+  [version, 0],
+  ['v0.0.1', 1],
+  [`v${version}-rc.1`, 1],
+  ['', 1],
+])('a release first checks its tag, and for "%s" exits with %i', (tag, status) => {
+  expect(release.checks.needs).toBe('tag');
+  const env = { ...process.env, GITHUB_REF_NAME: tag };
+  const check = spawnSync('bash', ['-ec', release.tag.steps.at(-1).run], {
+    cwd: ROOT,
+    env,
+    encoding: 'utf8',
+  });
+  expect(check).toMatchObject({ status, stdout: status === 0 ? '' : expect.stringContaining(version) });
 });
 
 test('the nightly workflow runs every part of mutation testing', () => {

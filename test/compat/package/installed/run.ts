@@ -2,6 +2,9 @@
  * Installs the packed tarball and tests it with `import`, `require`, bundlers and the CLI.
  *
  *     npm run verify -- package
+ *
+ * `--node PATH` runs the package on another Node, which may be too old for the development tools.
+ * `--typescript VERSION` installs that compiler, and checks the declarations with it.
  */
 import { spawnSync } from 'node:child_process';
 import {
@@ -16,6 +19,7 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { parseArgs } from 'node:util';
 import { type BuildOptions, build } from 'esbuild';
 import { build as rolldown } from 'rolldown';
 import { freeAddresses } from '../../../support/ports.js';
@@ -31,7 +35,12 @@ const INTERNAL_MEMBER = `import type { RaftCore } from 'raftbeat';
 export type State = RaftCore['state'];
 `;
 
-const { exports, peerDependencies, version } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8'));
+const { node, typescript } = parseArgs({
+  options: { node: { type: 'string', default: process.execPath }, typescript: { type: 'string' } },
+}).values;
+const { bin, exports, peerDependencies, version } = JSON.parse(
+  readFileSync(join(ROOT, 'package.json'), 'utf8'),
+);
 const entries = Object.keys(exports)
   .filter((name) => name !== './package.json')
   .map((name) => name.replace('.', 'raftbeat'));
@@ -64,7 +73,7 @@ async function check(name: string, action: () => Promise<string> | string, expec
 /** Creates the consumer project. */
 function install(): void {
   writeFileSync(join(folder, 'package.json'), '{ "private": true, "type": "module" }');
-  run('npm', [...INSTALL, tarball()]);
+  run('npm', [...INSTALL, tarball(), ...(typescript === undefined ? [] : [`typescript@${typescript}`])]);
   // Link the optional packages. Do not run npm afterwards, because npm would prune the folders that these
   // links point to.
   for (const name of [...Object.keys(peerDependencies), '@types/node']) {
@@ -113,7 +122,7 @@ async function checkOneCopy(): Promise<void> {
   for (const options of variants)
     await check(
       `one copy, esbuild with ${JSON.stringify(options)}`,
-      async () => run(process.execPath, [await bundled('both.mjs', options)]),
+      async () => run(node, [await bundled('both.mjs', options)]),
       'true',
     );
   const file = join(folder, 'rolled.mjs');
@@ -121,64 +130,76 @@ async function checkOneCopy(): Promise<void> {
     'one copy, rolldown',
     async () => {
       await rolldown({ input: join(folder, 'both.mjs'), platform: 'node', output: { file } });
-      return run(process.execPath, [file]);
+      return run(node, [file]);
     },
     'true',
   );
 }
 
+async function checkTypes(): Promise<void> {
+  const compiler = join(typescript === undefined ? ROOT : folder, 'node_modules/typescript');
+  const release: string = JSON.parse(readFileSync(join(compiler, 'package.json'), 'utf8')).version;
+  const tsc = [join(compiler, 'bin/tsc'), '--noEmit', '--strict', '--target', 'es2022', '--types', 'node'];
+  // TypeScript 5 defaults to node10 resolution under "module": "commonjs". TypeScript 6 deprecates it.
+  if (!release.startsWith('5.')) tsc.push('--ignoreDeprecations', '6.0');
+  copyFileSync(join(folder, 'types.ts'), join(folder, 'types.cts'));
+  for (const [file, module, resolution] of [
+    ['types.ts', 'NodeNext', 'NodeNext'],
+    ['types.cts', 'NodeNext', 'NodeNext'],
+    ['types.cts', 'Node16', 'Node16'],
+    ['types.ts', 'CommonJS', 'node10'],
+    ['types.ts', 'ESNext', 'bundler'],
+  ] as const)
+    await check(
+      `TypeScript ${release}, ${file}, ${resolution}, without skipLibCheck`,
+      () => run(node, [...tsc, '--module', module, '--moduleResolution', resolution, file]),
+      '',
+    );
+}
+
 async function checkAll(): Promise<void> {
   install();
+  console.log(`Node ${run(node, ['--version']).trim()}`);
   writeFileSync(join(folder, 'imports.mjs'), loaderProgram('import'));
   writeFileSync(join(folder, 'requires.cjs'), loaderProgram('require'));
   writeFileSync(
     join(folder, 'types.ts'),
     entries.map((name, at) => `export * as e${at} from '${name}';\n`).join('') + INTERNAL_MEMBER,
   );
-  await check('node, import', () => run(process.execPath, ['imports.mjs']), 'imported');
-  await check('node, require', () => run(process.execPath, ['--no-warnings', 'requires.cjs']), 'imported');
+  await check('node, import', () => run(node, ['imports.mjs']), 'imported');
+  await check('node, require', () => run(node, ['--no-warnings', 'requires.cjs']), 'imported');
   await check(
     'node, require without require(esm)',
-    () => run(process.execPath, ['--no-experimental-require-module', 'requires.cjs']),
+    () => run(node, ['--no-experimental-require-module', 'requires.cjs']),
     'imported',
   );
   const ips = await freeAddresses(3);
-  await check('node, an election', () => run(process.execPath, ['program.mjs', ...ips]), 'elected');
+  await check('node, an election', () => run(node, ['program.mjs', ...ips]), 'elected');
   await check(
     'listeners, with the newest eventemitter3',
-    () => run(process.execPath, ['listeners.mjs']),
+    () => run(node, ['listeners.mjs']),
     'on once on context',
   );
   await check('the command', () => run('npx', ['raftbeat', '--version']), version);
-  const tsc = [join(ROOT, 'node_modules/typescript/bin/tsc'), '--noEmit', '--strict', '--target', 'es2023'];
-  // TypeScript 5 defaults to node10 resolution under "module": "commonjs".
-  const commonJs = ['CommonJS', '--ignoreDeprecations', '6.0', '--moduleResolution', 'node10'];
-  for (const module of [['NodeNext'], commonJs, ['ESNext', '--moduleResolution', 'bundler']])
-    await check(
-      `types, ${module.at(-1)}, without skipLibCheck`,
-      () => run(process.execPath, [...tsc, '--types', 'node', '--module', ...module, 'types.ts']),
-      '',
-    );
-  copyFileSync(join(folder, 'types.ts'), join(folder, 'types.cts'));
   await check(
-    'types, NodeNext from CommonJS, without skipLibCheck',
-    () => run(process.execPath, [...tsc, '--types', 'node', '--module', 'NodeNext', 'types.cts']),
-    '',
+    'node, the command',
+    () => run(node, [join('node_modules/raftbeat', bin.raftbeat), '--version']),
+    version,
   );
+  await checkTypes();
   await check(
     'bundled for node',
-    async () => run(process.execPath, [await bundled('program.mjs', { platform: 'node' }), ...ips]),
+    async () => run(node, [await bundled('program.mjs', { platform: 'node' }), ...ips]),
     'elected',
   );
   await check(
     'bundled for node, as an ES module',
-    async () =>
-      run(process.execPath, [await bundled('program.mjs', { platform: 'node', format: 'esm' }), ...ips]),
+    async () => run(node, [await bundled('program.mjs', { platform: 'node', format: 'esm' }), ...ips]),
     'elected',
   );
   await check(
     'bundled for browsers',
-    async () => run(process.execPath, [await bundled('page.mjs', { platform: 'browser', minify: true })]),
+    async () => run(node, [await bundled('page.mjs', { platform: 'browser', minify: true })]),
     'elected',
   );
   await checkOneCopy();
