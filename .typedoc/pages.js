@@ -17,10 +17,6 @@ export function load(app) {
   app.on(Application.EVENT_BOOTSTRAP_END, () => {
     app.options.setValue('projectDocuments', paths);
     app.options.setValue('categoryOrder', [...new Set(pages.map(({ group }) => group))]);
-    app.options.setValue('markdownItLoader', ({ renderer: { rules } }) => {
-      rules.table_open = () => '<div class="table" tabindex="0"><table>';
-      rules.table_close = () => '</table></div>';
-    });
   });
   app.converter.on(Converter.EVENT_CREATE_DOCUMENT, (_context, page) => {
     const { name, group, path } = pages[paths.indexOf(app.files.getReflectionPath(page))];
@@ -33,7 +29,7 @@ export function load(app) {
     searchFieldWeights.headings = searchFieldWeights.name;
     for (const [index, page] of searchResults.entries()) {
       if (!page.isDocument()) continue;
-      const text = readFileSync(app.files.getReflectionPath(page), 'utf8');
+      const text = page.content.map((part) => part.text).join('');
       searchFields[index].headings = text.match(/(?<=^## ).*/gm)?.join(' ') ?? '';
     }
   });

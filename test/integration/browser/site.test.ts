@@ -1,6 +1,8 @@
 import { execFile } from 'node:child_process';
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { promisify } from 'node:util';
+import { inflateSync } from 'node:zlib';
+import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { closeBrowser, openPage } from '../../support/servers/chromium.js';
 
@@ -16,6 +18,14 @@ afterAll(closeBrowser);
 function manualPages(): readonly string[] {
   const all = readdirSync(new URL('documents/', SITE));
   return [...all.filter((name) => !/^Examples\..+\.html$/.test(name)), 'Examples.express.ts.html'];
+}
+
+async function search(page: Page, query: string): Promise<Locator> {
+  await page.locator('#tsd-search-trigger').click();
+  await page.locator('#tsd-search-input').fill(query);
+  const results = page.locator('#tsd-search-results a');
+  await results.first().waitFor();
+  return results;
 }
 
 test('the home page links to the quick start, a working playground, the manual and the API', async () => {
@@ -70,9 +80,9 @@ test('on a laptop, code blocks hold 90 columns and never scroll sideways', async
 });
 
 test.each([
-  ['quorum', 'Guarantees'],
+  ['quorum', 'Guarantees.Quorum'],
   ['split brain', 'Guarantees'],
-  ['failover', 'Choosing a timeout'],
+  ['failover', 'PostgreSQL.Failover'],
   ['graceful shutdown', 'Graceful shutdown'],
   ['heartbeat', 'Choosing a timeout'],
   ['idempotent', 'Jobs'],
@@ -82,27 +92,56 @@ test.each([
   ['RaftNode', 'raftbeat.RaftNode'],
 ])('searching for "%s" lists "%s" among the first three results', async (query, title) => {
   const page = await openPage(new URL('index.html', SITE).href);
-  await page.locator('#tsd-search-trigger').click();
-  await page.locator('#tsd-search-input').fill(query);
-  const results = page.locator('#tsd-search-results a');
-  await results.first().waitFor();
+  const results = await search(page, query);
   const titles = (await results.allTextContents()).map((text) => text.trim());
   expect(titles.slice(0, 3)).toContain(title);
   await results.nth(titles.indexOf(title)).click();
   await page.locator('.col-content', { hasText: query }).waitFor();
 });
 
-test('on a phone, the pages of the manual fit the screen, and wide tables scroll', async () => {
+test('searching for a subheading leads to its section', async () => {
+  const page = await openPage(new URL('documents/Jobs.html', SITE).href);
+  const text = await page.locator('.tsd-typography h3').last().innerText();
+  await page.goto(new URL('index.html', SITE).href);
+  await (await search(page, text)).first().click();
+  expect(await page.locator('h3:target').innerText()).toBe(text);
+});
+
+test('the search index links to every heading of the manual', () => {
+  const read = (path: string): string => readFileSync(new URL(path, SITE), 'utf8');
+  const [, compressed = ''] = read('assets/search.js').split('"');
+  const indexed = inflateSync(Buffer.from(compressed, 'base64'))
+    .toString()
+    .match(/documents\/[^"]+#[^"]+/g);
+  const headings = manualPages()
+    .filter((name) => name !== 'Changelog.html')
+    .map((name) => `documents/${name}`)
+    .flatMap((path) => [...read(path).matchAll(/<h[2-6] id="(.+?)"/g)].map(([, id]) => `${path}#${id}`));
+  expect(indexed?.sort()).toEqual(headings.sort());
+});
+
+test('on a phone, the pages of the manual and their tables fit the screen', async () => {
   const page = await openPage('about:blank', PHONE);
-  const pages = manualPages();
-  let scrolling = 0;
-  for (const name of pages) {
-    await page.goto(new URL(`documents/${name}`, SITE).href);
-    expect(await page.evaluate('document.documentElement.scrollWidth'), name).toBe(PHONE.width);
-    scrolling += await page
+  let tables = 0;
+  for (const path of ['index.html', ...manualPages().map((name) => `documents/${name}`)]) {
+    await page.goto(new URL(path, SITE).href);
+    expect(await page.evaluate('document.documentElement.scrollWidth'), path).toBe(PHONE.width);
+    const overflows = await page
       .locator('.table')
-      .evaluateAll((tables) => tables.filter((table) => table.scrollWidth > table.clientWidth).length);
+      .evaluateAll((all) => all.map((table) => table.scrollWidth - table.clientWidth));
+    expect(Math.max(0, ...overflows), path).toBe(0);
+    tables += overflows.length;
   }
-  expect(pages.length).toBeGreaterThan(20);
-  expect(scrolling).toBeGreaterThan(0);
+  expect(tables).toBeGreaterThan(20);
+});
+
+test("on a phone, each cell of a table shows its column's heading", async () => {
+  const table = (await openPage(new URL('index.html', SITE).href, PHONE)).locator('table').first();
+  const labels = await table
+    .locator('tr:last-child td')
+    .evaluateAll((all) =>
+      all.map((cell) => cell.ownerDocument.defaultView.getComputedStyle(cell, '::before').content),
+    );
+  expect(labels.length).toBeGreaterThan(1);
+  expect(labels).toEqual((await table.locator('th').allTextContents()).map((text) => `"${text}"`));
 });
