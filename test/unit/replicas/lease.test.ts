@@ -72,6 +72,19 @@ describe('a lease', () => {
     },
   );
 
+  test.each([
+    ['trusts a new holder if an unchanged value was read since the outage', true, 'next'],
+    ['does not trust a new holder that is first read after an outage', false, undefined],
+  ])('%s', async (_, hasReadAgain, label) => {
+    const { lease, state, see } = setUp();
+    await see({});
+    lease.noteOutage();
+    state.now += OTHER.timeoutMs;
+    if (hasReadAgain) await see({});
+    await see({ writer: 'n', label: 'next', term: 6 });
+    expect(lease.otherHolder?.label).toBe(label);
+  });
+
   test('gives up a renewal after two compare-and-swap mismatches', async () => {
     const { lease, record, hold } = setUp();
     await hold();

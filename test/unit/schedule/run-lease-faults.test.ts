@@ -36,6 +36,18 @@ describe.each(sweepOr<readonly Kind[]>(KINDS, ['replicas']))("a former leader's 
     expect([signal.aborted, service.starts.length]).toEqual([isAborted, isAborted ? 2 : 1]);
   });
 
+  test('is aborted after several suspends that only together outlast its lease', async () => {
+    const { service, holder, signal } = await detached(kind);
+    const aborted: boolean[] = [];
+    for (let suspend = 0; suspend < 3; suspend++) {
+      holder.clock.suspend();
+      await service.world.advance(2_500);
+      holder.clock.resume();
+      aborted.push(signal.aborted);
+    }
+    expect(aborted).toEqual([false, false, true]);
+  });
+
   test.each([8.5, 9.9, 19.9])(
     'continues after deleteState() at %d s, without a false report',
     async (second) => {
