@@ -1,18 +1,26 @@
 import { test } from 'vitest';
+import type { Size } from './cluster.js';
 import { soak } from './soak.js';
 
-const SIZES = ['heap', 'buffers', 'sockets', 'handles', 'descriptors', 'files'];
+/**
+ * The most that an idle leader may hold. Five samples are too few for a trend, so this test finds only what leaks
+ * with each request. `run.ts` and the aging test find slower leaks.
+ */
+const LIMITS: Size = { heap: 20e6, buffers: 10e6, sockets: 40, handles: 20, descriptors: 70, files: 1e6 };
 
 test.concurrent.for(['http', 'websocket'] as const)(
-  'a short soak run over %s performs writes, changes leaders and measures resource usage',
+  'a short soak run over %s stays within its limits on memory, handles and files',
   { timeout: 600_000 },
   async (transport, { expect }) => {
-    const { writes, elections, slopes } = await soak({ ms: 0, transport });
+    const { writes, elections, samples } = await soak({ ms: 0, transport });
     expect(writes).toBeGreaterThan(0);
     expect(elections).toBeGreaterThan(5);
-    const measured = slopes.map(({ peer, of }) => `${peer} ${of}`);
-    expect(measured).toEqual([0, 1].flatMap((peer) => SIZES.map((size) => `${peer} ${size}`)));
-    for (const { perHour, error } of slopes) expect([perHour, error].every(Number.isFinite)).toBe(true);
-    expect(slopes.find(({ of }) => of === 'heap')?.mean).toBeGreaterThan(1e6);
+    const sizes = samples.flatMap((sample) => sample.sizes);
+    expect(sizes).toHaveLength(10);
+    for (const size of sizes) {
+      expect(size.heap).toBeGreaterThan(1e6);
+      for (const name of Object.keys(LIMITS) as (keyof Size)[])
+        expect(size[name], name).toBeLessThanOrEqual(LIMITS[name]);
+    }
   },
 );
