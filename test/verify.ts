@@ -193,6 +193,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     isDeterministic: true,
     commands: [`${tests('verification/simulation')} ${LONG_TIMEOUT}`],
   },
+  aging: {
+    about: 'leaks and slowdowns in 10,000 leader changes and a year of daily runs, on virtual time',
+    minutes: 4,
+    isDeterministic: true,
+    commands: [`${tests('stress/aging')} ${LONG_TIMEOUT} --silent=false`],
+  },
   traces: { about: 'replay of recorded Nacos traces', minutes: 1, folders: ['compat/traces'] },
   nacos: {
     about: 'mixed clusters with emulated Nacos peers, with failovers under load',

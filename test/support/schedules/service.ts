@@ -17,6 +17,7 @@ import {
 } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect } from 'vitest';
+import type { RegistryLimits } from '../../../src/core/registry/limits.js';
 import { MemoryGroupStore } from '../../../src/host/group-store.js';
 import { SimRandom } from '../../../src/testing/sim/random.js';
 import { A, B, C, L, TIMING } from '../constants.js';
@@ -127,8 +128,9 @@ export class Instance {
       transport: new TestTransport(network, clock),
       store,
     };
+    const { usesRecord, registryLimits } = this.#service;
     return kind === 'nodes'
-      ? new RaftNode({ ...options, registry: !this.#service.usesRecord } as never)
+      ? new RaftNode({ ...options, registry: !usesRecord && (registryLimits ?? true) } as never)
       : new RaftHost(options as never);
   }
 
@@ -173,6 +175,7 @@ export class Service {
   readonly handoverMs: number;
   readonly leaderTimeoutMs: number;
   readonly logger: Logger | undefined;
+  readonly registryLimits: Partial<RegistryLimits> | undefined;
 
   constructor(
     kind: Kind,
@@ -185,11 +188,13 @@ export class Service {
       handoverMs = HANDOVER_MS,
       leaderTimeoutMs = L,
       logger = undefined as Logger | undefined,
+      registryLimits = undefined as Partial<RegistryLimits> | undefined,
     } = {},
   ) {
     this.handoverMs = handoverMs;
     this.leaderTimeoutMs = leaderTimeoutMs;
     this.logger = logger;
+    this.registryLimits = registryLimits;
     this.kind = kind;
     this.usesRecord = usesRecord;
     this.world = world;
