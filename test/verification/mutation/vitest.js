@@ -67,6 +67,7 @@ async function cleanUp(cleanups) {
 }
 
 function testsOf(task) {
+  if (task.mode === 'skip' || task.mode === 'todo') return [];
   return task.type === 'test' ? [task] : task.tasks.flatMap(testsOf);
 }
 
