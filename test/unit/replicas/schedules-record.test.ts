@@ -4,7 +4,7 @@ import { MongoClient } from 'mongodb';
 import pg from 'pg';
 import { inMysql } from 'raftbeat/mysql';
 import { inKubernetes, inMongo, inPostgres } from 'raftbeat/replicas';
-import { afterAll, beforeEach, expect, test, vi } from 'vitest';
+import { beforeAll, beforeEach, expect, test, vi } from 'vitest';
 import { isSameLocation } from '../../../src/replicas/record-location.js';
 import { SCHEDULES_RECORD } from '../../../src/replicas/schedules-record.js';
 import { makeDirectory } from '../../support/temp-directory.js';
@@ -12,9 +12,14 @@ import { makeDirectory } from '../../support/temp-directory.js';
 // None of these records connects before its first call.
 const pool = new pg.Pool();
 const collection = new MongoClient('mongodb://127.0.0.1/app').db().collection('raftbeat');
-const [directory, remove] = await makeDirectory();
-for (const file of ['token', 'ca.crt']) writeFileSync(join(directory, file), 'unused');
-afterAll(remove);
+let directory: string;
+
+beforeAll(async () => {
+  const [path, remove] = await makeDirectory();
+  directory = path;
+  for (const file of ['token', 'ca.crt']) writeFileSync(join(directory, file), 'unused');
+  return remove;
+});
 
 const OPEN = {
   PostgreSQL: (name: string) => inPostgres(pool, name, { schema: 'jobs' }),

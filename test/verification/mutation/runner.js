@@ -12,7 +12,7 @@ import { load, run } from './vitest.js';
 
 /**
  * The test files to run for each part of the library. They must import the source directly, and use no child
- * processes or builds.
+ * processes, builds or top-level `await`.
  */
 const TESTS = {
   // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
