@@ -49,7 +49,12 @@ export function candidateSets(directory: string): Readonly<Record<string, readon
       node('WebSocket, lan', { preset: 'lan', ...websocket }, 500),
       node('WebSocket, release', { ...release, ...websocket }),
     ],
-    replicas: [replica('Kubernetes', kubernetes), replica('MongoDB', mongo), replica('MySQL', mysql)],
+    replicas: [
+      replica('Kubernetes', kubernetes),
+      replica('MongoDB', mongo),
+      replica('MySQL', mysql),
+      create('raftbeat, replica, defaults', 'replica', { ...handsOver, service: postgres, timeoutMs: 5_000 }),
+    ],
     rivals: [
       new EtcdServers(`${directory}/servers`),
       create('etcd3 Election', 'etcd-election', {

@@ -129,7 +129,7 @@ export class Processes implements Candidate {
     // raftbeat does not hand over after a crash within one timeout of the election.
     const electedAt = await (await this.#leader()).worker.ask('leadsAfter', 0);
     const remainingMs = Math.max(0, electedAt + this.timeoutMs - nowMs());
-    const leader = await this.#calm(remainingMs + Math.random() * CALM_MS);
+    const leader = await this.#calm(remainingMs + this.#randomPhaseMs());
     const others = this.#members.filter((member) => member !== leader);
     const gapMs = await inTurn(async () => {
       const at = nowMs();
@@ -163,13 +163,18 @@ export class Processes implements Candidate {
    *
    * @param waitMs a further wait. It must be random, so that trials cover the whole heartbeat interval
    */
-  async #calm(waitMs: number = CALM_MS + Math.random() * CALM_MS): Promise<Member> {
+  async #calm(waitMs: number = CALM_MS + this.#randomPhaseMs()): Promise<Member> {
     await this.#leader();
     // A job reports its own start, which saves the cost of polling.
     if (this.crash === undefined) await this.#watch();
     await Promise.all(this.#members.map(({ worker }) => worker.ask('isReady')));
     await delay(waitMs);
     return this.#leader();
+  }
+
+  /** No candidate's heartbeat interval exceeds a fifth of its timeout. */
+  #randomPhaseMs(): number {
+    return Math.random() * Math.max(CALM_MS, this.timeoutMs / 5);
   }
 
   /** Measures the delay from the time `at` until another process becomes the leader. */
