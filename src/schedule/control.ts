@@ -1,7 +1,7 @@
 import { checkOption, RaftError, shortText } from '../core/errors.js';
+import { isBuiltIn } from '../runtime/built-in.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { isBuiltIn } from '../runtime/process/built-in.js';
 import { findRegistration, type Registration, type ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
 import { decodeState, type State } from './state/state.js';

@@ -1,6 +1,6 @@
 import type { StoredState } from '../core/outputs.js';
 import type { GroupStore } from '../host/group-store.js';
-import { isBuiltIn } from '../runtime/process/built-in.js';
+import { isBuiltIn } from '../runtime/built-in.js';
 import { type ContractCase, check } from './contract.js';
 import {
   casesOf,

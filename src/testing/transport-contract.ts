@@ -1,6 +1,6 @@
 import type { Beat, RaftRequest } from '../core/messages.js';
 import type { PeerSnapshot } from '../core/peer.js';
-import { isBuiltIn } from '../runtime/process/built-in.js';
+import { isBuiltIn } from '../runtime/built-in.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import type { RaftReply, StateReply } from '../wire/replies.js';
 import { type ContractCase, check, show } from './contract.js';

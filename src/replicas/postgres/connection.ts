@@ -1,4 +1,4 @@
-import { isBuiltIn } from '../../runtime/process/built-in.js';
+import { isBuiltIn } from '../../runtime/built-in.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
 import { LOGIN_TIMEOUT_MS, type OwnedConnection } from '../connection-owner.js';
