@@ -167,3 +167,33 @@ describe('when a node with a failed job (no `retry` option) is re-elected', () =
     expect(failover.tryRepeat(owner, true)).toBe(false);
   });
 });
+
+test.each([
+  { peers: [B, C], failed: [B, C], isEverywhere: true },
+  { peers: [B, C], failed: [B], isEverywhere: false },
+  { peers: [], failed: [], isEverywhere: false },
+])(
+  'with the peers $peers, a failure on $failed counts as everywhere: $isEverywhere',
+  ({ peers, failed, isEverywhere }) => {
+    const { owner, failover } = newFailover();
+    owner.successors = peers;
+    for (const ip of failed) {
+      failover.onLeader(ip);
+      owner.peersWithFailedJob.add(ip);
+    }
+    expect(failover.hasFailedEverywhere(owner)).toBe(isEverywhere);
+  },
+);
+
+test('a new leader waits for an unheard voter only until its request would time out', async () => {
+  const { owner, world, failover } = newFailover();
+  owner.elect();
+  owner.hasUnheardVoter = () => true;
+  owner.peersWithFault.add(B).add(C);
+  failover.onLeader(A);
+  void failover.transfer(owner);
+  await world.advance(0.9 * timing.requestTimeoutMs);
+  expect(owner.transfers).toHaveLength(0);
+  await world.advance(0.2 * timing.requestTimeoutMs);
+  expect(owner.transfers).toHaveLength(1);
+});
