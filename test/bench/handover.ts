@@ -15,6 +15,7 @@ const { values } = parseArgs({
   options: { baseline: { type: 'string' }, rounds: { type: 'string', default: '100' } },
 });
 const TIMEOUT_MS = 500;
+const WARM_UP_ROUNDS = 20;
 const directory = mkdtempSync(join(tmpdir(), 'raftbeat-handover-'));
 const ignore = (): void => {};
 
@@ -83,6 +84,9 @@ for (const kind of KINDS) {
     name: at === 0 ? 'this build' : 'baseline',
     gaps: [] as number[],
   }));
+  // Both builds share Node's own code, so the one that goes first would pay for compiling it.
+  for (let round = 0; round < WARM_UP_ROUNDS * kind.share; round++)
+    for (const { nodes } of sides) await measure(nodes, kind);
   for (let round = 0; round < Number(values.rounds) * kind.share; round++)
     for (const { nodes, gaps } of round % 2 === 0 ? sides : sides.toReversed())
       gaps.push(await measure(nodes, kind));
