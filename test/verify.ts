@@ -270,7 +270,7 @@ function list(): void {
 /** Runs the parts, prints a summary, and returns whether all of them passed. */
 async function verify(parts: readonly string[]): Promise<boolean> {
   if (!(await run('npm run --silent build', false)).isGood) return false;
-  // Pack now, before any test uses the build.
+  // Pack once for all parts.
   tarball();
   const foreground = parts.filter((name) => PARTS[name]?.isDeterministic !== true);
   const background = parts.filter((name) => !foreground.includes(name));

@@ -1,8 +1,11 @@
 // Follows "Restoring the database" in replicas.md with each database's own tools.
+
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { MongoClient } from 'mongodb';
+import pg from 'pg';
 import { startJobs } from 'raftbeat/jobs';
+import { inPostgres } from 'raftbeat/replicas';
 import { describe, expect, test } from 'vitest';
 import { readDocument } from '../../docs/documents.js';
 import { cleanups } from '../../support/cleanups.js';
@@ -133,4 +136,27 @@ describe.each([
     expect(await db.countUsers()).toBe(1);
     await works();
   });
+});
+
+test.runIf(await hasPostgres()).each([
+  ["only raftbeat's table", 'public'],
+  ['your tables too', 'app'],
+])('a restore leaves the record alone in a schema that holds %s', async (contents, usersSchema) => {
+  const [directory, remove] = await makeDirectory();
+  cleanups.push(remove);
+  const db = await onPostgres(directory);
+  const pool = new pg.Pool({ connectionString: db.url });
+  cleanups.push(() => pool.end());
+  await pool.query(`CREATE SCHEMA app; ALTER TABLE users SET SCHEMA ${usersSchema}`);
+  const record = inPostgres(pool, 'billing', { schema: 'app' });
+  await record.swap(null, 'before', new AbortController());
+
+  const [step] = new RegExp(`If it holds ${contents}.+`).exec(readDocument('src/docs/replicas.md').text)!;
+  const [forDump, ...forRestore] = step.match(/--[^`]+/g)!;
+  await db.dump(forDump);
+  await record.swap('before', 'after', new AbortController());
+  await pool.query(`INSERT INTO ${usersSchema}.users VALUES (1)`);
+  await db.restore(...forRestore);
+  expect((await pool.query(`TABLE ${usersSchema}.users`)).rows).toEqual([]);
+  expect(await record.read(new AbortController())).toBe('after');
 });

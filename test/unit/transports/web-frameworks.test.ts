@@ -64,7 +64,7 @@ describe.each([
   test('the dashboard serves its data and actions', async () => {
     const { jobs, job } = await startDashboard();
     const app = createApp();
-    runLine('dashboard.md', `| ${name} |`, { app, jobs });
+    runLine('dashboard.md', `| ${name} |`, { app, handler: jobs });
     const url = `http://${await listen(serverOf(app))}/jobs`;
     expect(await (await fetch(`${url}?json`)).text()).toContain('"report"');
     const action = await fetch(`${url}?action=runNow&schedule=report`, {
