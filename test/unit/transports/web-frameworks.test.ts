@@ -42,7 +42,7 @@ async function startDashboard() {
 }
 
 /** Runs the line of code that a page of the manual gives after `label`. */
-function runLine(page: string, label: string, scope: { app: Koa | Hono; jobs?: Dashboard }) {
+function runLine(page: string, label: string, scope: { app: Koa | Hono; handler?: Dashboard }) {
   const [, rest = ''] = readDocument(`src/docs/${page}`).text.split(label);
   const all = { ...scope, createServer, createAdaptorServer };
   return new Function(...Object.keys(all), `return ${rest.split('`')[1]}`)(...Object.values(all));
