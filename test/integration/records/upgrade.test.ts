@@ -2,6 +2,7 @@ import * as mysql from 'raftbeat/mysql';
 import * as replicas from 'raftbeat/replicas';
 import * as schedules from 'raftbeat/schedule';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
 import { Previous } from '../../support/previous-release.js';
 import { findMongo, startMongod } from '../../support/servers/mongo.js';
@@ -12,15 +13,15 @@ import { describeOnKubernetes } from './cluster.js';
 import { connect } from './open.js';
 
 const CURRENT = { ...replicas, ...schedules, ...mysql };
-const LATEST = { '0.5.0': await load('0.5.0') };
+const LATEST = { ...(IS_BRIEF ? {} : { '0.5.0': await load('0.5.0') }), '0.6.0': await load('0.6.0') };
 const RELEASED = { '0.3.0-2': await load('0.3.0-2'), '0.4.0': await load('0.4.0'), ...LATEST };
 
-async function load(version: '0.3.0-2' | '0.4.0' | '0.5.0'): Promise<typeof CURRENT> {
+async function load(version: '0.3.0-2' | '0.4.0' | '0.5.0' | '0.6.0'): Promise<typeof CURRENT> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {
     // Earlier releases have no MySQL record.
-    ...(version === '0.5.0' ? await previous.import<typeof mysql>('./mysql') : mysql),
+    ...(version >= '0.5.0' ? await previous.import<typeof mysql>('./mysql') : mysql),
     ...(await previous.import<typeof replicas>('./replicas')),
     ...(await previous.import<typeof schedules>('./schedule')),
   };
