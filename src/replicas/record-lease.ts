@@ -14,7 +14,7 @@ export interface LeaseOptions {
   readonly warn: (warning: RaftWarning) => void;
   /** Whether this replica has a failed `retry` job that has not recovered yet. */
   readonly hasFailedJob: () => boolean;
-  /** Whether any job has failed or is hung. The replica then lets others go first, but still asks for its turn. */
+  /** Whether any job has failed or is hung. The replica then lets healthy ones go first, but still asks for its turn. */
   readonly hasJobFault?: () => boolean;
 }
 
@@ -249,12 +249,14 @@ export class RecordLease {
   }
 
   /**
-   * How long to wait before taking a released lease. A replica with a failed job waits two heartbeat
-   * intervals. The other replicas poll once per interval, so they can take the lease first.
+   * How long to wait before taking a released lease. Replicas poll once per heartbeat interval, so each interval
+   * of waiting lets the better successors go first. The two kinds of fault must not tie, or the replicas on which a
+   * `retry` job has failed could keep it from the last one that has not tried it.
    */
   get #deferralMs(): number {
     const { hasFailedJob, hasJobFault, timing } = this.#options;
-    return hasFailedJob() || hasJobFault?.() ? 2 * timing.heartbeatMs : 0;
+    if (hasFailedJob()) return 2 * timing.heartbeatMs;
+    return hasJobFault?.() ? timing.heartbeatMs : 0;
   }
 
   /**

@@ -28,6 +28,8 @@ interface Setup {
   readonly lead: (ip: string) => Promise<void>;
   /** Delays the replies of the preferred peer. */
   readonly slowDown?: () => void;
+  /** Waits for the moment at which a handover favors the preferred peer. */
+  readonly untilFavored?: () => Promise<void>;
 }
 
 /** Adapts nodes or groups. A stopped peer stays silent, as it does behind a broker. */
@@ -95,7 +97,17 @@ async function replicas(): Promise<Setup> {
       favor(ip);
       if (!elector(ip).isLeader()) void cluster.leader?.replica.resign();
       await cluster.run(L);
-      favor(PREFERRED);
+    },
+    async untilFavored() {
+      let hasPolled = false;
+      for (const [ip, process] of all)
+        process.link = (call) => {
+          hasPolled ||= ip === PREFERRED;
+          return { requestMs: (ip === BACKUP || ip === SPARE) && call === 'swap' ? 10 : 1 };
+        };
+      for (let ms = 0; ms < H && !hasPolled; ms++) await cluster.run(1);
+      // Stop just before the next poll.
+      await cluster.run(H - 5);
     },
   };
 }
@@ -168,6 +180,7 @@ async function prepare(
   // A job counts as hung after one election timeout.
   await advance(L);
   await arrange?.(setup);
+  await setup.untilFavored?.();
   expect(elector(LEADER).isLeader()).toBe(true);
   const leaders: string[] = [];
   for (const { ip } of MEMBERS)
