@@ -21,19 +21,19 @@ export function hasWholeLog({ registry }: Core, ip: string): boolean {
   return registry === null || registry.match(ip) >= registry.datums.last.seq;
 }
 
-/**
- * Returns the voters that may take over: the ready ones without a job fault, or else all ready ones.
- *
- * @param mayCatchUp whether a voter counts as ready although it lacks a part of the log
- * @param isCandidate limits the voters to which the rule is applied
- * @param roundTripMs how long an acknowledgement may take. With frequent heartbeats, a distant voter is always
- *   several of them behind
- */
+export interface SuccessorOptions {
+  /** Whether a voter counts as ready although it lacks a part of the log. */
+  readonly mayCatchUp?: boolean;
+  /** Limits the voters to which the rule is applied. */
+  readonly isCandidate?: ((ip: string) => boolean) | undefined;
+  /** How long an acknowledgement may take. With frequent heartbeats, a distant voter is always several behind. */
+  readonly roundTripMs?: number;
+}
+
+/** Returns the voters that may take over: the ready ones without a job fault, or else all ready ones. */
 export function allowedSuccessors(
   core: Core,
-  mayCatchUp = false,
-  isCandidate: (ip: string) => boolean = () => true,
-  roundTripMs: number = core.timing.requestTimeoutMs,
+  { mayCatchUp, isCandidate = () => true, roundTripMs = core.timing.requestTimeoutMs }: SuccessorOptions = {},
 ): readonly string[] {
   const { lease } = core.state;
   const { heartbeatMs } = core.timing;
@@ -54,7 +54,7 @@ export function allowedSuccessors(
 /** Returns the allowed successors that have the highest priority. */
 export function preferredSuccessors(core: Core, mayCatchUp = false): readonly string[] {
   // Make no allowance for distance, because a voter that lags may also have just stopped.
-  const allowed = allowedSuccessors(core, mayCatchUp, undefined, 0);
+  const allowed = allowedSuccessors(core, { mayCatchUp, roundTripMs: 0 });
   const priorityOf = (ip: string): number => core.peers.member(ip)?.priority ?? 0;
   const highest = Math.max(...allowed.map(priorityOf));
   return allowed.filter((ip) => priorityOf(ip) === highest);

@@ -35,7 +35,8 @@ export class CoreElection implements Election {
    */
   liveSuccessors(isCandidate?: (ip: string) => boolean): readonly string[] {
     const { core } = this.#mailbox;
-    return core.peers.isNacos ? core.peers.otherVoters : allowedSuccessors(core, true, isCandidate);
+    if (core.peers.isNacos) return core.peers.otherVoters;
+    return allowedSuccessors(core, { mayCatchUp: true, isCandidate });
   }
 
   hasUnheardVoter(): boolean {

@@ -28,5 +28,5 @@ function targetOf(
   { to, suggested, isCandidate }: SuccessorChoice,
   mayCatchUp: boolean,
 ): string | undefined {
-  return to ?? allowedSuccessors(core, mayCatchUp, isCandidate).find((ip) => ip === suggested);
+  return to ?? allowedSuccessors(core, { mayCatchUp, isCandidate }).find((ip) => ip === suggested);
 }

@@ -100,9 +100,10 @@ export class JobFailover {
     if (now < this.#leaderSince + timing.leaderTimeoutMs) return false;
     const live = election.liveSuccessors();
     const hasHealthyPeer = live.some((ip) => !election.peerHasFault(ip) && !this.#owner.peerHasFailedJob(ip));
-    const waited = (now - this.#lastRepeatAt) / timing.leaderTimeoutMs;
-    const isDue = waited >= FIRST_REPEAT * 2 ** (this.#repeats - 1);
-    const isDueEarly = hasHealthyPeer && waited >= HEALTHY_REPEAT * 2 ** (isIdle ? 0 : this.#interruptions);
+    const waitedTimeouts = (now - this.#lastRepeatAt) / timing.leaderTimeoutMs;
+    const isDue = waitedTimeouts >= FIRST_REPEAT * 2 ** (this.#repeats - 1);
+    const limitTimeouts = HEALTHY_REPEAT * 2 ** (isIdle ? 0 : this.#interruptions);
+    const isDueEarly = hasHealthyPeer && waitedTimeouts >= limitTimeouts;
     if (live.length === 0 || !(isDue || isDueEarly) || !this.#begin()) return false;
     this.#lastRepeatAt = now;
     if (isDue) this.#repeats++;
@@ -133,6 +134,7 @@ export class JobFailover {
   }
 
   #hasUntriedPeer(election: Election): boolean {
+    // Under the Nacos rules, `liveSuccessors` returns every voter.
     return election.liveSuccessors(this.#deservesTurn).some(this.#deservesTurn);
   }
 
