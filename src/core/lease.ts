@@ -34,7 +34,7 @@ export interface LeaseState {
    * successor, but not the lease.
    */
   readonly failing: Set<string>;
-  /** The members whose latest reply reported a failed or hung job. This too affects only that choice. */
+  /** The members whose latest reply reported a failed or hung job. It affects only the choice of a successor. */
   readonly jobFaults: Set<string>;
   electedAt: number;
   majoritySentAt: number;

@@ -22,7 +22,7 @@ export interface Jobs extends Replica {
    * Runs `job` on the leader at each time that matches `cron`, until the replica stops or `signal` aborts. Call
    * it on every instance. An asynchronous job must return its promise, or it counts as completed at once.
    *
-   * The options are those of `schedule` from `raftbeat/schedule`, with two other defaults:
+   * The options are those of `schedule` from `raftbeat/schedule`, with two different defaults:
    *
    * - `runLeaseMs` is 60 s, or two election timeouts if that is longer. A run therefore finishes where it
    *   started, and `stop()` waits for it. Set `timeoutMs` far above your longest run, in case one hangs.

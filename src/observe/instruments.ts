@@ -174,7 +174,7 @@ export const INSTRUMENTS: readonly Instrument[] = [
   gauge(
     'schedule.oldest_due_timestamp',
     's',
-    'Unix time of the oldest due run of a schedule that no success has followed',
+    'Unix time at which a schedule is first due after its last success',
     ofSchedules('oldestDueAtMs'),
     ['schedule'],
   ),

@@ -34,7 +34,7 @@ export class MemoryRecord implements SharedRecord {
   }
 
   /**
-   * Cuts off the replica with this `label`, or the node with this id, until `heal` is called. Its calls fail,
+   * Disconnects the replica with this `label`, or the node with this id, until `heal` is called. Its calls fail,
    * including those of its schedules. Give each replica a `label`, because the default is the same for a whole
    * process.
    *

@@ -72,8 +72,8 @@ export function isFailedHandshake(error: unknown): boolean {
 export function explainHandshake(cause: unknown): unknown {
   const { code, fatal } = Object(cause);
   if (code !== 'HANDSHAKE_SSL_ERROR') return cause;
-  const remedy = wasCut(Object(cause))
-    ? 'The connection was cut, so check the server, the network and any proxy'
+  const remedy = wasDropped(Object(cause))
+    ? 'The connection was dropped, so check the server, the network and any proxy'
     : 'Check that the certificate is for this host, and pass a private CA as ssl: { ca }';
   const message = `the TLS handshake with MySQL failed: ${reasonOf(cause)}. ${remedy}. ${BLOCK_RISK}`;
   return Object.assign(new Error(message, { cause }), { code, fatal });
@@ -83,7 +83,7 @@ export function explainHandshake(cause: unknown): unknown {
  * The driver overwrites the code of a TLS error. Node sets `syscall` for a socket error, and `localAddress` if the
  * peer closed the connection during the handshake.
  */
-function wasCut(error: object): boolean {
+function wasDropped(error: object): boolean {
   return 'syscall' in error || 'localAddress' in error;
 }
 

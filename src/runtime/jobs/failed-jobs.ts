@@ -90,5 +90,5 @@ function isSameCode(a: JobFunction, b: JobFunction): boolean {
 /** Lets a replica read `JobRunner.hasFailedJob` from the node that it wraps. */
 export const HAS_FAILED_JOB: HiddenGetter<boolean> = new HiddenGetter('has failed job');
 
-/** Does the same for `JobRunner.shouldAvoidLeadership`. */
+/** Lets a replica read `JobRunner.shouldAvoidLeadership` from the node that it wraps. */
 export const HAS_JOB_FAULT: HiddenGetter<boolean> = new HiddenGetter('has job fault');

@@ -30,13 +30,13 @@ function isWinston(logger: object): logger is Winston {
 }
 
 function winstonMethod(logger: Winston, level: Level): Logger[Level] {
-  // winston takes `%d` in a message for a placeholder, and would use up the fields as its value.
+  // winston treats `%d` in a message as a placeholder, and would consume the fields as its value.
   return (fields, message) =>
     message.includes('%') ? logger[level]({ ...fields, message }) : logger[level](message, fields);
 }
 
 /**
- * A logger that takes the fields for the message converts them to a string or to JSON, so both conversions
+ * A logger that expects the message first converts the fields to a string or to JSON, so both conversions
  * include the message. They are not enumerable, which hides them from pino and `console`.
  */
 function fieldsFirstMethod(logger: Logger, level: Level): Logger[Level] {

@@ -11,13 +11,13 @@ export class SeenLoss {
   observe({ loss, run }: State): void {
     if (loss === undefined) {
       const { firstMs, lastMs } = this.#runs ?? {};
-      const isMadeUpFor = firstMs === lastMs && firstMs === run?.scheduledAtMs;
-      if (isMadeUpFor) this.#runs = null;
+      const wasRunAgain = firstMs === lastMs && firstMs === run?.scheduledAtMs;
+      if (wasRunAgain) this.#runs = null;
       return;
     }
     const { firstMs, lastMs, clearedFromMs } = loss;
     this.#runs = { firstMs, lastMs };
-    // Use stored times, or a process that has just started would take an old loss for a recent one.
+    // Use stored times, or a process that has just started would mistake an old loss for a recent one.
     // `clearedFromMs` is the time of a skip, or the due time of a failed run.
     const failedAtMs = run?.scheduledAtMs === lastMs ? run.finishedAtMs : null;
     this.#lostAtMs = Math.max(this.#lostAtMs, failedAtMs ?? clearedFromMs);

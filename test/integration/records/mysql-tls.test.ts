@@ -100,7 +100,7 @@ describe.skipIf(product === null)('inMysql with TLS', () => {
       const replica = newReplica(inMysql({ uri: db.url, port, ssl: { ca } }, cut));
       await replica.elect();
       expect(logins[3]! - logins[0]!).toBeGreaterThan(6_900);
-      expect(replica.warnings[0]).toMatch(/^RECORD_UNAVAILABLE.*was cut.*5 minutes/);
+      expect(replica.warnings[0]).toMatch(/^RECORD_UNAVAILABLE.*was dropped.*5 minutes/);
       expect(replica.warnings[0]).not.toContain('certificate');
     },
   );
