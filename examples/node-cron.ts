@@ -5,7 +5,7 @@
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REPORT_CRON='* * * * * *'
  *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts
  *
- * The registry cannot lease runs, so a deploy cuts a run off after 5 s (`handoverMs`), and the next leader starts
+ * The registry cannot lease runs, so a deploy interrupts a run after 5 s (`handoverMs`), and the next leader starts
  * it again. If you have a database, use `startJobs`, as in postgres/main.mjs.
  */
 import { fromEnv } from 'raftbeat/env';

@@ -18,6 +18,6 @@ test.for(SCHEDULING)(
   'a snippet in $path leases its runs, or says what a deploy does to them',
   ({ code, section }) => {
     if (/\brecord\b/.test(code)) expect(code).toContain('runLeaseMs');
-    else expect(section).toMatch(/a deploy (cuts|would cut|does)/);
+    else expect(section).toMatch(/a deploy (interrupts|does)/);
   },
 );
