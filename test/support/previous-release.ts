@@ -5,8 +5,15 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 
 /** The packed releases. Add a tarball for each new release. `-2` marks a second build of a version. */
 export const RELEASED = ['0.1.0', '0.2.0', '0.2.0-2', '0.3.0', '0.3.0-2', '0.4.0', '0.5.0', '0.6.0'] as const;
-/** The releases since 0.2.0. */
-export const RECENT = ['0.2.0', '0.2.0-2', '0.3.0', '0.3.0-2', '0.4.0', '0.5.0', '0.6.0'] as const;
+export type Release = (typeof RELEASED)[number];
+
+/** Returns `first` and all later releases, so that a test covers each new release without an edit. */
+export function releasesSince(first: Release): readonly Release[] {
+  return RELEASED.slice(RELEASED.indexOf(first));
+}
+
+export const RECENT: readonly Release[] = releasesSince('0.2.0');
+
 /**
  * The directory for unpacked releases. It is inside node_modules, so that they can resolve their
  * dependencies.
@@ -21,7 +28,7 @@ export class Previous implements Disposable {
   readonly dist: string;
   readonly #directory: string;
 
-  constructor(version: (typeof RELEASED)[number] = '0.2.0-2') {
+  constructor(version: Release = '0.2.0-2') {
     mkdirSync(CACHE, { recursive: true });
     this.#directory = mkdtempSync(join(CACHE, 'previous-'));
     this.root = join(this.#directory, 'package');

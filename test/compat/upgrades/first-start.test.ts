@@ -2,20 +2,16 @@
 import { afterAll, describe, expect, test } from 'vitest';
 import { versions } from '../../support/brief.js';
 import { A, B, C, L } from '../../support/constants.js';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, type Release, releasesSince } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
 
-async function load(release: '0.3.0' | '0.3.0-2' | '0.4.0' | '0.5.0'): Promise<Version> {
+async function load(release: Release): Promise<Version> {
   const previous = new Previous(release);
   afterAll(() => previous[Symbol.dispose]());
   return versionOf(previous);
 }
-const RELEASES: Readonly<Record<string, Version>> = {
-  '0.3.0': await load('0.3.0'),
-  '0.3.0-2': await load('0.3.0-2'),
-  '0.4.0': await load('0.4.0'),
-  '0.5.0': await load('0.5.0'),
-};
+const RELEASES: Record<string, Version> = {};
+for (const release of releasesSince('0.3.0')) RELEASES[release] = await load(release);
 
 const members = [A, B, C];
 const GROUPS = ['g0', 'g1', 'g2'];

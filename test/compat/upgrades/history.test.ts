@@ -3,16 +3,16 @@ import * as current from 'raftbeat/replicas';
 import * as currentSchedule from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, releasesSince } from '../../support/previous-release.js';
 import { attemptsOn, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
 
 const ERROR = 'the mailbox of a customer is full';
 
-test.each(['0.3.0', '0.3.0-2', '0.4.0', '0.5.0'] as const)(
+test.each(releasesSince('0.3.0'))(
   'with %s, no run repeats, the history survives, and only a release with history shows the error',
   async (version) => {
-    const hasHistory = version === '0.4.0' || version === '0.5.0';
+    const hasHistory = releasesSince('0.4.0').includes(version);
     using previous = new Previous(version);
     const old = {
       ...(await previous.import<typeof current>('./replicas')),

@@ -3,7 +3,7 @@ import { RaftHost } from 'raftbeat/host';
 import { formatReport, type SimOptions, simulate } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
 import { seedCount } from '../../support/brief.js';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, releasesSince } from '../../support/previous-release.js';
 import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.js';
 import { exploreMembership } from '../../verification/model/membership/space.js';
 import { inTurn } from './in-turn.js';
@@ -49,7 +49,7 @@ describe('under simulated faults, every invariant holds', () => {
     await expectNoViolations(2, { hosts: inTurn(oldHosts.RaftHost, RaftHost), allowed, groups: 3 });
   });
 
-  test.each(['0.3.0', '0.3.0-2', '0.4.0', '0.5.0', '0.6.0'] as const)(
+  test.each(releasesSince('0.3.0'))(
     'when a cluster mixes release %s and the current version',
     async (version) => {
       using release = new Previous(version);

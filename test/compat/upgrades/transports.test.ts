@@ -9,7 +9,7 @@ import { transportContract } from 'raftbeat/testing';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { afterAll, describe, test } from 'vitest';
 import { expectToPass } from '../../support/expect-to-pass.js';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, type Release, releasesSince } from '../../support/previous-release.js';
 import { channels, hub, overMedium, overTcp } from '../../support/transports/harnesses.js';
 import { inTurn } from './in-turn.js';
 
@@ -39,7 +39,7 @@ class NextBroadcastTransport extends BroadcastTransport {
 const NextBroadcast = inTurn<ChannelOptions, BroadcastTransport>(BroadcastTransport, NextBroadcastTransport);
 
 /** Returns a harness for each transport, which mixes a released version with the current one. */
-async function mixedWith(version: '0.2.0-2' | '0.3.0-2' | '0.4.0' | '0.5.0') {
+async function mixedWith(version: Release) {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   const http = await previous.import<typeof import('raftbeat/http')>('./http');
@@ -62,9 +62,7 @@ async function mixedWith(version: '0.2.0-2' | '0.3.0-2' | '0.4.0' | '0.5.0') {
 
 describe.each([
   ...(await mixedWith('0.2.0-2')),
-  ...(await mixedWith('0.3.0-2')),
-  ...(await mixedWith('0.4.0')),
-  ...(await mixedWith('0.5.0')),
+  ...(await Promise.all(releasesSince('0.3.0-2').map(mixedWith))).flat(),
   [
     'BroadcastTransport',
     'the next version',

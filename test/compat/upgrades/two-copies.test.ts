@@ -5,15 +5,16 @@ import * as currentReplicas from 'raftbeat/replicas';
 import * as currentSchedule from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, RELEASED, type Release } from '../../support/previous-release.js';
 import { gate, outcome } from '../../support/promises.js';
 import { World } from '../../support/virtual/time.js';
 
 const NEW = { ...current, ...currentReplicas, ...currentSchedule };
 const [WITHOUT_HISTORY, WITH_HISTORY] = [await load('0.3.0-2'), await load('0.4.0')];
 const WITH_RUN_LEASES = await load('0.5.0');
+const LATEST = await load(RELEASED.at(-1)!);
 
-async function load(version: '0.3.0-2' | '0.4.0' | '0.5.0'): Promise<typeof NEW> {
+async function load(version: Release): Promise<typeof NEW> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {
@@ -48,6 +49,8 @@ describe.each(['node', 'replica'] as const)('a %s', (kind) => {
     ['0.4.0', 'this version', WITH_HISTORY, NEW],
     ['this version', '0.5.0', NEW, WITH_RUN_LEASES],
     ['0.5.0', 'this version', WITH_RUN_LEASES, NEW],
+    ['this version', 'the last release', NEW, LATEST],
+    ['the last release', 'this version', LATEST, NEW],
   ])('of %s runs a schedule of %s', async (_, __, elector, scheduler) => {
     const { world, raft, runs, stop } = start(kind, elector, scheduler);
     await world.advance(25_000);
@@ -60,6 +63,8 @@ describe.each(['node', 'replica'] as const)('a %s', (kind) => {
     test.each([
       ['this version', '0.5.0', NEW, WITH_RUN_LEASES],
       ['0.5.0', 'this version', WITH_RUN_LEASES, NEW],
+      ['this version', 'the last release', NEW, LATEST],
+      ['the last release', 'this version', LATEST, NEW],
     ])('of %s waits in stop() for a run of %s', async (_, __, elector, scheduler) => {
       const { world, raft } = start(kind, elector, scheduler);
       const step = gate();

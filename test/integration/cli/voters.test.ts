@@ -6,7 +6,7 @@ import { voterProblems } from '../../../src/cli/voters.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, releasesSince } from '../../support/previous-release.js';
 import { cleanups, raftbeat } from './kit.js';
 
 const leaderTimeoutMs = 2_000;
@@ -95,7 +95,7 @@ test('`raftbeat state --voters` succeeds on a `RaftHost` cluster until one host 
   expect(await exitCode('--voters', `${members[0]}`)).toBe(1);
 });
 
-test.each(['0.3.0', '0.3.0-2', '0.4.0', '0.5.0'] as const)(
+test.each(releasesSince('0.3.0'))(
   '`raftbeat state --voters` ignores and prints the groups that an upgrade from %s adds and drops',
   async (version) => {
     using previous = new Previous(version);

@@ -4,7 +4,7 @@ import * as schedules from 'raftbeat/schedule';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, type Release, releasesSince } from '../../support/previous-release.js';
 import { findMongo, startMongod } from '../../support/servers/mongo.js';
 import { findMariadb, startMysql } from '../../support/servers/mysql.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
@@ -16,12 +16,12 @@ const CURRENT = { ...replicas, ...schedules, ...mysql };
 const LATEST = { ...(IS_BRIEF ? {} : { '0.5.0': await load('0.5.0') }), '0.6.0': await load('0.6.0') };
 const RELEASED = { '0.3.0-2': await load('0.3.0-2'), '0.4.0': await load('0.4.0'), ...LATEST };
 
-async function load(version: '0.3.0-2' | '0.4.0' | '0.5.0' | '0.6.0'): Promise<typeof CURRENT> {
+async function load(version: Release): Promise<typeof CURRENT> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {
     // Earlier releases have no MySQL record.
-    ...(version >= '0.5.0' ? await previous.import<typeof mysql>('./mysql') : mysql),
+    ...(releasesSince('0.5.0').includes(version) ? await previous.import<typeof mysql>('./mysql') : mysql),
     ...(await previous.import<typeof replicas>('./replicas')),
     ...(await previous.import<typeof schedules>('./schedule')),
   };

@@ -3,11 +3,11 @@ import * as current from 'raftbeat/replicas';
 import { afterAll, describe, expect, test } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { runningClock } from '../../support/patient-clock.js';
-import { Previous } from '../../support/previous-release.js';
+import { Previous, releasesSince } from '../../support/previous-release.js';
 import { hasPostgres } from '../../support/servers/postgres.js';
 import { poolOn, schemas, sharedServer } from './support.js';
 
-const VERSIONS = ['0.3.0', '0.3.0-2', '0.4.0', '0.5.0'] as const;
+const VERSIONS = releasesSince('0.3.0');
 
 describe.skipIf(!(await hasPostgres())).each(VERSIONS)(
   'replicas of %s and of this version',
