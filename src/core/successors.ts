@@ -26,35 +26,29 @@ export interface SuccessorOptions {
   readonly mayCatchUp?: boolean;
   /** Limits the voters to which the rule is applied. */
   readonly isCandidate?: ((ip: string) => boolean) | undefined;
-  /** How long an acknowledgement may take. With frequent heartbeats, a distant voter is always several behind. */
-  readonly roundTripMs?: number;
 }
 
 /** Returns the voters that may take over: the ready ones without a job fault, or else all ready ones. */
 export function allowedSuccessors(
   core: Core,
-  { mayCatchUp, isCandidate = () => true, roundTripMs = core.timing.requestTimeoutMs }: SuccessorOptions = {},
+  { mayCatchUp, isCandidate = () => true }: SuccessorOptions = {},
 ): readonly string[] {
   const { lease } = core.state;
-  const { heartbeatMs } = core.timing;
-  const maxLagMs = Math.max(MAX_LAG_HEARTBEATS * heartbeatMs, heartbeatMs + roundTripMs);
-  const freshest = Math.max(...core.peers.otherVoters.map((ip) => lease.sentAt(ip)));
   const ready = electableVoters(core).filter(
     (ip) =>
       isCandidate(ip) &&
       (mayCatchUp || hasWholeLog(core, ip)) &&
       !core.registry?.isLearner(ip) &&
-      freshest - lease.sentAt(ip) < maxLagMs &&
+      isResponsive(core, ip, core.timing.requestTimeoutMs) &&
       !lease.state.failing.has(ip),
   );
-  const healthy = ready.filter((ip) => !lease.state.jobFaults.has(ip));
-  return healthy.length > 0 ? healthy : ready;
+  return preferring(ready, (ip) => !lease.state.jobFaults.has(ip));
 }
 
 /** Returns the allowed successors that have the highest priority. */
 export function preferredSuccessors(core: Core, mayCatchUp = false): readonly string[] {
-  // Make no allowance for distance, because a voter that lags may also have just stopped.
-  const allowed = allowedSuccessors(core, { mayCatchUp, roundTripMs: 0 });
+  // A voter that lags may be distant, but it may also have just stopped.
+  const allowed = preferring(allowedSuccessors(core, { mayCatchUp }), (ip) => isResponsive(core, ip, 0));
   const priorityOf = (ip: string): number => core.peers.member(ip)?.priority ?? 0;
   const highest = Math.max(...allowed.map(priorityOf));
   return allowed.filter((ip) => priorityOf(ip) === highest);
@@ -68,4 +62,14 @@ export function bestTarget(core: Core, to?: string): string | undefined {
   const ranked = electableVoters(core);
   if (to !== undefined) return ranked.find((ip) => ip === to);
   return preferredSuccessors(core)[0] ?? ranked[0];
+}
+
+/** @param roundTripMs the allowance for distance. With frequent heartbeats, a distant voter is always several behind */
+function isResponsive({ peers, timing, state: { lease } }: Core, ip: string, roundTripMs: number): boolean {
+  const lagMs = Math.max(...peers.otherVoters.map((other) => lease.sentAt(other))) - lease.sentAt(ip);
+  return lagMs < Math.max(MAX_LAG_HEARTBEATS * timing.heartbeatMs, timing.heartbeatMs + roundTripMs);
+}
+
+function preferring(voters: readonly string[], isBetter: (ip: string) => boolean): readonly string[] {
+  return voters.some(isBetter) ? voters.filter(isBetter) : voters;
 }

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { fail } from '../../support/schedules/schedule-cluster.js';
+import { HostCluster } from '../../support/virtual/host-cluster.js';
 import { electedCluster, NodeCluster } from '../../support/virtual/node-cluster.js';
 
 test('a failed job reaches a voter whose round trip spans several heartbeats', async () => {
@@ -53,3 +54,30 @@ test('with frequent heartbeats, a stop passes over a preferred voter that has mi
   await cluster.advance(H);
   expect(cluster.leaders).toEqual([expect.stringMatching(/^[cde]/)]);
 });
+
+test.each(['nodes', 'groups'])(
+  'among %s, a stop prefers a distant voter to a near one with a failed job',
+  async (kind) => {
+    const options = { heartbeatMs: 30 };
+    const cluster =
+      kind === 'nodes'
+        ? new NodeCluster([A, B, C], options)
+        : new HostCluster([A, B, C], { ...options, groups: 1, balance: false });
+    const elector = (ip: string) => (cluster instanceof NodeCluster ? cluster.node(ip) : cluster.group(ip));
+    const leader = () => [A, B, C].find((ip) => elector(ip).isLeader()) as string;
+    await cluster.elect();
+    await cluster.advance(L);
+    const faulty = leader();
+    elector(faulty)
+      .whileLeader(fail)
+      .catch(() => {});
+    await cluster.advance(L);
+    const stopping = leader();
+    const far = [A, B, C].find((ip) => ip !== faulty && ip !== stopping);
+    cluster.network.treat((_from, to) => (to === far ? { does: 'carry', replyMs: 90 } : null));
+    await cluster.advance(L);
+    void (cluster instanceof NodeCluster ? cluster.node(stopping) : cluster.site(stopping).raft).stop();
+    await cluster.advance(L / 2);
+    expect(leader()).toBe(far);
+  },
+);
