@@ -13,7 +13,7 @@ import { notRunning } from '../runtime/errors.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { describeStopWait, HANDOVER, type PendingHandover } from '../runtime/health/waits.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import { HAS_FAILED_JOB, HAS_JOB_FAULT } from '../runtime/jobs/failed-jobs.js';
+import { HAS_FAILED_JOB, IS_SECOND_CHOICE } from '../runtime/jobs/failed-jobs.js';
 import { listJobs } from '../runtime/jobs/job-list.js';
 import {
   type JobOptions,
@@ -140,7 +140,7 @@ export class RaftNode extends Emitter<RaftNodeEvents> implements Elector {
     OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('node', this.metrics())));
     HANDOVER.define(this, () => this.#handover);
     HAS_FAILED_JOB.define(this, () => this.#jobs.hasFailedJob);
-    HAS_JOB_FAULT.define(this, () => this.#jobs.shouldAvoidLeadership);
+    IS_SECOND_CHOICE.define(this, () => this.#jobs.isSecondChoice);
     this.#sendBeatOnly = this.#options.sendBeatOnly;
     this.#peers = createPeers(this.#options);
     this.#jobs = new JobRunner(this.#newJobOwner(), this.#options);

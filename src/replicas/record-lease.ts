@@ -14,8 +14,8 @@ export interface LeaseOptions {
   readonly warn: (warning: RaftWarning) => void;
   /** Whether this replica has a failed `retry` job that has not recovered yet. */
   readonly hasFailedJob: () => boolean;
-  /** Whether any job has failed or is hung. The replica then lets healthy ones go first, but still asks for its turn. */
-  readonly hasJobFault?: () => boolean;
+  /** See `JobRunner.isSecondChoice`. */
+  readonly isSecondChoice?: () => boolean;
 }
 
 const RELEASED = 'it released its lease';
@@ -250,13 +250,12 @@ export class RecordLease {
 
   /**
    * How long to wait before taking a released lease. Replicas poll once per heartbeat interval, so each interval
-   * of waiting lets the better successors go first. The two kinds of fault must not tie, or the replicas on which a
-   * `retry` job has failed could keep it from the last one that has not tried it.
+   * of waiting lets the better successors go first.
    */
   get #deferralMs(): number {
-    const { hasFailedJob, hasJobFault, timing } = this.#options;
-    if (hasFailedJob()) return 2 * timing.heartbeatMs;
-    return hasJobFault?.() ? timing.heartbeatMs : 0;
+    const { hasFailedJob, isSecondChoice, timing } = this.#options;
+    if (isSecondChoice?.()) return timing.heartbeatMs;
+    return hasFailedJob() ? 2 * timing.heartbeatMs : 0;
   }
 
   /**

@@ -16,7 +16,7 @@ import { notRunning } from '../runtime/errors.js';
 import { NoLeaderWatch } from '../runtime/health/no-leader.js';
 import { HANDOVER } from '../runtime/health/waits.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
-import { HAS_FAILED_JOB, HAS_JOB_FAULT } from '../runtime/jobs/failed-jobs.js';
+import { HAS_FAILED_JOB, IS_SECOND_CHOICE } from '../runtime/jobs/failed-jobs.js';
 import type { JobOptions, LeaderContext, WaitOptions } from '../runtime/jobs/job-runner.js';
 import type { Scheduling } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
@@ -116,7 +116,7 @@ export class Replica extends Emitter<ReplicaEvents> implements Elector {
       mayLead: this.#mayLead,
       node: () => this.#node,
       hasFailedJob: () => HAS_FAILED_JOB.of(this.#node),
-      hasJobFault: () => HAS_JOB_FAULT.of(this.#node),
+      isSecondChoice: () => IS_SECOND_CHOICE.of(this.#node),
       onChange: () => this.#announceOtherHolder(),
     });
     this.#node = new RaftNode({ ...nodeOptions, members: [NODE_ID, ARBITER_ID], store: NO_STORE, transport });

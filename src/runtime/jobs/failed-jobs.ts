@@ -90,5 +90,5 @@ function isSameCode(a: JobFunction, b: JobFunction): boolean {
 /** Lets a replica read `JobRunner.hasFailedJob` from the node that it wraps. */
 export const HAS_FAILED_JOB: HiddenGetter<boolean> = new HiddenGetter('has failed job');
 
-/** Lets a replica read `JobRunner.shouldAvoidLeadership` from the node that it wraps. */
-export const HAS_JOB_FAULT: HiddenGetter<boolean> = new HiddenGetter('has job fault');
+/** Lets a replica read `JobRunner.isSecondChoice` from the node that it wraps. */
+export const IS_SECOND_CHOICE: HiddenGetter<boolean> = new HiddenGetter('is second choice');

@@ -68,7 +68,10 @@ export class JobFailover {
     this.#noteTurn(ip);
     this.turns.onLeader(ip, now);
     if (this.#startedAt === null) return;
-    const cooldownMs = COOLDOWN_FACTOR * (now - this.#startedAt);
+    const tookMs = now - this.#startedAt;
+    // Do not count the second heartbeat interval, for which a replica may have let better successors go first.
+    const countedMs = Math.max(Math.min(tookMs, timing.heartbeatMs), tookMs - timing.heartbeatMs);
+    const cooldownMs = COOLDOWN_FACTOR * countedMs;
     this.#cooldownUntil = now + Math.min(cooldownMs, MAX_COOLDOWN * timing.leaderTimeoutMs);
     this.#startedAt = null;
   }

@@ -172,6 +172,15 @@ export class JobRunner {
   }
 
   /**
+   * Whether this node has a job fault, but may still be able to run a failing `retry` job: it has not tried that job,
+   * or has failed only once after a good run. If it tied with the nodes on which the job never works, they could
+   * keep the job from it.
+   */
+  get isSecondChoice(): boolean {
+    return this.hasFailedJob ? this.#failover.turns.hasFailedAfterGoodRun : this.shouldAvoidLeadership;
+  }
+
+  /**
    * A counter that changes when the owner begins to stop or to leave its group. A change means that all
    * earlier calls, such as `whileLeader`, are going to end.
    */

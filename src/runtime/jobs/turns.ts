@@ -22,6 +22,8 @@ export function isGoodRun(ms: number, failedAfterMs: number, { leaderTimeoutMs }
  * node until every node has tried the job once.
  */
 export class Turns {
+  /** Whether the job had been working on this node until its latest failure. Read-only outside this class. */
+  hasFailedAfterGoodRun = false;
   readonly #self: string;
   readonly #timing: Timing;
   readonly #taken = new Set<string>();
@@ -57,6 +59,7 @@ export class Turns {
    */
   onFailure(afterMs: number, isFirst: boolean): void {
     this.#failedAfterMs = afterMs;
+    this.hasFailedAfterGoodRun = isFirst && isGoodRun(afterMs, 0, this.#timing);
     if (isFirst) this.#taken.clear();
     this.#taken.add(this.#self);
   }

@@ -50,6 +50,16 @@ describe('when a failing job is tried on one node after another', () => {
   });
 });
 
+test.each([
+  [21, true, true],
+  [20, true, false],
+  [21, false, false],
+])('a failure after %i s (the first in a row: %s) ends a good run: %s', (seconds, isFirst, expected) => {
+  const turns = new Turns(A, timing);
+  turns.onFailure(seconds * L, isFirst);
+  expect(turns.hasFailedAfterGoodRun).toBe(expected);
+});
+
 describe('after a job has failed on the leader', () => {
   test('leadership moves to the peer that led least recently', () => {
     const { owner, failover } = newFailover();
@@ -80,7 +90,10 @@ describe('after a job with `retry` has failed', () => {
   });
 
   test.each([
+    [50, 2 * L],
     [100, 4 * L],
+    [200, 4 * L],
+    [300, 8 * L],
     [5 * L, 60 * L],
   ])('a failover that takes %i ms blocks the next failover for %i ms', async (tookMs, cooldownMs) => {
     const { owner, world, failover } = newFailover();

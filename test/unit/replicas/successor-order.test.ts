@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { untilAborted } from '../../support/jobs/clusters.js';
+import { gate } from '../../support/promises.js';
 import { seeds } from '../../support/sweeps.js';
 import { ReplicaCluster, TIMEOUT } from '../../support/virtual/replica-cluster.js';
 
@@ -47,5 +48,26 @@ test('a job runs most of the time on the only replica where it works, although a
     await cluster.run(TIMEOUT);
     if (able.isLeader()) leading++;
   }
-  expect(leading).toBeGreaterThanOrEqual(70);
+  expect(leading).toBeGreaterThanOrEqual(85);
 });
+
+test.each(seeds(20))(
+  'after one error, a job returns to the only replica where it works (seed %i)',
+  async (seed) => {
+    const cluster = new ReplicaCluster(seed);
+    const error = gate();
+    let runs = 0;
+    for (let count = 1; count <= 5; count++) {
+      const process = cluster.start();
+      process.link = () => ({ requestMs: 1 + cluster.random.below(20) });
+      const job = count < 5 ? fail : () => ++runs === 1 && error.shut.then(fail);
+      void process.replica.on('error', ignore).whileLeader(job, { retry: true });
+      await cluster.run((2 + cluster.random.next()) * TIMEOUT);
+    }
+    await cluster.run(80 * TIMEOUT);
+    expect(runs).toBe(1);
+    error.open();
+    await cluster.run(20 * TIMEOUT);
+    expect(runs).toBe(2);
+  },
+);
