@@ -7,6 +7,12 @@ import type { Election, JobOwner, JobRunnerOptions } from './types.js';
  */
 const COOLDOWN_FACTOR = 40;
 
+/**
+ * A failover within this many heartbeat intervals counts as at most one. A replica that is the second choice waits
+ * for an extra interval, which must not double the time for which it cannot get the job back.
+ */
+const PROMPT_HEARTBEATS = 2.5;
+
 /** The longest cooldown after a failover, in election timeouts. */
 const MAX_COOLDOWN = 60;
 
@@ -69,8 +75,8 @@ export class JobFailover {
     this.turns.onLeader(ip, now);
     if (this.#startedAt === null) return;
     const tookMs = now - this.#startedAt;
-    // Do not count the second heartbeat interval, for which a replica may have let better successors go first.
-    const countedMs = Math.max(Math.min(tookMs, timing.heartbeatMs), tookMs - timing.heartbeatMs);
+    const isPrompt = tookMs < PROMPT_HEARTBEATS * timing.heartbeatMs;
+    const countedMs = isPrompt ? Math.min(tookMs, timing.heartbeatMs) : tookMs;
     const cooldownMs = COOLDOWN_FACTOR * countedMs;
     this.#cooldownUntil = now + Math.min(cooldownMs, MAX_COOLDOWN * timing.leaderTimeoutMs);
     this.#startedAt = null;

@@ -46,7 +46,12 @@ export class Turns {
   onLeader(ip: string, now: number): void {
     const previous = this.#current;
     const ledMs = previous === null || previous.ip === this.#self ? 0 : now - previous.since;
-    if (isGoodRun(ledMs, this.#failedAfterMs, this.#timing)) this.#taken.clear();
+    if (isGoodRun(ledMs, this.#failedAfterMs, this.#timing)) {
+      this.#taken.clear();
+      // If the job fails slowly here, it may only have failed more slowly there. The replicas would then pass it
+      // around indefinitely.
+      if (this.#hasFailedSlowly && ledMs <= MAX_SLOW_FAILURE_MS) this.#taken.add(ip);
+    }
     // A replica's arbiter announces itself again just before each election. If that counted as a turn, a broken
     // replica would never hand back to the one on which the job had been working.
     if (ip === this.#self || ip !== previous?.ip) this.#taken.add(ip);
@@ -59,8 +64,12 @@ export class Turns {
    */
   onFailure(afterMs: number, isFirst: boolean): void {
     this.#failedAfterMs = afterMs;
-    this.hasFailedAfterGoodRun = isFirst && isGoodRun(afterMs, 0, this.#timing);
+    this.hasFailedAfterGoodRun = isFirst && this.#hasFailedSlowly;
     if (isFirst) this.#taken.clear();
     this.#taken.add(this.#self);
+  }
+
+  get #hasFailedSlowly(): boolean {
+    return isGoodRun(this.#failedAfterMs, 0, this.#timing);
   }
 }

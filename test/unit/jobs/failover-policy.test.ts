@@ -60,6 +60,20 @@ test.each([
   expect(turns.hasFailedAfterGoodRun).toBe(expected);
 });
 
+test.each([
+  { failedAfter: 0, led: 21, hasTried: false },
+  { failedAfter: 30, led: 600, hasTried: true },
+  { failedAfter: 30, led: 601, hasTried: false },
+])(
+  'after a failure that took $failedAfter s, an arbiter that led for $led s has tried the job: $hasTried',
+  ({ failedAfter, led, hasTried }) => {
+    const turns = new Turns(A, timing);
+    turns.onFailure(failedAfter * L, true);
+    for (const seconds of [0, led, led + 1]) turns.onLeader(B, seconds * L);
+    expect(turns.has(B)).toBe(hasTried);
+  },
+);
+
 describe('after a job has failed on the leader', () => {
   test('leadership moves to the peer that led least recently', () => {
     const { owner, failover } = newFailover();
@@ -93,7 +107,7 @@ describe('after a job with `retry` has failed', () => {
     [50, 2 * L],
     [100, 4 * L],
     [200, 4 * L],
-    [300, 8 * L],
+    [250, 10 * L],
     [5 * L, 60 * L],
   ])('a failover that takes %i ms blocks the next failover for %i ms', async (tookMs, cooldownMs) => {
     const { owner, world, failover } = newFailover();
