@@ -67,7 +67,8 @@ test.each(seeds(20))(
     await cluster.run(80 * TIMEOUT);
     expect(runs).toBe(1);
     error.open();
-    await cluster.run(20 * TIMEOUT);
+    // A broken replica can win a close race, and then keeps the lease for its cooldown of up to 60 timeouts.
+    await cluster.run(70 * TIMEOUT);
     expect(runs).toBe(2);
   },
 );
