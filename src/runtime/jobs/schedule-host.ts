@@ -20,6 +20,8 @@ export interface RerunOptions {
 export interface HostedSchedule {
   /** The `namePrefix` of the schedule's group. The name cannot tell, because a group's name may contain `/`. */
   readonly namePrefix: string | undefined;
+  /** The `SharedRecord` that stores the schedule's state, if any. An older copy of the package lacks it. */
+  readonly record?: object | undefined;
   status(): ScheduleStatus;
   /** Returns the recent attempts, oldest first. They contain errors, so only authorized clients may see them. */
   attempts(): readonly ScheduleAttempt[];
