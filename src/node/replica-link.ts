@@ -1,0 +1,11 @@
+// What a `Replica` and the `RaftNode` that it wraps tell each other about failing jobs.
+import { HiddenGetter } from '../runtime/hidden-getter.js';
+import type { JobRunner } from '../runtime/jobs/job-runner.js';
+
+export type JobSummary = Pick<JobRunner, 'hasFailingJob' | 'hasLiveJob' | 'isSecondChoice'>;
+
+/** Defined by the node, and read by the replica. */
+export const JOB_SUMMARY: HiddenGetter<JobSummary> = new HiddenGetter('job summary');
+
+/** Defined on the node by the replica. See `RecordLease.wasHolderFailing`. */
+export const WAS_HOLDER_FAILING: HiddenGetter<boolean | undefined> = new HiddenGetter('was holder failing');
