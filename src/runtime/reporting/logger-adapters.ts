@@ -18,8 +18,15 @@ export function withFields(logger: MessageLogger): Logger {
 
 /** Adapts a logger that has the methods of a `Logger`, but may expect the message as its first argument. */
 export function inEitherOrder(logger: Logger): Logger {
+  if (isTslog(logger)) return logger;
   const at = isWinston(logger) ? winstonMethod.bind(null, logger) : fieldsFirstMethod.bind(null, logger);
   return { info: at('info'), warn: at('warn'), error: at('error') };
+}
+
+/** tslog takes the fields first, and would print the hidden methods of `fieldsFirstMethod` in every entry. */
+function isTslog(logger: object): boolean {
+  // A mock that is a proxy may have every property, as a function.
+  return 'attachTransport' in logger && 'settings' in logger && typeof logger.settings === 'object';
 }
 
 /** Recognizes a winston logger, its children and the module itself. consola has `add` and `remove` too. */
@@ -38,16 +45,30 @@ function winstonMethod(logger: Winston, level: Level): Logger[Level] {
 /**
  * A logger that expects the message first converts the fields to a string or to JSON, so both conversions
  * include the message. They are not enumerable, which hides them from pino and `console`.
+ *
+ * A logger that masks secrets may copy these methods along with the fields. On such a copy, they must not
+ * bring back the unmasked message or fields.
  */
 function fieldsFirstMethod(logger: Logger, level: Level): Logger[Level] {
   return (fields, message) => {
     const entry = { ...fields };
+    function asString(this: unknown): string {
+      return this === entry ? lineOf(entry, message) : Object.prototype.toString.call(this);
+    }
+    function asJson(this: object): object {
+      return this === entry ? { message, ...entry } : withoutMethods(this);
+    }
     Object.defineProperties(entry, {
-      toString: { value: () => lineOf(entry, message), writable: true, configurable: true },
-      toJSON: { value: () => ({ message, ...entry }), writable: true, configurable: true },
+      toString: { value: asString, writable: true, configurable: true },
+      toJSON: { value: asJson, writable: true, configurable: true },
     });
     return logger[level](entry, message);
   };
+}
+
+/** If the result still had `toJSON`, a serializer that converts each result again would never finish. */
+function withoutMethods(copy: object): object {
+  return Object.fromEntries(Object.entries({ ...copy }).filter(([, value]) => typeof value !== 'function'));
 }
 
 function lineOf({ code }: LogFields, message: string): string {

@@ -91,4 +91,27 @@ describe.each([
     warn({ info: print, warn: print, error: print });
     expect(seen).toEqual([`${MESSAGE} (SLOW_JOB)`, { ...FIELDS, message: MESSAGE }]);
   });
+
+  test.each([
+    [{ settings: {}, attachTransport() {} }, []],
+    [{ settings: {} }, ['toString', 'toJSON']],
+    [{ settings() {}, attachTransport() {} }, ['toString', 'toJSON']],
+  ])("has no hidden methods only for a logger with tslog's members: %o", (members, hidden) => {
+    const names: string[] = [];
+    const print = (fields: object) => names.push(...Object.getOwnPropertyNames(fields));
+    warn({ ...members, info: print, warn: print, error: print });
+    expect(names).toEqual([...Object.keys(FIELDS), ...hidden]);
+  });
+
+  test('does not restore the message or a masked field on a copy that has the hidden methods', () => {
+    const copies: { toJSON(): unknown }[] = [];
+    const print = (fields: object) => {
+      const all = Object.getOwnPropertyNames(fields).map((name) => [name, Reflect.get(fields, name)]);
+      copies.push({ ...Object.fromEntries(all), node: '***' });
+    };
+    warn({ info: print, warn: print, error: print });
+    expect(copies.map((copy) => [copy.toJSON(), `${copy}`])).toStrictEqual([
+      [{ ...FIELDS, node: '***' }, '[object Object]'],
+    ]);
+  });
 });

@@ -1,0 +1,38 @@
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Project } from './project.js';
+
+const project = new Project();
+beforeAll(async () => {
+  project.write('package.json', '{ "private": true }');
+  project.write('main.mjs', readFileSync(new URL('masking-service.mjs', import.meta.url), 'utf8'));
+  await project.install('tslog4@npm:tslog@4', 'tslog5@npm:tslog@5', 'pino@10', 'bunyan@2', 'winston@3');
+}, 280_000);
+afterAll(() => project.remove());
+
+async function expectMasked(logger: string): Promise<string> {
+  const output = await project.exec(process.execPath, 'main.mjs', ...logger.split(' '));
+  expect(output).toContain('the bank refused [***]');
+  expect(output).toContain('JOB_FAILED');
+  expect(output).not.toContain('key-4711');
+  return output;
+}
+
+const inBothFormats = (...names: string[]) => names.flatMap((name) => [`${name} json`, `${name} pretty`]);
+
+test.each([
+  ...inBothFormats('tslog4', 'tslog5', 'tslog4-child', 'tslog5-child'),
+  'pino',
+  'bunyan',
+  'winston',
+  'own',
+])("%s masks a secret in a job's error, and prints no hidden method", async (logger) => {
+  expect(await expectMasked(logger)).not.toMatch(/toJSON|toString/);
+});
+
+test.each(inBothFormats('tslog4-wrapped', 'tslog5-wrapped'))(
+  '%s masks the secret, although raftbeat cannot recognize the logger',
+  async (logger) => {
+    await expectMasked(logger);
+  },
+);
