@@ -1,6 +1,7 @@
 /** @module raftbeat/replicas */
 
 export { inKubernetes, type KubernetesOptions } from './kubernetes/record.js';
+export { type InMemoryOptions, inMemory } from './memory/record.js';
 export { inMongo, type MongoCollection } from './mongo/record.js';
 export type { ReplicaOptions } from './options.js';
 export type { PostgresPool } from './postgres/driver.js';

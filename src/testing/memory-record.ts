@@ -1,7 +1,7 @@
 import { checkOption } from '../core/errors.js';
+import { defineMemoryRecord, swapValue } from '../replicas/memory/shared.js';
 import type { RecordCallOptions, SharedRecord } from '../replicas/record.js';
 import { callerOf } from '../replicas/record-client.js';
-import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
 
 /**
  * An in-memory `SharedRecord` for tests. Pass the same instance to every replica or schedule that should
@@ -24,13 +24,9 @@ export class MemoryRecord implements SharedRecord {
   declare isolatedLabels?: readonly (string | undefined)[];
 
   constructor() {
-    let schedules: MemoryRecord | undefined;
-    SCHEDULES_RECORD.define(this, () => {
-      schedules ??= Object.defineProperty(new MemoryRecord(), 'isolatedLabels', {
-        get: () => this.isolatedLabels,
-      });
-      return schedules;
-    });
+    defineMemoryRecord(this, 'MemoryRecord', () =>
+      Object.defineProperty(new MemoryRecord(), 'isolatedLabels', { get: () => this.isolatedLabels }),
+    );
   }
 
   /**
@@ -62,9 +58,7 @@ export class MemoryRecord implements SharedRecord {
 
   async swap(expected: string | null, next: string, options: RecordCallOptions): Promise<boolean> {
     admit(this, options);
-    if (this.value !== expected) return false;
-    this.value = next;
-    return true;
+    return swapValue(this, expected, next);
   }
 }
 
