@@ -11,6 +11,7 @@ import { ignoredValues } from '../schedule/option-rules.js';
 import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from '../schedule/options.js';
 import { minRunLeaseMs } from '../schedule/registration.js';
 import { startSchedule } from '../schedule/start.js';
+import { warnOfSecondStart } from './second-start.js';
 
 export type { ScheduleContext, ScheduleOptions } from '../schedule/options.js';
 
@@ -40,7 +41,8 @@ export interface Jobs extends Replica {
  * Starts a `Replica` whose scheduled runs survive deploys, pauses and short database outages. It takes the
  * options of `Replica`, but `stopOnSignals` defaults to true. Requires `croner` 11.0.1 or later.
  *
- * If you have a signal handler, it must await `stop()` before it closes the database or exits.
+ * If you have a signal handler, it must await `stop()` before it exits, and before it closes anything that the
+ * jobs or the record use. It can close its HTTP server first.
  *
  * @throws RaftError `BAD_OPTION`, or any error of `Replica.start`
  *
@@ -78,6 +80,7 @@ export async function startJobs(options: ReplicaOptions<AnyKind>): Promise<Jobs>
     // serving without its jobs.
     void startSchedule(replica, given, { ...resolved, record, runLeaseMs }, job);
   };
+  warnOfSecondStart(replica, options);
   await replica.start();
   return Object.assign(replica, { schedule });
 }
