@@ -8,6 +8,7 @@ import { builtInModule } from '../../workarounds/built-in-modules.js';
 import { signalExitListeners } from '../../workarounds/signal-exit.js';
 import type { Clock } from '../clock.js';
 import { reasonOf } from '../reason.js';
+import { hintIfStillAlive } from './exit-hint.js';
 import { printNow, warnIfOrphaned } from './exit-warnings.js';
 import { ownProcess, type Process } from './own-process.js';
 
@@ -45,7 +46,7 @@ export class ExitSignals {
     if (names.length > 0 && isWorkerThread())
       throw new RaftError(
         'BAD_OPTION',
-        `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}; handle signals in the main thread and tell the worker to call stop()`,
+        `stopOnSignals: a worker thread cannot receive ${names.join(' or ')}. Pass stopOnSignals: false. In a service, also handle signals in the main thread, and tell the worker to call stop()`,
       );
     const onSignal = (name: string): Promise<void> => {
       this.#explainRepeat(name);
@@ -159,11 +160,13 @@ class SignalHandler {
   };
 
   readonly #onSignal = async (): Promise<void> => {
+    const isFirst = !this.#wasSignaled;
     this.#wasSignaled = true;
     const others = this.#process.listeners(this.#name).length - 1 - signalExitListeners();
     const hasAppHandler = others > 0 || this.#lostListener;
     await Promise.allSettled([...this.#stops].map((stop) => stop()));
     if (!hasAppHandler) this.#terminate();
+    else if (isFirst && this.#name === 'SIGTERM') hintIfStillAlive(this.#process);
   };
 
   /**

@@ -5,6 +5,8 @@ export interface Process {
   /** These two exist only in a process that has an IPC channel to its parent. */
   readonly send?: unknown;
   readonly connected?: boolean;
+  readonly env?: Readonly<Record<string, string | undefined>>;
+  readonly stderr?: { readonly isTTY?: boolean };
   kill(pid: number, signal: string): unknown;
   exit(code: number): unknown;
   on(event: string, listener: (name: string) => unknown): unknown;
