@@ -51,3 +51,12 @@ test.each([
     expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining(`at most ${limit}`) }),
   );
 });
+
+test("on MySQL, the schedules' record has the lease's connectionLifetimeMs", () => {
+  const url = 'mysql://app@127.0.0.1/app';
+  const options = { connectionLifetimeMs: 1_800_000 };
+  // Equal arguments return the same record, and different lifetimes do not.
+  const found = SCHEDULES_RECORD.of(inMysql(url, 'billing', options));
+  expect(found).toBe(inMysql(url, 'billing-schedules', options));
+  expect(found).not.toBe(inMysql(url, 'billing-schedules'));
+});
