@@ -2,7 +2,7 @@
 import { HiddenGetter } from '../runtime/hidden-getter.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
 
-export type JobSummary = Pick<JobRunner, 'hasFailingJob' | 'hasLiveJob' | 'isSecondChoice'>;
+export type JobSummary = Pick<JobRunner, 'hasFailingJob' | 'hasLiveJob' | 'isHandingOver' | 'isSecondChoice'>;
 
 /** Defined by the node, and read by the replica. */
 export const JOB_SUMMARY: HiddenGetter<JobSummary> = new HiddenGetter('job summary');

@@ -15,6 +15,8 @@ export interface ArbiterOptions extends LeaseOptions {
   readonly node: () => Pick<PeerSnapshot, 'state' | 'term'>;
   /** Called when `lease.otherHolder` may have changed. */
   readonly onChange: () => void;
+  /** Called after each poll or write of the shared record, so about once per heartbeat interval. */
+  readonly afterCall?: () => void;
 }
 
 interface LeaseRequest {
@@ -156,6 +158,7 @@ export class Arbiter {
         calledAt = clock.now();
         if (write === null) await this.#poll();
         else write.settle(!write.signal.aborted && (await this.#write(write)));
+        if (!this.#isStopped) this.#options.afterCall?.();
       }
     }
   }

@@ -26,7 +26,10 @@ export interface Pool extends PostgresPool {
   query(text: string, values?: string[]): Promise<Result>;
   /** This method is missing if the pool is a wrapper that exposes only `query`. */
   connect?(): Promise<PooledClient>;
+  /** True as soon as `end()` is called. */
   readonly ending?: boolean;
+  /** True once `end()` has finished waiting for the borrowed clients. */
+  readonly ended?: boolean;
   readonly idleCount?: number;
   readonly waitingCount?: number;
   listenerCount(event: 'acquire' | 'error'): number;

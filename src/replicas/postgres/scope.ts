@@ -1,4 +1,5 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
+import { withEndedPoolCheck } from '../ended-pools.js';
 import type { DedicatedRecord, SharedRecord } from '../record.js';
 import { withSchedulesRecord } from '../schedules-record.js';
 import { hasAcquireListener } from './acquire-watch.js';
@@ -59,7 +60,7 @@ export class Scope {
     const lease = new LeaseRow(pool, name, table);
     const borrower = this.#borrower;
     const isFixed = this.#schema !== undefined;
-    return {
+    const row: SharedRecord = {
       ...(isFixed
         ? this.#pooledTable.row(name, borrower.query)
         : pooledRow(name, this.#pooledTable, borrower, (warning) => this.#warn(warning))),
@@ -76,6 +77,8 @@ export class Scope {
         };
       },
     };
+    // While the pool is only `ending`, it may be waiting for a run, which a standby would then start a second time.
+    return withEndedPoolCheck(row, () => pool.ended === true);
   }
 
   /** Warns through the replicas that use the pool, or through the process if there are none. */
