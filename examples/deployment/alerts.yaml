@@ -2,7 +2,8 @@
 groups:
   - name: raftbeat
     rules:
-      # Hosts report only whether each of their groups has a leader. If every instance is down, fall back to 0.
+      # On hosts, this fires if any group has no leader. If every instance is down, the count falls back to 0.
+      # Behind an OpenTelemetry Collector, change `for` here and in MemberStopped: see monitoring.md.
       - alert: NoLeader
         expr: |
           (
@@ -36,7 +37,8 @@ groups:
         annotations:
           summary: '{{ $labels.ip }} lost its data and cannot vote, which reduces fault tolerance'
 
-      # A process that is shutting down stays up until its runs with runLeaseMs have ended.
+      # This does not fire while stop() is waiting for a run with runLeaseMs. Give such a run a timeoutMs, so that
+      # a hung run cannot suppress the alert forever.
       - alert: MemberStopped
         expr: raftbeat_running{job="billing"} == 0 unless raftbeat_leased_runs > 0
         for: 1m
@@ -44,6 +46,8 @@ groups:
           summary: 'Node {{ $labels.ip }} has stopped, but its process is still running'
 
       # A retry may make up for JOB_FAILED, so the rules below decide whether it needs attention.
+      # This can also fire when two whileLeader jobs fail at the same moment, even if both recover. The first
+      # failure aborts the second job, whose error is then reported as LISTENER_FAILED.
       - alert: MemberFailed
         expr: increase(raftbeat_errors_total{job="billing", code!="JOB_FAILED"}[10m]) > 0
         annotations:
@@ -88,12 +92,19 @@ groups:
         annotations:
           summary: 'A whileLeader job has failed repeatedly for three hours: see JOB_FAILED in the logs'
 
+      # This resolves once you redo the lost run or a later run succeeds, but an instance reports each loss for at
+      # least five minutes, so that Prometheus cannot miss it. For example, if the 12:00 run is lost and the 12:01
+      # run succeeds, the alert lasts until about 12:05. The dashboard and `raftbeat schedules` show the loss for
+      # just as long. If they show none, ask the instance whose raftbeat_schedule_lost_run is 1: another instance
+      # may not have read the schedule's state between the loss and the success.
       - alert: ScheduleLostRun
         expr: max by (schedule) (raftbeat_schedule_lost_run{job="billing"}) == 1
         annotations:
           summary: 'Schedule {{ $labels.schedule }} gave up on a run or skipped one'
 
       # Fires for a day after a schedule disappears. If every node is down, NoLeader fires instead.
+      # When you remove or rename a schedule on purpose, silence the alert for that day. If your application removes
+      # schedules at run time, exclude them with a matcher such as schedule!~"tenant-.*".
       # OpenTelemetry reports -1 for a schedule that is gone. Version 0.4 reports only the next run.
       - alert: ScheduleMissing
         expr: |
@@ -105,14 +116,18 @@ groups:
         annotations:
           summary: 'Schedule {{ $labels.schedule }} is no longer registered on any instance'
 
-      # A due run gets two hours, plus the duration of the longest attempt in five weeks.
+      # A due run gets two hours to succeed, plus the duration of the longest attempt that Prometheus has retained
+      # from the last 32 days. A failed attempt therefore fires nothing if its retry succeeds in that time, but a
+      # healthy run fires the alert if it takes over two hours longer than any of those attempts.
+      # Some hosted services are reported to reject a range above 32 days. 31d is too short for a monthly schedule,
+      # because a month is an hour longer when daylight saving time ends.
       # A schedule that has never succeeded gets 26 hours, because its duration is unknown.
       # OpenTelemetry reports 0 for a schedule that is paused or gone.
       # The last line catches a future timestamp, which a node with a wrong clock may have stored.
       - alert: ScheduleNotSucceeding
         expr: |
           time() - max by (schedule) (raftbeat_schedule_oldest_due_timestamp_seconds{job="billing"} > 0)
-            > 2 * 3600 + max by (schedule) (max_over_time(raftbeat_schedule_last_duration_seconds{job="billing"}[5w]))
+            > 2 * 3600 + max by (schedule) (max_over_time(raftbeat_schedule_last_duration_seconds{job="billing"}[31d23h]))
             and on (schedule) raftbeat_schedule_last_success_timestamp_seconds{job="billing"} != 0
           or time() - max by (schedule) (raftbeat_schedule_oldest_due_timestamp_seconds{job="billing"} > 0) > 26 * 3600
             unless on (schedule) raftbeat_schedule_last_success_timestamp_seconds{job="billing"} != 0

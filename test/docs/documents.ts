@@ -106,9 +106,9 @@ export function setupOf({ page }: Snippet): string {
   return /^```sql setup\n([\s\S]*?)^```/m.exec(page)?.[1] ?? '';
 }
 
-/** Returns the `typescript` block of a page that contains `text`. Such a block is not a whole program. */
+/** Returns the `typescript` or `javascript` block of a page that contains `text`. Such a block is not a whole program. */
 export function fragmentOf(path: string, text: string): string {
-  const blocks = [...readDocument(path).text.matchAll(/^```typescript\n([\s\S]*?)^```/gm)];
+  const blocks = [...readDocument(path).text.matchAll(/^```(?:type|java)script\n([\s\S]*?)^```/gm)];
   const code = blocks.map(([, block = '']) => block).find((block) => block.includes(text));
   if (code === undefined) throw new Error(`no block in ${path} contains ${text}`);
   return code;

@@ -1,6 +1,6 @@
 // Runs the shipped alert rules on what the exporter has reported.
 import { execFile } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -9,7 +9,9 @@ import type { Registry } from 'prom-client';
 import { expect, onTestFinished } from 'vitest';
 import { START } from '../../support/schedules/schedule-cluster.js';
 
-const RULES = fileURLToPath(new URL('../../../examples/deployment/alerts.yaml', import.meta.url));
+export const RULES: string = fileURLToPath(
+  new URL('../../../examples/deployment/alerts.yaml', import.meta.url),
+);
 
 /** The scrapes of one test. The first is taken one interval after the start of virtual time. */
 export class Scrapes {
@@ -31,8 +33,12 @@ export class Scrapes {
     this.#all.push(scrape);
   }
 
-  /** Expects that exactly the alerts with these labels have fired within `period`. */
-  async expectAlerts(labels: readonly string[], period = '1d'): Promise<void> {
+  /** Expects that exactly the alerts with these labels have fired within `period`. `edit` changes the rules. */
+  async expectAlerts(
+    labels: readonly string[],
+    period = '1d',
+    edit = (rules: string) => rules,
+  ): Promise<void> {
     const names = new Set(this.#all.flatMap((scrape) => [...scrape.keys()]));
     const scenario = {
       interval: `${this.#seconds}s`,
@@ -51,9 +57,11 @@ export class Scrapes {
     const folder = await mkdtemp(join(tmpdir(), 'raftbeat-alerts-'));
     onTestFinished(() => rm(folder, { recursive: true }));
     const file = join(folder, 'test.json');
+    const rules = join(folder, 'rules.yaml');
+    await writeFile(rules, edit(await readFile(RULES, 'utf8')));
     // On a real server, the rules are not evaluated in step with the scrapes.
     const interval = { evaluation_interval: `${this.#seconds < 60 ? this.#seconds - 1 : this.#seconds}s` };
-    await writeFile(file, JSON.stringify({ rule_files: [RULES], ...interval, tests: [scenario] }));
+    await writeFile(file, JSON.stringify({ rule_files: [rules], ...interval, tests: [scenario] }));
     const { stdout } = await promisify(execFile)('promtool', ['test', 'rules', file]);
     expect(stdout).toContain('SUCCESS');
   }
