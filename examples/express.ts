@@ -28,10 +28,12 @@ let isStopping = false;
 async function shutDown(): Promise<void> {
   if (isStopping) return; // a signal can arrive twice
   isStopping = true;
-  await raft.stop(); // Waits for the job and transfers leadership. Exiting earlier would cut the job short.
-  server.close(() => process.exit(0));
+  const closed = new Promise((resolve) => server.close(resolve)); // frees the port at once
   // Give requests 5 s. A browser's unused connection would keep the server open.
   setTimeout(() => server.closeAllConnections(), 5_000).unref();
+  await raft.stop(); // Waits for the job and transfers leadership. Exiting earlier would cut the job short.
+  await closed;
+  process.exit(0);
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 

@@ -25,6 +25,7 @@ app.post('/jobs', (_request, reply) => {
 });
 
 async function shutDown(): Promise<void> {
+  app.server.close(); // Frees the port at once. app.close() comes last, because its hooks may close a job's pool.
   // Do not move this to a preClose hook. Fastify abandons that hook after 10 s, even if a job is still running.
   await raft.stop();
   await app.close();

@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { request } from 'node:http';
+import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
 import { describe, expect, test } from 'vitest';
 import { recipesOf } from '../../docs/documents.js';
@@ -24,6 +24,28 @@ test('the signal handler of shutdown.md finishes a request and exits, despite a 
   run.signal('SIGINT');
   const [response] = await once(upload.end(), 'response');
   expect([response.resume().statusCode, await run.ends()]).toEqual([200, 0]);
+});
+
+test('the signal handler of shutdown.md frees its port while stop() still waits for a job', async () => {
+  await using workspace = await Workspace.create();
+  const recipe = recipesOf('src/docs/shutdown.md')('fromEnv()', 'fromEnv({ handoverMs: 3_600_000 })');
+  const slowJob = `async ({ signal }) => {
+    console.log('running the job');
+    signal.onabort = () => setImmediate(console.log, 'aborted');
+    await new Promise((resolve) => process.once('SIGHUP', resolve));
+    console.log('the job has ended');
+  }`;
+  const code = recipe.code.replace("() => console.log('running the job')", slowJob);
+  const run = workspace.run([workspace.add({ ...recipe, code })]);
+  await run.says(/running the job/);
+  run.signal('SIGTERM');
+  await run.says(/aborted/);
+
+  await using replacement = createServer().listen(Number(workspace.withFreePorts('3000')), '127.0.0.1');
+  await once(replacement, 'listening');
+  run.signal('SIGHUP');
+  expect(await run.ends(), run.output).toBe(0);
+  expect(run.stdout).toContain('the job has ended');
 });
 
 describe('the node:cluster program of shutdown.md', () => {
