@@ -115,6 +115,8 @@ export class RaftCore {
     this.nacosDatums = newNacosDatums(this, options);
     this.elections = this.nacosDatums?.elections ?? RAFTBEAT_ELECTIONS;
     if (stored === null) beginRejoin(this, options);
+    // This comes last, so that a rejected option does not disturb a core that is running on the same set.
+    this.#takeOverPeers();
   }
 
   /**
@@ -337,7 +339,7 @@ export class RaftCore {
     const target = this.peers.spelled(to);
     runInput(this, now, () => {
       if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
-      leader.noteFailure(this, target);
+      leader.noteFailure(this, target, request);
       if (request.type === 'peer') this.peers.fetchFailed(target);
       else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
       this.registry?.interim.onFailure(target, error.code, this.state.now);
@@ -531,6 +533,18 @@ export class RaftCore {
   /** Returns the outputs queued since the last call. Execute them in order. */
   takeOutputs(): readonly Output[] {
     return this.peers.takeOutputs();
+  }
+
+  /** Marks the peer set as driven by a core, and ends any leadership that this core has not won. */
+  #takeOverPeers(): void {
+    const { peers, self } = this;
+    peers.state.hasCore = true;
+    if (!peers.isProtocolLeader && peers.leader !== self) return;
+    peers.hold();
+    peers.state.lastLeader = null; // Otherwise the real leader of that term would be rejected (D5).
+    peers.become('FOLLOWER');
+    peers.loseLeader();
+    peers.release();
   }
 
   /**

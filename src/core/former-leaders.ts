@@ -23,6 +23,18 @@ export function setPeerState(former: FormerLeaders, peer: RaftPeer, state: PeerS
   peer.state = state;
 }
 
+/** Records `peer` as a follower if it is still recorded as LEADER. Its term is kept. */
+export function demote(former: FormerLeaders, peer: RaftPeer): void {
+  if (peer.state !== 'LEADER') return;
+  outdateFetch(former, peer.ip);
+  setPeerState(former, peer, 'FOLLOWER');
+}
+
+/** Marks a fetch from `ip` as stale, because the state that is being recorded is newer than its reply. */
+export function outdateFetch({ fetching }: FormerLeaders, ip: string): void {
+  if (fetching?.has(ip) === true) fetching.set(ip, 'stale');
+}
+
 /**
  * Starts a fetch for each former leader, unless a fetch is already in flight. A former leader is a peer other
  * than `leader` that is still recorded as LEADER. Returns the ids of the peers to fetch from.
@@ -38,7 +50,10 @@ export function startFetches(former: FormerLeaders, table: PeerTable, leader: st
   return ips;
 }
 
-/** Drops removed peers after a membership change. */
+/**
+ * Counts the LEADERs again, and drops the fetches of removed peers. Each membership change and leader change
+ * needs this, because callers may assign a peer's `state` directly.
+ */
 export function recount(former: FormerLeaders, table: PeerTable): void {
   former.leaderCount = table.others().filter(({ state }) => state === 'LEADER').length;
   for (const ip of former.fetching?.keys() ?? []) if (!table.contains(ip)) former.fetching?.delete(ip);

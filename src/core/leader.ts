@@ -1,7 +1,8 @@
 import { backOff, postponeElection, scheduleCampaign } from './election-timer.js';
+import { demote } from './former-leaders.js';
 import { holdsLease } from './leadership.js';
 import { Lease } from './lease.js';
-import type { Beat, BeatReply, DatumKey } from './messages.js';
+import type { Beat, BeatReply, DatumKey, RaftRequest } from './messages.js';
 import { refusal, send, snapshot } from './outgoing.js';
 import { reportedBy } from './peer.js';
 import type { Registry } from './registry/registry.js';
@@ -127,9 +128,15 @@ export function startReadRound(core: Core): void {
   if (needs && core.peers.isProtocolLeader) beat(core);
 }
 
-/** Keeps a leader from preferring `ip` as its successor, until `ip` acknowledges another heartbeat. */
-export function noteFailure(core: Core, ip: string): void {
-  if (core.peers.isProtocolLeader) core.state.lease.state.failing.add(ip);
+/**
+ * Keeps a leader from preferring `ip` as its successor, until `ip` acknowledges another heartbeat. A former
+ * leader whose heartbeat fails is recorded as a follower, because it may never report its state again (D14).
+ */
+export function noteFailure(core: Core, ip: string, request: RaftRequest): void {
+  if (!core.peers.isProtocolLeader) return;
+  core.state.lease.state.failing.add(ip);
+  const peer = request.type === 'beat' ? core.peers.get(ip) : null;
+  if (peer !== null && peer !== core.self) demote(core.peers.state, peer);
 }
 
 export function lostFollower(core: Core, ip: string): void {

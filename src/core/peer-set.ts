@@ -1,6 +1,14 @@
 import { checkOption, RaftError } from './errors.js';
 import { LeaderElectFinishedEvent, LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from './events.js';
-import { endFetch, type FormerLeaders, recount, setPeerState, startFetches } from './former-leaders.js';
+import {
+  demote,
+  endFetch,
+  type FormerLeaders,
+  outdateFetch,
+  recount,
+  setPeerState,
+  startFetches,
+} from './former-leaders.js';
 import { checkIp, type Member, Membership, type Standpoint } from './membership.js';
 import { isSameNodeId } from './node-id.js';
 import { OutputBuffer } from './output-buffer.js';
@@ -44,6 +52,8 @@ export interface LeaderState extends FormerLeaders {
    * reply counts once (D2).
    */
   votes: Set<string> | null;
+  /** Whether a `RaftCore` drives the set. If so, `makeLeader` must not change the local role or term. */
+  hasCore: boolean;
 }
 
 /**
@@ -76,6 +86,7 @@ export class RaftPeerSet extends OutputBuffer {
     lastLeader: null,
     isInterim: false,
     votes: null,
+    hasCore: false,
     leaderCount: 0,
     fetching: null,
   };
@@ -313,9 +324,7 @@ export class RaftPeerSet extends OutputBuffer {
   update(peer: PeerSnapshot): RaftPeer {
     const known = this.#known(peer.ip);
     if (known === this.self || (!this.isNacos && peer.term < known.term)) return known;
-    // This node may have a request for this peer's state in flight. Mark that request as stale, because the
-    // state being recorded here is newer than the reply will be.
-    if (this.state.fetching?.has(known.ip) === true) this.state.fetching.set(known.ip, 'stale');
+    outdateFetch(this.state, known.ip);
     if (known.state !== peer.state) setPeerState(this.state, known, peer.state);
     if (this.state.isLeaderFresh && this.state.leader?.ip === known.ip) this.state.isLeaderFresh = false;
     return known.assign(peer);
@@ -329,14 +338,22 @@ export class RaftPeerSet extends OutputBuffer {
    * The core calls this method for a received heartbeat. The winner of an election does not call it, and emits
    * the same event through `announceLeader` when it gains its first lease.
    *
+   * Without a core, the caller decides who leads, and any term is accepted. Naming the local node gives it the
+   * candidate's state and term, and naming another member makes a local leader a follower. With a core, only
+   * an election changes the local role and term.
+   *
    * @throws RaftError `UNKNOWN_PEER`, in which case nothing has changed
    */
   makeLeader(candidate: PeerSnapshot): RaftPeer {
     const known = this.#known(candidate.ip);
+    // A core announces its own node only with a lease. The Nacos rules have none, and record any candidate.
+    if (known === this.self && this.state.hasCore && !this.isNacos) return known;
     const isChange = this.#isNewLeader(known.ip, candidate.term);
     if (isChange) this.local(); // Throws if this node is not a member.
     this.hold();
+    if (!this.state.hasCore) this.#takeRoles(known, candidate);
     if (isChange) {
+      recount(this.state, this.#table);
       this.loseLeader();
       this.state.leader = known === this.self ? this.self : reportedBy(known.ip, candidate);
       this.announceLeader(); // Emits MakeLeaderEvent.
@@ -346,6 +363,17 @@ export class RaftPeerSet extends OutputBuffer {
     if (isChange) this.state.isLeaderFresh = true;
     this.release();
     return known;
+  }
+
+  /** Applies the roles and the term that the caller of `makeLeader` has chosen. Only for a set without a core. */
+  #takeRoles(leader: RaftPeer, candidate: PeerSnapshot): void {
+    const self = this.self;
+    leader.term = candidate.term; // Otherwise `update` would ignore a lower term.
+    if (leader === self) {
+      this.state.votes = null;
+      if (self.state !== candidate.state) this.become(candidate.state);
+      self.assign(candidate);
+    } else if (this.isProtocolLeader) this.become('FOLLOWER');
   }
 
   /** @internal Records the sender of a heartbeat as an interim leader, which is never announced. */
@@ -489,6 +517,9 @@ export class RaftPeerSet extends OutputBuffer {
     this.state.votes = null;
     this.loseLeader();
     this.become('LEADER');
+    recount(this.state, this.#table);
+    // A winner receives no heartbeats, so it would never ask a crashed leader for its state (D14).
+    if (!this.isNacos) for (const peer of this.#table.others()) demote(this.state, peer);
     const winner = this.self.snapshot();
     this.state.lastLeader = winner;
     if (!this.state.isInterim) {

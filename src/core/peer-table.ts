@@ -29,7 +29,7 @@ export class PeerTable {
   find(ip: string): RaftPeer | undefined {
     const place = this.membership.placeOf(ip);
     if (place === undefined) return this.#unlisted?.get(nodeIdKey(ip));
-    this.#members[place] ??= this.#fresh(ip);
+    this.#members[place] ??= this.#fresh(this.membership.ips[place] ?? ip);
     return this.#members[place];
   }
 

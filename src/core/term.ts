@@ -1,5 +1,5 @@
 import type { RaftPeer } from './peer.js';
-// Every change to a node's term or vote goes through this file. `persistence.ts` saves them, and asserts that
+// Every change to a core's term or vote goes through this file. `persistence.ts` saves them, and asserts that
 // the term never decreases and that a vote never changes within its term.
 
 /** Loads the term and vote from the store. */

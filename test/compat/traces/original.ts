@@ -265,7 +265,10 @@ class Original {
     local.heartbeatDueMs = HEARTBEAT_MS;
     if (this.#isStandalone ? this.#is132 : local.state !== 'LEADER') return;
     this.#resetLeaderDue(local);
-    for (const ip of this.#others()) this.#send(ip, 'beat', clean(local), this.#datums.beatKeys());
+    for (const ip of this.#others()) {
+      this.#send(ip, 'beat', clean(local), this.#datums.beatKeys());
+      if (['throw', 'error', '500'].includes(this.#step.transport?.[ip] ?? '')) this.#beatFailed(ip);
+    }
   }
 
   // ---- Replies
@@ -274,6 +277,7 @@ class Original {
     const pending = this.#take(request);
     if (status !== 200) {
       if (pending.what === 'peer') this.#fetchRefused(pending);
+      if (pending.what === 'beat') this.#beatFailed(pending.target);
       return null;
     }
     if (pending.what === 'delete') this.#resetLeaderDue(this.#local());
@@ -306,6 +310,7 @@ class Original {
   #unanswered(request: number): null {
     const pending = this.#take(request);
     if (pending.what === 'peer' && this.#rule('D14')) this.#fetchFailed(pending);
+    if (pending.what === 'beat') this.#beatFailed(pending.target);
     return null;
   }
 
@@ -320,6 +325,7 @@ class Original {
     const fields = parseObject(body);
     if (fields === null || (fields.ip === undefined && this.#rule('D6'))) {
       if (pending.what === 'peer' && this.#rule('D14')) this.#fetchFailed(pending);
+      if (pending.what === 'beat') this.#beatFailed(pending.target);
       throw new Thrown(ANY_TEXT);
     }
     const {
@@ -347,6 +353,13 @@ class Original {
     const entry = this.#world.peers.get(target);
     if (entry === undefined || target === this.#world.local || !isNewest(this.#world, pending)) return;
     this.#world.peers.set(target, { ...entry, state: 'FOLLOWER' });
+  }
+
+  /** With deviation D14, a leader marks a former leader as FOLLOWER when a heartbeat to it fails. */
+  #beatFailed(target: string): void {
+    const entry = this.#world.peers.get(target);
+    if (this.#self?.state !== 'LEADER' || entry?.state !== 'LEADER' || entry === this.#self) return;
+    if (this.#rule('D14')) this.#world.peers.set(target, { ...entry, state: 'FOLLOWER' });
   }
 
   // ---- RaftPeerSet

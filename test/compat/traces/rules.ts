@@ -8,7 +8,7 @@ export const RULES = {
   D6: 'non-members are rejected and never added implicitly; a reply is attributed to the peer that was asked',
   D8: 'the winner emits makeLeader, too',
   D9: 'a lost leader is cleared and reported through leaderLost',
-  D14: 'a former leader is queried once and demoted on failure; stale replies and reports about the local node are ignored',
+  D14: 'a former leader is queried once, and demoted if that query or a heartbeat fails; stale replies and reports about the local node are ignored',
   D15: 'a node waits one election timeout after startup before it campaigns',
   D18: 'a single node is its own quorum',
   throw: 'a failed send counts as an unanswered request and does not abort later sends',

@@ -125,6 +125,8 @@ export const FIELDS: {
     ...(['announced', 'isLeaderFresh', 'leaderCount', 'fetching'] as const),
     // This is set only with a registry.
     'isInterim',
+    // This is always true in a core.
+    'hasCore',
   ],
   lease: [
     ...(['others', 'voters', 'requiredAcks', 'sentAt', 'electedAt', 'end', 'isGained', 'isOver'] as const),
