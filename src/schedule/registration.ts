@@ -2,6 +2,7 @@ import { checkOption, RaftError } from '../core/errors.js';
 import type { RaftGroup } from '../host/group.js';
 import type { RaftNode } from '../node/node.js';
 import { CallLimit } from '../replicas/call-limit.js';
+import { checkBothInMemory } from '../replicas/memory/record.js';
 import type { SharedRecord } from '../replicas/record.js';
 import { isSameLocation } from '../replicas/record-location.js';
 import type { Replica } from '../replicas/replica.js';
@@ -190,6 +191,7 @@ function storeOpener(
     record !== leaseRecord,
     "a different record from the one that holds the replica's lease",
   );
+  checkBothInMemory(name, record, leaseRecord);
   const { records } = sharedOf(host);
   const { clock, timing } = host.options;
   if (!records.has(record) && leaseRecord !== undefined && isSameLocation(record, leaseRecord))

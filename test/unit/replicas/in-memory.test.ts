@@ -1,8 +1,10 @@
+import { RaftNode } from 'raftbeat';
 import { dashboard } from 'raftbeat/dashboard';
 import { startJobs } from 'raftbeat/jobs';
 import { LeaderCron } from 'raftbeat/nestjs';
 import { inMemory, Replica, type SharedRecord } from 'raftbeat/replicas';
-import { recordContract } from 'raftbeat/testing';
+import { schedule } from 'raftbeat/schedule';
+import { MemoryRecord, recordContract } from 'raftbeat/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { cleanups } from '../../support/cleanups.js';
 import { testContract } from '../../support/contract-tests.js';
@@ -114,6 +116,21 @@ describe('inMemory()', () => {
       leader: 'laptop',
       schedules: [{ name: 'report', lastSuccessAtMs: expect.any(Number) }],
     });
+  });
+
+  test.each([
+    ['the election uses inMemory(), but schedule "report" does not', quiet, () => new MemoryRecord()],
+    ['schedule "report" uses inMemory(), but the election does not', () => new MemoryRecord(), quiet],
+  ])('rejects a schedule if %s', async (text, lease, record) => {
+    const jobs = stopLater(await startJobs({ record: lease() }));
+    expect(() => jobs.schedule({ ...REPORT, record: record() }, () => {})).toThrow(badOption(text));
+    expect(jobs.metrics().schedules).toBeUndefined();
+  });
+
+  test('cannot hold the schedules of a node', async () => {
+    const scheduling = async () =>
+      schedule(new RaftNode({ ip: 'a' }), { ...REPORT, record: quiet() }, () => {});
+    await expect(scheduling()).rejects.toEqual(badOption('the election does not'));
   });
 
   test.each([
