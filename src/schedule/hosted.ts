@@ -25,6 +25,10 @@ export class Hosted implements HostedSchedule {
     this.#control = control;
   }
 
+  get record(): HostedSchedule['record'] {
+    return this.#schedule.record;
+  }
+
   status(): ScheduleStatus {
     return statusOf(this.#schedule);
   }
