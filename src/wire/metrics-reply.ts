@@ -231,7 +231,7 @@ export interface ScheduleStatus {
   /** When the next run is due. It is in the past while the schedule is behind, and null during a pause. */
   readonly nextRunAtMs: number | null;
   /**
-   * The first due time after the last success. It is in the future while the schedule is up to date. Absent
+   * The first due time after the last success or `deleteState()`. It is in the future while the schedule is up to date. Absent
    * during a pause, and until a leader has stored this `cron` and `timeZone`.
    */
   readonly oldestDueAtMs?: number;

@@ -14,6 +14,7 @@ export interface RaftWarning {
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
    *   aborted signal. A follower also emits this warning if a `whileLeader` job or a scheduled run
    *   outlives its leadership. After `stop()` and `start()`, it names the jobs that were not registered again.
+   *   It also reports a `startJobs` call that follows another one in the same process.
    * - `LARGE_RECORD`: too many schedules share one record, or a frequent schedule shares it with others. Every
    *   run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
@@ -38,9 +39,12 @@ export interface RaftWarning {
    * - `RECORD_MISUSED`: a schedule's record has the name of the replica's lease, or its `swap()` returned an
    *   object instead of a boolean.
    * - `RECORD_NOT_DURABLE`: the MySQL server of a `Replica` is configured so that a crash can undo writes.
+   *   Or the replica uses `inMemory()`, so every process runs every job.
    * - `RECORD_ROLLED_BACK`: the shared record of a `Replica` was deleted, or went back to an earlier term.
    * - `RECORD_UNAVAILABLE`: a `Replica` cannot read or write its shared record, or a scheduled run cannot
    *   renew its run lease (`runLeaseMs`). The message includes the database's error.
+   * - `SCHEDULE_ABANDONED`: a schedule has stopped waiting for a call that outlasted `timeoutMs`, or such a call
+   *   has ended since. See `maxAbandoned`.
    * - `SCHEDULE_AMBIGUOUS`: a cron expression or time zone is valid, but probably does not mean what was
    *   intended.
    * - `SCHEDULE_CLOCK_SKEW`: a schedule is waiting because its stored time is ahead of this node's clock.
@@ -93,6 +97,7 @@ export interface RaftWarning {
     | 'RECORD_NOT_DURABLE'
     | 'RECORD_ROLLED_BACK'
     | 'RECORD_UNAVAILABLE'
+    | 'SCHEDULE_ABANDONED'
     | 'SCHEDULE_AMBIGUOUS'
     | 'SCHEDULE_CLOCK_SKEW'
     | 'SCHEDULE_CONFLICT'
