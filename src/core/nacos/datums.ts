@@ -13,6 +13,7 @@ import {
   isPersistentKey,
   isServiceMetaKey,
   keyToRemove,
+  SWITCHES_KEY,
 } from './keys.js';
 import type {
   NacosCommit,
@@ -23,7 +24,7 @@ import type {
   NacosValue,
 } from './messages.js';
 import { MissingDatums } from './missing-datums.js';
-import { checkPublish } from './values.js';
+import { checkPublish, isTrue } from './values.js';
 
 /** Each publish adds this much to the term. */
 const TERM_STEP = 100;
@@ -81,8 +82,8 @@ interface PendingWrite {
  */
 export class NacosDatums {
   /**
-   * The Nacos switch of the same name. If it is set, this node sends no keys in heartbeats and ignores the
-   * keys in the heartbeats that it receives.
+   * If set, this node sends no keys in heartbeats and ignores the keys in the heartbeats that it receives.
+   * Nacos's replicated switch of the same name does not change this property.
    */
   sendBeatOnly = false;
   /** @internal */
@@ -297,6 +298,9 @@ export class NacosDatums {
    */
   reconcile({ peer, datums }: Beat): void {
     if (this.sendBeatOnly) return;
+    // While the replicated switch is on, a Nacos leader lists no keys, although it has data. A list with keys
+    // still counts, because a node that missed the write that turned the switch off must fetch that write.
+    if (datums.length === 0 && isTrue(this.get(SWITCHES_KEY)?.value['sendBeatOnly'])) return;
     const leader = this.#host.peers.freshLeader ?? peer;
     const wasBehind = this.#missing.size > 0;
     this.#missing.clear();

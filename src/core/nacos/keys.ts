@@ -10,6 +10,9 @@ const KINDS = [
 
 const [SERVICE_META, INSTANCE_LIST] = KINDS;
 
+/** The key under which Nacos replicates its cluster-wide switches. */
+export const SWITCHES_KEY: string = `${SERVICE_META.full}00-00---000-NACOS_SWITCH_DOMAIN-000---00-00`;
+
 /** Whether `key` has a Nacos prefix, full or abbreviated. */
 export function isKnownKey(key: string): boolean {
   return kindOf(key) !== undefined;

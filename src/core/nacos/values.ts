@@ -15,6 +15,7 @@ type Fields = Readonly<Record<string, Check>>;
 const RESERVED_IN_KEYS = /[,%+]/;
 /** fastjson, the parser in Nacos 1.2, treats these field names as instructions. */
 const RESERVED_FIELD = /[{,]("@type"|"\$ref"):/;
+const CLUSTER_LINK = '{"$ref":".."}';
 
 /**
  * Validates a key and value for publishing.
@@ -27,11 +28,30 @@ export function checkPublish(key: string, value: NacosValue): void {
   if (RESERVED_IN_KEYS.test(key)) throw badRequest(`key must not contain ',', '%' or '+': ${shownKey}`);
   if (!fitsUrl(key)) throw badRequest(`key is too long for a Nacos URL: ${shownKey}`);
   object(value, 'value');
-  const reserved = RESERVED_FIELD.exec(JSON.stringify(value))?.[1];
+  const json = JSON.stringify(value);
+  const reserved = RESERVED_FIELD.exec(isInstanceListKey(key) ? json : withoutClusterLinks(json))?.[1];
   if (reserved !== undefined)
     throw badRequest(`value: Nacos reserves the field name ${reserved}; rename the field`);
   if (isInstanceListKey(key)) arrayOf(instance)(value['instanceList'], 'value.instanceList');
   else service(value, 'value');
+}
+
+/** Whether Nacos reads `value` as the boolean `true`. */
+export function isTrue(value: unknown): boolean {
+  return matches(value, /^(true|1)$/i);
+}
+
+/**
+ * Returns a service's JSON without the references that Nacos 1.2 writes itself. A cluster and its health check
+ * refer to each other, and fastjson writes the link back to the cluster as `CLUSTER_LINK`.
+ */
+function withoutClusterLinks(json: string): string {
+  const copy = JSON.parse(json);
+  for (const cluster of Object.values(copy?.clusterMap ?? {})) {
+    const task = Object(cluster).healthCheckTask;
+    if (JSON.stringify(task?.cluster) === CLUSTER_LINK) delete task.cluster;
+  }
+  return JSON.stringify(copy);
 }
 
 // ---- The Java classes
