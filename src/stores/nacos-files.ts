@@ -10,6 +10,8 @@ import { resolveStorePath } from './paths.js';
 
 const FORMAT = 1;
 const SUFFIX = '.datum.json';
+/** A store can hold more files than a process may have open, which is only 256 by default on macOS. */
+const MAX_OPEN_FILES = 32;
 
 /**
  * Stores each Nacos datum in its own file. Each file is named by a hash of the key, and is replaced
@@ -33,7 +35,12 @@ export class NacosDatumFiles implements NacosDatumStore {
     return this.#attempt('open', async () => {
       await mkdir(this.path, { recursive: true });
       const files = (await readdir(this.path)).filter((file) => file.endsWith(SUFFIX));
-      return Promise.all(files.map((file) => this.#read(file)));
+      const datums: NacosDatum[] = [];
+      for (let at = 0; at < files.length; at += MAX_OPEN_FILES) {
+        const batch = files.slice(at, at + MAX_OPEN_FILES);
+        datums.push(...(await Promise.all(batch.map((file) => this.#read(file)))));
+      }
+      return datums;
     });
   }
 
