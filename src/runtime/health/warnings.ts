@@ -24,6 +24,7 @@ export interface RaftWarning {
    *   is readmitted.
    * - `MEMBERS_IGNORED`: the `members` option differs from the registry's stored member list, which takes
    *   precedence.
+   * - `NACOS_CLIENTS`: a Nacos client's request reached this node, which cannot serve it.
    * - `NACOS_LACKS`: this node cannot fetch some of the leader's data, and will not become the leader without
    *   it.
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
@@ -85,6 +86,7 @@ export interface RaftWarning {
     | 'LEAKED_TRANSACTION'
     | 'LEARNING'
     | 'MEMBERS_IGNORED'
+    | 'NACOS_CLIENTS'
     | 'NACOS_LACKS'
     | 'NACOS_RULES'
     | 'NO_AUTHENTICATION'

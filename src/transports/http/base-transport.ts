@@ -46,6 +46,8 @@ export interface HttpParts {
     readonly upgrade?: (...args: Parameters<UpgradeHandler>) => void;
     close(): Promise<void>;
   };
+  /** Observes a request outside the transport's prefix, without answering it. */
+  readonly onOtherRequest?: (pathname: string, res: ServerResponse) => void;
 }
 
 interface Running extends HttpParts {
@@ -85,10 +87,12 @@ export abstract class BaseHttpTransport implements Transport {
    */
   readonly handler: RequestHandler = (req, res, next) => {
     const type = this.#typeOf(req);
+    if (type === null) this.#running?.onOtherRequest?.(pathnameOf(req), res);
     if (type === null && next !== undefined) return void next();
     checkResponse(res);
     if (type !== null) this.#checkConnection(req);
     if (type === null) {
+      // Nacos 1.3 marks this node as DOWN for its clients only because it cannot parse this textual code.
       const message = `not found; raftbeat is mounted at ${this.path}`;
       send(res, jsonResponse({ code: 'BAD_REQUEST', message }, 404));
     } else if (this.#running === null) send(res, jsonResponse(NOT_RUNNING));
@@ -214,12 +218,17 @@ export abstract class BaseHttpTransport implements Transport {
   /**
    * Returns the request path without the transport's prefix, or null if the prefix does not match.
    */
-  #typeOf(req: IncomingMessage & { originalUrl?: string }): string | null {
-    // Express strips the mount path from `url`.
-    const [pathname = ''] = (req.originalUrl ?? req.url ?? '').split('?', 1);
+  #typeOf(req: IncomingMessage): string | null {
+    const pathname = pathnameOf(req);
     if (pathname === this.path) return '';
     return pathname.startsWith(`${this.path}/`) ? pathname.slice(this.path.length + 1) : null;
   }
+}
+
+function pathnameOf(req: IncomingMessage & { originalUrl?: string }): string {
+  // Express strips the mount path from `url`.
+  const [pathname = ''] = (req.originalUrl ?? req.url ?? '').split('?', 1);
+  return pathname;
 }
 
 async function shutDown({ listener, client, inbound }: Running): Promise<void> {

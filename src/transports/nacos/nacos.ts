@@ -1,10 +1,12 @@
 /** @module raftbeat/nacos */
 
 import { RaftError } from '../../core/errors.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { Receive } from '../../runtime/transport.js';
 import { BaseHttpTransport, type HttpParts } from '../http/base-transport.js';
 import { RawHttpClient } from '../http/client.js';
 import type { HttpSettings, HttpTransportOptions } from '../http/options.js';
+import { watchClientRequests } from './client-requests.js';
 import { NacosHandler } from './handler.js';
 import { readReply } from './replies.js';
 import { writeRequest } from './requests.js';
@@ -38,8 +40,8 @@ export interface NacosTransportOptions
 }
 
 /**
- * Implements the Nacos 1.x peer protocol, so that a node with `rules: 'nacos'` can join a Nacos cluster. The
- * protocol has no authentication: anyone who can reach the port can act as a member.
+ * Implements the Nacos 1.x peer protocol, so that a node with `rules: 'nacos'` can join a cluster of Nacos 1.2.1
+ * or 1.3.2. The protocol has no authentication: anyone who can reach the port can act as a member.
  *
  * If you mount it on your own server, create that server with `maxHeaderSize: 512 * 1024`, because Nacos
  * sends long URLs. Integers above 2^53 lose precision when they pass through a raftbeat node.
@@ -60,7 +62,12 @@ export class NacosTransport extends BaseHttpTransport {
     this.#bodyLimitBytes = options.bodyLimitBytes ?? 8_388_608;
   }
 
-  protected override assemble(_local: string, receive: Receive, settings: HttpSettings): HttpParts {
+  protected override assemble(
+    _local: string,
+    receive: Receive,
+    settings: HttpSettings,
+    warn: (warning: RaftWarning) => void,
+  ): HttpParts {
     const bodyLimitBytes = this.#bodyLimitBytes;
     const http = new RawHttpClient({ ...settings, bodyLimitBytes });
     return {
@@ -75,6 +82,7 @@ export class NacosTransport extends BaseHttpTransport {
         close: () => http.close(),
       },
       inbound: new NacosHandler({ bodyLimitBytes, receive }),
+      onOtherRequest: watchClientRequests(warn),
     };
   }
 }
