@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Duplex } from 'node:stream';
 import { RaftError, textOf } from '../../core/errors.js';
+import { tryParseJson } from '../../wire/parse-json.js';
 import { WebSocket, WebSocketServer } from '../../workarounds/esbuild/ws.js';
 import { overConnection } from '../../workarounds/ws-connection.js';
 import { rejectUpgrade, type UpgradeHandler } from '../http/base-handler.js';
@@ -116,8 +117,11 @@ async function refused(to: string, response: IncomingMessage): Promise<RaftError
     });
   if (statusCode === 503)
     return new RaftError('UNREACHABLE', `${to} is not running or has too many connections`, { ip: to });
-  const other = await new BodyReader(MAX_REJECTION_BYTES).read(response).then(rejectingNode, () => undefined);
+  const body = await new BodyReader(MAX_REJECTION_BYTES).read(response).catch(() => Buffer.alloc(0));
+  const other = rejectingNode(body);
   if (other !== undefined) return differentNode(to, other);
+  // Only the handler for ordinary requests sends this code, and only under the right path.
+  if (Object(tryParseJson(body.toString())).code === 'UNSUPPORTED') return missingUpgrade(to);
   return new RaftError(
     'BAD_REPLY',
     `the server at ${to} rejected the WebSocket handshake with status ${statusCode}; check ` +
@@ -126,4 +130,11 @@ async function refused(to: string, response: IncomingMessage): Promise<RaftError
       ip: to,
     },
   );
+}
+
+function missingUpgrade(to: string): RaftError {
+  const remedy =
+    'Check that any proxy passes the Upgrade header, that transport.upgrade is mounted beside transport.handler, and that the peer uses WebSocketTransport';
+  const message = `${to} treated the WebSocket handshake as an ordinary request. ${remedy}`;
+  return new RaftError('BAD_REPLY', message, { ip: to });
 }
