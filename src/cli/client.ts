@@ -6,6 +6,7 @@ import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.js';
 import { readRevision } from '../wire/data.js';
 import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.js';
 import type { Fields } from '../wire/fields.js';
+import { isReplayRejection } from '../wire/phrases.js';
 import type { StateReply } from '../wire/replies.js';
 import { type ReportedHealth, readHealth } from '../wire/voting-status.js';
 import type { Address } from './address.js';
@@ -62,6 +63,9 @@ export async function sendAdminCommand(
     const send = (signal: AbortSignal): Promise<unknown> => client.request(ip, command, signal);
     const reply = await withTimeout(address, clientOptions, send, MAY_TAKE_EFFECT);
     return replyFields(reply, FAILURES);
+  } catch (cause) {
+    if (!(cause instanceof RaftError && isReplayRejection(cause))) throw cause;
+    throw new RaftError(cause.code, cause.message + MAY_TAKE_EFFECT, { cause });
   } finally {
     client.close();
   }

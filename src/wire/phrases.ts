@@ -51,3 +51,22 @@ export function answeringId(message: unknown): string | undefined {
     ? /, but this node is ([^\s\p{Cc}]{1,300})$/u.exec(message)?.[1]
     : undefined;
 }
+
+/** The message that rejects a request whose signature the node has already accepted. */
+export const SIGNATURE_USED = 'request is a replay: its signature was already used';
+
+/** The message that rejects a request which the node may have accepted before it restarted. */
+export const SIGNED_BEFORE_START = 'request was signed before this node started';
+
+const REPLAY_REJECTIONS: ReadonlySet<string> = new Set([
+  SIGNATURE_USED,
+  SIGNED_BEFORE_START,
+  // The wording before 0.3.
+  'this request was received before',
+  'signed before this peer was started',
+]);
+
+/** Whether a node rejected a request as a possible replay. If so, an earlier copy may have taken effect. */
+export function isReplayRejection({ message }: Error): boolean {
+  return REPLAY_REJECTIONS.has(message);
+}

@@ -3,6 +3,7 @@ import { RaftError } from '../../core/errors.js';
 import { HttpClient } from '../../transports/http/client.js';
 import { settingsOf } from '../../transports/http/options.js';
 import { replyFields } from '../../wire/error-reply.js';
+import { isReplayRejection } from '../../wire/phrases.js';
 import type { SchedulesRequest } from '../../wire/schedules.js';
 import { type Address, readAddress } from '../address.js';
 import { fetchState, httpOptions, withTimeout } from '../client.js';
@@ -30,6 +31,7 @@ export async function askNode(
     .finally(() => client.close());
   const error = errorIn(reply);
   if (error === null) return reply;
+  if (isReplayRejection(error)) throw lostReply(error, request);
   if (error.code !== 'UNSUPPORTED') throw error;
   throw new RaftError(
     'UNSUPPORTED',

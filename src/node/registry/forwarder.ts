@@ -9,6 +9,7 @@ import { MAX_QUOTED_KEY, noLeader } from '../../core/registry/writes.js';
 import { notRunning } from '../../runtime/errors.js';
 import { decodeWriteReply, decodeWritesReply } from '../../wire/data.js';
 import { MAX_FORWARDED, messageCapacity } from '../../wire/limits.js';
+import { isReplayRejection } from '../../wire/phrases.js';
 import type { NodeDriver } from '../driver.js';
 
 /** Up to two requests are pipelined, so the second can be sent while the reply to the first is in transit. */
@@ -181,7 +182,9 @@ function exchangeSize({ write: { key, value } }: QueuedWrite): number {
 }
 
 function classifyError(to: string, cause: unknown): RaftError {
-  return cause instanceof RaftError && NOT_WRITTEN.has(cause.code) ? cause : unknownOutcome(to, cause);
+  // A proxy may repeat a request whose reply it lost. The leader then rejects the copy of a committed write.
+  const isNotWritten = cause instanceof RaftError && NOT_WRITTEN.has(cause.code) && !isReplayRejection(cause);
+  return isNotWritten ? cause : unknownOutcome(to, cause);
 }
 
 function unknownOutcome(to: string, cause: unknown): RaftError {

@@ -1,5 +1,6 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { RaftError } from '../../core/errors.js';
+import { SIGNATURE_USED, SIGNED_BEFORE_START } from '../../wire/phrases.js';
 
 /** Carries the signature of a request or reply. */
 export const AUTH_HEADER = 'x-raftbeat-auth';
@@ -95,11 +96,11 @@ export class HttpAuth {
     // Reject a request that was signed before this `HttpAuth` was created. Allow 1 ms of slack, because both
     // wall-clock times are truncated to whole milliseconds.
     if (now - verified.timeMs > performance.now() - this.#createdAt + 1)
-      throw new RaftError('UNAUTHORIZED', 'request was signed before this node started');
+      throw new RaftError('UNAUTHORIZED', SIGNED_BEFORE_START);
     this.#rotateCache(now);
     const cacheKey = cacheKeyOf(verified.digest);
     if (this.#currentDigests.has(cacheKey) || this.#previousDigests.has(cacheKey)) {
-      throw new RaftError('UNAUTHORIZED', 'request is a replay: its signature was already used');
+      throw new RaftError('UNAUTHORIZED', SIGNATURE_USED);
     }
     this.#currentDigests.add(cacheKey);
   }
