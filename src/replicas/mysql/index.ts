@@ -53,6 +53,14 @@ export function inMysql(
   name: string,
   options?: MysqlOptions,
 ): SharedRecord;
+/**
+ * This signature cannot be called. It lets `const wrap: typeof inMysql = (...args) => inMysql(...args)` compile.
+ * TypeScript takes a wrapper's parameters from a mix of the overloads, and only this one keeps that mix valid.
+ *
+ * @hidden
+ */
+// biome-ignore lint/suspicious/noExplicitAny: a wrapper must be able to pass this parameter on
+export function inMysql(urlOrOptions: never, name: never, options?: any): SharedRecord;
 // TypeScript infers from the last signature. With two parameters, a bound `inMysql` can be passed to `map`.
 /** Returns the record with the default options. */
 export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord;
