@@ -5,7 +5,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { reportSkip } from './skips.js';
 
-const CACHE = join(homedir(), '.cache/raftbeat/conda');
+/** Root starts PostgreSQL as another user, who cannot read root's home directory. */
+const CACHE = join(process.getuid?.() === 0 ? '/var/cache' : join(homedir(), '.cache'), 'raftbeat/conda');
 
 /**
  * Installs conda-forge packages if necessary, and returns the directory that contains their programs. If

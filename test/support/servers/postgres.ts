@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { condaPrograms } from '../conda.js';
 import { isInstalled } from '../debian.js';
 import { Server } from './server.js';
 
@@ -11,8 +12,17 @@ const VERSIONS = '/usr/lib/postgresql';
 const run = promisify(execFile);
 
 /** Whether PostgreSQL is available. */
-export function hasPostgres(): Promise<boolean> {
-  return isInstalled('pg_lsclusters', 'postgresql');
+export async function hasPostgres(): Promise<boolean> {
+  return (await findPrograms()) !== null;
+}
+
+/** Returns the directory of Debian's server, or of conda-forge's if `POSTGRES_VERSION` names a major version. */
+async function findPrograms(): Promise<string | null> {
+  // Debian's package is needed in either case, for the user `postgres` and the client programs.
+  if (!(await isInstalled('pg_lsclusters', 'postgresql'))) return null;
+  const version = process.env['POSTGRES_VERSION'];
+  if (version) return condaPrograms(`postgresql-${version}`, `postgresql=${version}`);
+  return `${VERSIONS}/${readdirSync(VERSIONS)[0]}/bin`;
 }
 
 export interface Postgres {
@@ -41,8 +51,8 @@ export function startPostgres(...settings: readonly string[]): Promise<Postgres>
 
 /** @param create the command that fills the data directory */
 async function launch([program, ...args]: readonly string[], settings: readonly string[]): Promise<Postgres> {
-  const [version] = readdirSync(VERSIONS);
-  const bin = `${VERSIONS}/${version}/bin`;
+  const bin = await findPrograms();
+  if (bin === null) throw new Error('PostgreSQL is not installed; check hasPostgres() first');
   const directory = mkdtempSync(join(tmpdir(), 'raftbeat-postgres-'));
   const user = otherThanRoot();
   if (user.uid !== undefined) chownSync(directory, user.uid, -1);
