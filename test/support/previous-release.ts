@@ -2,14 +2,32 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { versions } from './brief.js';
 
 /** The packed releases. Add a tarball for each new release. `-2` marks a second build of a version. */
-export const RELEASED = ['0.1.0', '0.2.0', '0.2.0-2', '0.3.0', '0.3.0-2', '0.4.0', '0.5.0', '0.6.0'] as const;
+export const RELEASED = [
+  '0.1.0',
+  '0.2.0',
+  '0.2.0-2',
+  '0.3.0',
+  '0.3.0-2',
+  '0.4.0',
+  '0.5.0',
+  '0.6.0',
+  '0.7.0',
+] as const;
 export type Release = (typeof RELEASED)[number];
 
-/** Returns `first` and all later releases, so that a test covers each new release without an edit. */
+/**
+ * Returns `first` and all later releases, so that a test covers each new release without an edit. A brief run
+ * gets only the last release.
+ */
 export function releasesSince(first: Release): readonly Release[] {
-  return RELEASED.slice(RELEASED.indexOf(first));
+  return versions(RELEASED.filter((release) => isAtLeast(release, first)));
+}
+
+export function isAtLeast(release: Release, first: Release): boolean {
+  return RELEASED.indexOf(release) >= RELEASED.indexOf(first);
 }
 
 export const RECENT: readonly Release[] = releasesSince('0.2.0');

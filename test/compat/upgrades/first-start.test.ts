@@ -1,6 +1,5 @@
 // A deploy can create a cluster whose nodes do not all run the same version.
 import { afterAll, describe, expect, test } from 'vitest';
-import { versions } from '../../support/brief.js';
 import { A, B, C, L } from '../../support/constants.js';
 import { Previous, type Release, releasesSince } from '../../support/previous-release.js';
 import { CURRENT, type Version, VirtualCluster, versionOf } from './virtual-cluster.js';
@@ -17,7 +16,7 @@ const members = [A, B, C];
 const GROUPS = ['g0', 'g1', 'g2'];
 
 /** The versions of a, b and c. */
-const MIXES = versions(Object.keys(RELEASES)).flatMap((release) =>
+const MIXES = Object.keys(RELEASES).flatMap((release) =>
   ['old new new', 'new old new', 'new new old', 'new old old', 'old new old', 'old old new'].map((mix) =>
     mix.replaceAll('old', release),
   ),

@@ -3,7 +3,7 @@ import * as current from 'raftbeat/replicas';
 import * as currentSchedule from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test } from 'vitest';
-import { Previous, releasesSince } from '../../support/previous-release.js';
+import { isAtLeast, Previous, releasesSince } from '../../support/previous-release.js';
 import { attemptsOn, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
 
@@ -12,7 +12,7 @@ const ERROR = 'the mailbox of a customer is full';
 test.each(releasesSince('0.3.0'))(
   'with %s, no run repeats, the history survives, and only a release with history shows the error',
   async (version) => {
-    const hasHistory = releasesSince('0.4.0').includes(version);
+    const hasHistory = isAtLeast(version, '0.4.0');
     using previous = new Previous(version);
     const old = {
       ...(await previous.import<typeof current>('./replicas')),

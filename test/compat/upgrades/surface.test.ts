@@ -1,13 +1,12 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { afterAll, describe, expect, test } from 'vitest';
-import { Previous, RECENT } from '../../support/previous-release.js';
-import { surfaceOf } from './surface.js';
+import { describe, expect, test } from 'vitest';
+import { Previous, RELEASED } from '../../support/previous-release.js';
+import { breakingChanges } from './declarations.js';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const missing = (before: Iterable<string>, now: ReadonlySet<string>): readonly string[] =>
-  [...before].filter((name) => !now.has(name));
 
 function flagsOf(root: string): ReadonlySet<string> {
   const help = (...command: readonly string[]): string =>
@@ -23,35 +22,95 @@ function flagsOf(root: string): ReadonlySet<string> {
   );
 }
 
-const now = surfaceOf(ROOT);
-const currentFlags = flagsOf(ROOT);
-
-describe.each(RECENT)('compared with release %s, this version', (version) => {
-  const previous = new Previous(version);
-  afterAll(() => previous[Symbol.dispose]());
-  const before = surfaceOf(previous.root);
-
-  test('still has every export, member, option, event and error code', () => {
-    for (const known of [
-      '. RaftNode.whileLeader',
-      ". RaftErrorCode 'BUSY'",
-      './http HttpTransportOptions.secret',
-      '. RaftEvents.makeLeader',
-    ])
-      expect(before.names).toContain(known);
-    expect(missing(before.names, now.names)).toEqual([]);
-  });
-
-  test('adds no required field to the options types or to the interfaces that users implement', () => {
-    expect(before.required).toContain('. RaftNodeOptions.ip');
-    const ofKnownTypes = [...now.required].filter((name) => before.names.has(name.replace(/\.\w+$/, '')));
-    expect(ofKnownTypes).toContain('. RaftNodeOptions.ip');
-    expect(missing(ofKnownTypes, before.required)).toEqual([]);
+describe('compared with the last release, this version', () => {
+  test('has no breaking change in its types', () => {
+    using previous = new Previous(RELEASED.at(-1));
+    expect(breakingChanges(previous.root, ROOT)).toEqual([]);
   });
 
   test('still has every CLI command and flag', () => {
-    const flags = flagsOf(previous.root);
-    expect(flags).toContain('state --json');
-    expect(missing(flags, currentFlags)).toEqual([]);
+    using previous = new Previous(RELEASED.at(-1));
+    const [before, now] = [flagsOf(previous.root), flagsOf(ROOT)];
+    expect(before).toContain('state --json');
+    expect([...before].filter((flag) => !now.has(flag))).toEqual([]);
+  });
+});
+
+describe('the comparison of types', () => {
+  type Edit = readonly [file: string, from: string | RegExp, to: string];
+
+  /** Compares a release with an edited copy of its declarations. */
+  function breaksAfter(...edits: readonly Edit[]): readonly string[] {
+    using original = new Previous('0.7.0');
+    using edited = new Previous('0.7.0');
+    for (const [file, from, to] of edits) {
+      const path = join(edited.dist, `${file}.d.ts`);
+      const text = readFileSync(path, 'utf8');
+      expect(text).toMatch(from);
+      writeFileSync(path, text.replace(from, to));
+    }
+    return breakingChanges(original.root, edited.root);
+  }
+
+  test('reports inputs that accept less', () => {
+    expect(
+      breaksAfter(
+        ['replicas/mysql/index', / \| URL/g, ''],
+        ['replicas/mysql/index', '@default 50_000', '@default 60_000'],
+        ['schedule/options', 'retryDelaysMs?: readonly number[]', 'retryDelaysMs?: number[]'],
+        ['schedule/options', 'timeZone?:', 'timeZone:'],
+        ['schedule/options', 'maxAttempts?:', 'attempts?:'],
+        ['schedule/options', 'timeoutMs?: number | undefined', 'timeoutMs?: number'],
+        ['replicas/record', 'interface SharedRecord {', '$& remove(): void;'],
+        ['jobs/index', 'ReplicaOptions<AnyKind>', '$&, name: string'],
+      ),
+    ).toEqual(
+      expect.arrayContaining([
+        'MysqlOptions.connectionLifetimeMs: the default was 50000, is now 60000',
+        'ScheduleOptions.maxAttempts: was removed',
+        'ScheduleOptions.retryDelaysMs: was readonly number[], is now number[]',
+        'ScheduleOptions.timeZone: is now required',
+        'ScheduleOptions.timeoutMs: no longer includes undefined',
+        'SharedRecord.remove: is new and required',
+        'inMysql(urlOrOptions): no longer includes URL',
+        'startJobs: requires more arguments',
+      ]),
+    );
+  });
+
+  test('reports outputs that promise less', () => {
+    expect(
+      breaksAfter(
+        ['jobs/index', 'function startJobs', 'function beginJobs'],
+        ['core/errors', " | 'BUSY'", ''],
+        ['core/events', 'makeLeader:', 'newLeader:'],
+        ['node/node', 'isLeader(): boolean', '$& | null'],
+        ['schedule/options', 'attempt: number', 'attempt?: number'],
+        ['schedule/options', 'scheduledAt: Date', 'scheduledAt: number'],
+      ),
+    ).toEqual(
+      expect.arrayContaining([
+        'startJobs: is no longer exported from ./jobs',
+        'RaftErrorCode: no longer includes "BUSY"',
+        'RaftEvents.makeLeader: was removed',
+        'RaftNode.isLeader(): can now be null',
+        'ScheduleContext.attempt: is now optional',
+        'ScheduleContext.scheduledAt: was Date, is now number',
+      ]),
+    );
+  });
+
+  test('accepts additions and wider inputs', () => {
+    expect(
+      breaksAfter(
+        ['jobs/index', 'export interface Jobs', 'export declare function stopJobs(): void;\n$&'],
+        ['jobs/index', 'ReplicaOptions<AnyKind>', '$&, name?: string'],
+        ['core/errors', " | 'BUSY'", "$& | 'IDLE'"],
+        ['core/events', 'makeLeader:', 'newLeader: () => void; $&'],
+        ['node/node', 'isLeader(): boolean;', '$& isFollower(): boolean;'],
+        ['schedule/options', 'cron: string;', 'cron: string | number; jitterMs?: number;'],
+        ['schedule/options', 'attempt: number;', '$& isLate?: boolean;'],
+      ),
+    ).toEqual([]);
   });
 });

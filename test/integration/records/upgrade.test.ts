@@ -2,9 +2,8 @@ import * as mysql from 'raftbeat/mysql';
 import * as replicas from 'raftbeat/replicas';
 import * as schedules from 'raftbeat/schedule';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
-import { Previous, type Release, releasesSince } from '../../support/previous-release.js';
+import { isAtLeast, Previous, type Release, releasesSince } from '../../support/previous-release.js';
 import { findMongo, startMongod } from '../../support/servers/mongo.js';
 import { findMariadb, startMysql } from '../../support/servers/mysql.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
@@ -13,15 +12,15 @@ import { describeOnKubernetes } from './cluster.js';
 import { connect } from './open.js';
 
 const CURRENT = { ...replicas, ...schedules, ...mysql };
-const LATEST = { ...(IS_BRIEF ? {} : { '0.5.0': await load('0.5.0') }), '0.6.0': await load('0.6.0') };
-const RELEASED = { '0.3.0-2': await load('0.3.0-2'), '0.4.0': await load('0.4.0'), ...LATEST };
+const LOADED = new Map<Release, typeof CURRENT>();
+for (const release of releasesSince('0.3.0-2')) LOADED.set(release, await load(release));
 
 async function load(version: Release): Promise<typeof CURRENT> {
   const previous = new Previous(version);
   afterAll(() => previous[Symbol.dispose]());
   return {
     // Earlier releases have no MySQL record.
-    ...(releasesSince('0.5.0').includes(version) ? await previous.import<typeof mysql>('./mysql') : mysql),
+    ...(isAtLeast(version, '0.5.0') ? await previous.import<typeof mysql>('./mysql') : mysql),
     ...(await previous.import<typeof replicas>('./replicas')),
     ...(await previous.import<typeof schedules>('./schedule')),
   };
@@ -51,8 +50,9 @@ async function start(version: typeof CURRENT, url: string, service: string) {
   return { replica, problems, schedule, control: (name: string) => version.controlSchedule(replica, name) };
 }
 
-function upgradeSuite(url: () => string, releases: Record<string, typeof CURRENT> = RELEASED): void {
-  const orders = Object.entries(releases).flatMap(([name, old]): [string, (typeof CURRENT)[]][] => [
+function upgradeSuite(url: () => string, first: Release = '0.3.0-2'): void {
+  const releases = [...LOADED].filter(([release]) => isAtLeast(release, first));
+  const orders = releases.flatMap(([name, old]): [string, (typeof CURRENT)[]][] => [
     [`release ${name}`, [old, CURRENT, old, CURRENT]],
     [`this version, beside ${name},`, [CURRENT, old, CURRENT, old]],
   ]);
@@ -96,7 +96,7 @@ function upgradeSuite(url: () => string, releases: Record<string, typeof CURRENT
 }
 
 test('each released version has its own adapters', () => {
-  for (const { inMongo } of Object.values(RELEASED)) expect(inMongo).not.toBe(CURRENT.inMongo);
+  for (const { inMongo } of LOADED.values()) expect(inMongo).not.toBe(CURRENT.inMongo);
 });
 
 describeOnKubernetes('in a Kubernetes Lease,', ({ account }) => upgradeSuite(() => account().url));
@@ -108,7 +108,7 @@ describe.skipIf(!(await hasPostgres()))('in a PostgreSQL table,', () => {
     url = server.url;
     return server.end;
   });
-  upgradeSuite(() => url, LATEST);
+  upgradeSuite(() => url, '0.5.0');
 });
 
 const mariadb = await findMariadb();
@@ -120,7 +120,7 @@ describe.skipIf(mariadb === null)('in a MariaDB table,', () => {
     url = server.url;
     return server.end;
   });
-  upgradeSuite(() => url, LATEST);
+  upgradeSuite(() => url, '0.5.0');
 });
 
 const bin = await findMongo();
