@@ -339,7 +339,7 @@ export class RaftCore {
     const target = this.peers.spelled(to);
     runInput(this, now, () => {
       if (error.code === 'CONFLICTING_LEADER') this.peers.report(error);
-      leader.noteFailure(this, target, request);
+      leader.noteFailure(this, target, request.type);
       if (request.type === 'peer') this.peers.fetchFailed(target);
       else (this.registry ?? this.nacosDatums)?.failed(target, request, error);
       this.registry?.interim.onFailure(target, error.code, this.state.now);

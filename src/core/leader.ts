@@ -132,10 +132,10 @@ export function startReadRound(core: Core): void {
  * Keeps a leader from preferring `ip` as its successor, until `ip` acknowledges another heartbeat. A former
  * leader whose heartbeat fails is recorded as a follower, because it may never report its state again (D14).
  */
-export function noteFailure(core: Core, ip: string, request: RaftRequest): void {
+export function noteFailure(core: Core, ip: string, type: RaftRequest['type']): void {
   if (!core.peers.isProtocolLeader) return;
   core.state.lease.state.failing.add(ip);
-  const peer = request.type === 'beat' ? core.peers.get(ip) : null;
+  const peer = type === 'beat' ? core.peers.get(ip) : null;
   if (peer !== null && peer !== core.self) demote(core.peers.state, peer);
 }
 

@@ -231,8 +231,8 @@ export interface ScheduleStatus {
   /** When the next run is due. It is in the past while the schedule is behind, and null during a pause. */
   readonly nextRunAtMs: number | null;
   /**
-   * The first due time after the last success or `deleteState()`. It is in the future while the schedule is up to date. Absent
-   * during a pause, and until a leader has stored this `cron` and `timeZone`.
+   * The first due time after the last success or `deleteState()`. It is in the future while the schedule is up
+   * to date. Absent during a pause, and until a leader has stored this `cron` and `timeZone`.
    */
   readonly oldestDueAtMs?: number;
   /** When the schedule was paused. Absent if it is not paused. */

@@ -99,7 +99,7 @@ export class CoalescedHeartbeats {
             follower.replyFor(core.peers.self.term, groupDriver.name),
             follower.repliedAt,
           );
-        if (follower.failures > 0) noteFailure(core, follower.ip);
+        if (follower.failures > 0) noteFailure(core, follower.ip, 'beat');
       }
     }
     groupDriver.syncedSequence = this.#sequence;
