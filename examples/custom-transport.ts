@@ -1,12 +1,20 @@
 /**
- * A custom transport: three child processes elect a leader over their IPC channels to the parent.
+ * A custom transport: three child processes elect a leader over their IPC channels to the parent. Each
+ * subscribes to `MakeLeaderEvent`, and prints the leader.
  *
  *     node --import tsx examples/custom-transport.ts
  */
 import { fork } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
 import { fileURLToPath } from 'node:url';
-import { RaftNode, type RaftRequest, type Receive, type RequestOptions, type Transport } from 'raftbeat';
+import {
+  type MakeLeaderEvent,
+  RaftNode,
+  type RaftRequest,
+  type Receive,
+  type RequestOptions,
+  type Transport,
+} from 'raftbeat';
 
 class IpcTransport implements Transport {
   readonly #replies = new Map<string, (reply: unknown) => void>();
@@ -59,7 +67,7 @@ async function child(ip: string): Promise<void> {
   process.on('disconnect', () => process.exit());
   if (!process.connected) process.exit(); // The parent exited during startup.
   const raft = new RaftNode({ ip, members: MEMBERS, transport: new IpcTransport() });
-  raft.on('makeLeader', ({ leader, term }) => {
+  raft.on('makeLeader', ({ leader, term }: MakeLeaderEvent) => {
     console.log(`${ip}: ${leader.ip === ip ? 'elected' : `following ${leader.ip}`} in term ${term}`);
     post({ from: ip, to: PARENT, id: leader.ip });
   });
