@@ -4,6 +4,7 @@ import { L } from '../../support/constants.js';
 import { HANDOVER_MS, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
 import { jobSuite } from '../../support/jobs/suite.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { sweep } from '../../support/sweeps.js';
 import { World } from '../../support/virtual/time.js';
 
 forbidUnhandledRejections();
@@ -15,4 +16,4 @@ jobSuite('Replica', (size) => {
   return { world, members: replicas.map((replica) => ({ raft: replica, service: replica })) };
 });
 
-for (const [name, create] of PEER_CLUSTERS) jobSuite(name, create);
+for (const [name, create] of sweep(PEER_CLUSTERS)) jobSuite(name, create);

@@ -4,6 +4,7 @@ import { A, B, C, L } from '../../support/constants.js';
 import { delayTransferReplies, PEER_CLUSTERS } from '../../support/jobs/clusters.js';
 import { startCluster } from '../../support/jobs/suite.js';
 import { outcome, settle } from '../../support/promises.js';
+import { sweep } from '../../support/sweeps.js';
 import { checkHosts, HostCluster, leads } from '../../support/virtual/host-cluster.js';
 import { NodeCluster } from '../../support/virtual/node-cluster.js';
 
@@ -246,7 +247,7 @@ test('without an `error` listener, a node prints errors to the console and suppr
   expect(printed[0]).toMatch(/^raftbeat a:1: STORE_FAILED: the store could not save term 7\. What to do: /);
 });
 
-describe.each(PEER_CLUSTERS)('%s: after a job without `retry` has failed', (_, create) => {
+describe.each(sweep(PEER_CLUSTERS))('%s: after a job without `retry` has failed', (_, create) => {
   test('the health status shows the failure until the same job function is registered again', async () => {
     const { world, leader, others, untilFailover, warnings } = await startCluster(create(2));
     const faults = () => leader.service.metrics().health.jobFaults.map(({ state }) => state);
@@ -270,7 +271,7 @@ describe.each(PEER_CLUSTERS)('%s: after a job without `retry` has failed', (_, c
   });
 });
 
-describe.each(PEER_CLUSTERS)('%s', (_, create) => {
+describe.each(sweep(PEER_CLUSTERS))('%s', (_, create) => {
   test.each([
     ['is late', L / 2],
     ['times out', 2 * L],
@@ -326,7 +327,7 @@ test("after a group's job fails on a host, leader balancing skips that host unti
   await hosts.until(() => hosts.isEven());
 });
 
-test.each([true, false])(
+test.each(sweep([true, false]))(
   'under the Nacos rules, which lack resign(), no report recommends it (retry: %s)',
   async (retry) => {
     let draws = 0;

@@ -28,17 +28,28 @@ function overMemory(make: Make): TransportHarness {
 
 const secret = 'sixteen characters at least';
 
-describe.each([
+type Harnesses = readonly (readonly [name: string, harness: TransportHarness])[];
+
+const SAMPLE: Harnesses = [
   ['MemoryTransport', overMemory((network) => network.transport())],
-  ['HttpTransport', overTcp(() => new HttpTransport())],
   ['HttpTransport with a secret', overTcp(() => new HttpTransport({ secret }))],
+  ['WebSocketTransport with a secret', overTcp(() => new WebSocketTransport({ secret }))],
+];
+
+/** These repeat a medium, or wait for real timeouts. */
+const FURTHER: Harnesses = [
+  ['HttpTransport', overTcp(() => new HttpTransport())],
+  ['WebSocketTransport', overTcp(() => new WebSocketTransport())],
   ['BroadcastTransport', overMedium(() => channels((channel) => new BroadcastTransport({ channel })))],
   ['ClusterTransport', overMedium(() => hub((port) => new ClusterTransport({ port })))],
-  ['WebSocketTransport', overTcp(() => new WebSocketTransport())],
-  ['WebSocketTransport with a secret', overTcp(() => new WebSocketTransport({ secret }))],
-] as const)('%s satisfies the transport contract', (_, harness) => {
-  testContract(transportContract(harness, { strict: true }));
-});
+];
+
+describe.each(sweepOr([...SAMPLE, ...FURTHER], SAMPLE))(
+  '%s satisfies the transport contract',
+  (_, harness) => {
+    testContract(transportContract(harness, { strict: true }));
+  },
+);
 
 /** A correct transport that serves as the base class of the faulty transports. */
 class Wrapped implements Transport {

@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { lostFromExchange, lostFromRequest } from '../../../../src/runtime/health/lost-fields.js';
 import { A, B, C, H, L } from '../../../support/constants.js';
 import { candidate, leaderOf } from '../../../support/core/helpers.js';
-import { sweepOr } from '../../../support/sweeps.js';
+import { sweep, sweepOr } from '../../../support/sweeps.js';
 import { HostCluster } from '../../../support/virtual/host-cluster.js';
 import { LOSE } from '../../../support/virtual/network.js';
 import { NodeCluster, registryCluster, smallNumbers } from '../../../support/virtual/node-cluster.js';
@@ -58,10 +58,12 @@ function createHosts(members: readonly string[], isNew: boolean) {
   return { cluster, processes };
 }
 
-describe.each([
-  ['nodes', createNodes],
-  ['hosts', createHosts],
-])('%s', (_kind, create) => {
+describe.each(
+  sweep([
+    ['nodes', createNodes],
+    ['hosts', createHosts],
+  ] as const),
+)('%s', (_kind, create) => {
   /** @param schema changes every request and reply, from the start */
   async function start(members: readonly string[], isNew = false, schema?: Damage) {
     const { cluster, processes } = create(members, isNew);
