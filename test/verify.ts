@@ -53,6 +53,20 @@ const WORKERS = `--maxWorkers ${availableParallelism() + 2}`;
 const tests = (...folders: readonly string[]): string =>
   `vitest run --config test/vitest.config.ts ${WORKERS} --project slow ${folders.map((folder) => `test/${folder}`).join(' ')}`;
 
+const onPostgres = (version: string): Part => ({
+  about: `the suites of the PostgreSQL record on version ${version}`,
+  needs: 'Linux, micromamba, postgresql, pgbouncer, pm2',
+  minutes: 4,
+  env: { POSTGRES_VERSION: version },
+  commands: [
+    tests(
+      'integration/replicas',
+      'integration/records/faults/postgres.test.ts',
+      'integration/schedules/run-lease/postgres.test.ts',
+    ),
+  ],
+});
+
 const PARTS: Readonly<Record<string, Part>> = {
   types: {
     about: 'type checks of the source, the tests and the examples',
@@ -123,7 +137,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   docs: {
     about: 'the long-running programs in the README and the manual',
-    needs: 'postgresql for replicas',
+    needs: 'postgresql for replicas, nginx',
     minutes: 1,
     folders: ['integration/docs'],
   },
@@ -160,6 +174,8 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 12,
     folders: ['integration/records'],
   },
+  'postgres-14': onPostgres('14'),
+  'postgres-18': onPostgres('18'),
   browser: {
     about: 'the status page, the playground and the documentation site with its API reference',
     needs: 'chromium',
@@ -259,7 +275,7 @@ if (unknown.length > 0 || chosen.length === 0) {
 
 function list(): void {
   console.log(
-    'Usage: npm run verify -- [--brief] PART...\n"all" runs every part. --brief tries fewer seeds and versions.\n',
+    'Usage: npm run verify -- [--brief] PART...\n"all" runs every part. --brief tries fewer seeds, versions and servers.\n',
   );
   for (const [name, { about, needs, minutes }] of Object.entries(PARTS))
     console.log(

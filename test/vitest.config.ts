@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { defineConfig } from 'vitest/config';
+import { FULL_ONLY, IS_BRIEF } from './support/brief.js';
 import { withholdExtraCertificates } from './support/extra-certificates.js';
 import { LongFirst } from './support/sequencer.js';
 
@@ -68,7 +69,11 @@ export default defineConfig({
       { extends: true, test: { name: 'quick-mocks', include: [...MOCKING] } },
       {
         extends: true,
-        test: { name: 'slow', include: ['test/**/*.test.ts'], exclude: [...QUICK, ...MOCKING] },
+        test: {
+          name: 'slow',
+          include: ['test/**/*.test.ts'],
+          exclude: [...QUICK, ...MOCKING, ...(IS_BRIEF ? FULL_ONLY : [])],
+        },
       },
     ],
     coverage: {

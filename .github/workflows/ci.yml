@@ -7,11 +7,15 @@ on:
   workflow_call:
     inputs:
       full:
-        description: Run every seed and version.
+        description: Run every seed, version and server.
         type: boolean
         default: false
 permissions:
   contents: read
+# A push cancels the run for the branch's previous commit. Nightly and release runs are never canceled.
+concurrency:
+  group: ci-${{ inputs.full && github.run_id || github.ref }}
+  cancel-in-progress: true
 jobs:
   run:
     strategy:
@@ -19,6 +23,15 @@ jobs:
       matrix:
         node: [20, 22, 24, 26]
         group: [basics, packaging, programs, servers, records]
+        full: ['${{ inputs.full == true }}']
+        # The groups that start servers run only on Node 24, except in a full run.
+        exclude:
+          - { full: false, group: servers, node: 20 }
+          - { full: false, group: servers, node: 22 }
+          - { full: false, group: servers, node: 26 }
+          - { full: false, group: records, node: 20 }
+          - { full: false, group: records, node: 22 }
+          - { full: false, group: records, node: 26 }
     runs-on: ubuntu-latest
     container:
       # Debian as root. The tests install the servers that they need.

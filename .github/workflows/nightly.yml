@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [coverage, seeded-bugs, nacos, chaos, benchmarks]
+        part: [coverage, seeded-bugs, nacos, chaos, benchmarks, postgres-14, postgres-18]
     runs-on: ubuntu-latest
     container:
       image: node:24-bookworm

@@ -62,7 +62,10 @@ jobs:
       - uses: actions/download-artifact@d3f86a106a0bac45b974a628896c90dbdf5c8093 # v4.3.0
         with:
           name: release
-      - run: npm publish ./raftbeat-*.tgz --provenance
+      # `npm install raftbeat` must not get a prerelease.
+      - run: npm publish ./raftbeat-*.tgz --provenance ${PRERELEASE:+--tag next}
+        env:
+          PRERELEASE: ${{ (github.event.release.prerelease || contains(github.ref_name, '-')) && 'yes' || '' }}
       - run: gh release upload "$GITHUB_REF_NAME" sbom.cdx.json --repo "$GITHUB_REPOSITORY"
         env:
           GH_TOKEN: ${{ github.token }}

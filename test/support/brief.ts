@@ -2,6 +2,19 @@
 
 export const IS_BRIEF: boolean = process.env['VERIFY_BRIEF'] !== undefined;
 
+/** The files that a brief run leaves out, because they repeat a suite that it still runs. */
+export const FULL_ONLY: readonly string[] = [
+  // A brief run keeps the connection faults on PostgreSQL and MariaDB, and each other record's own faults.
+  'test/integration/records/faults/kubernetes.test.ts',
+  'test/integration/records/faults/mongo.test.ts',
+  'test/integration/records/faults/mysql.test.ts',
+  // It sends the same signals to the same program on PostgreSQL.
+  'test/integration/records/run-lease.test.ts',
+  // It tests upgrades from the last release.
+  'test/compat/upgrades/stranded.test.ts',
+  'test/integration/replicas/state-upgrade.test.ts',
+];
+
 /** Returns `count`, or a fifth of it in a brief run. */
 export function seedCount(count: number): number {
   return IS_BRIEF ? Math.ceil(count / 5) : count;

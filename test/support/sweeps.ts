@@ -1,6 +1,7 @@
 // Seed loops and exhaustive sweeps are too slow for `npm test`, which runs one case of each. The `sweeps` part
 // of `npm run verify` sets `SWEEPS=all`, and runs every test file that imports this module, even indirectly.
 import { test } from 'vitest';
+import { seedCount } from './brief.js';
 
 /** Whether this is the `sweeps` part. */
 export const RUNS_ALL: boolean = process.env['SWEEPS'] === 'all';
@@ -21,7 +22,7 @@ export function sweep<T>(cases: readonly T[]): readonly T[] {
   return sweepOr(cases, cases.slice(0, 1));
 }
 
-/** Returns the seeds from 1 to `count` in the `sweeps` part, and only seed 1 in `npm test`. */
+/** Returns the seeds from 1 to `count` in the `sweeps` part, a fifth of them if brief, and seed 1 in `npm test`. */
 export function seeds(count: number): readonly number[] {
-  return sweep(Array.from({ length: count }, (_, index) => index + 1));
+  return sweep(Array.from({ length: seedCount(count) }, (_, index) => index + 1));
 }

@@ -1,10 +1,11 @@
 // The workflows repeat names that `.ci/run`, `verify.ts` and the mutation runner define.
 import { spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { delimiter, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { FULL_ONLY } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
 import { makeDirectory } from '../../support/temp-directory.js';
 
@@ -51,6 +52,12 @@ describe('.ci/run', () => {
     expect(await dryRun('--full', 'records')).toEqual({ ...brief, isBrief: false });
   });
 
+  test('leaves two parts and some files to --full', async () => {
+    const [brief, full] = [await dryRun(), await dryRun('--full')];
+    expect(full.parts.filter((part) => !brief.parts.includes(part))).toEqual(['darwin', 'slow-jobs']);
+    expect(FULL_ONLY.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
+  });
+
   test.each([['record'], ['records', 'servers']])('rejects unknown arguments (%s)', async (...args) => {
     expect(await dryRun(...args)).toMatchObject({ status: 2, commands: [], parts: [] });
   });
@@ -58,8 +65,29 @@ describe('.ci/run', () => {
 
 test('the workflows run every part of npm run verify, except windows', async () => {
   const existing = tsx('test/verify.ts').stdout.match(/(?<=^ {2})[\w-]+/gm) ?? [];
-  const run = [...(await dryRun()).parts, ...nightly.verify.strategy.matrix.part, 'mutation'];
+  const run = [...(await dryRun('--full')).parts, ...nightly.verify.strategy.matrix.part, 'mutation'];
   expect(run.sort()).toEqual(existing.filter((part) => part !== 'windows').sort());
+});
+
+test('the ci workflow runs the server groups on one Node version, and on all of them in a full run', () => {
+  const { node, exclude }: { node: number[]; exclude: { node: number; group: string; full: boolean }[] } =
+    ci.run.strategy.matrix;
+  const versionsOf = (group: string) =>
+    node.filter((version) => !exclude.some((job) => job.group === group && job.node === version));
+  expect(GROUPS.map(versionsOf)).toEqual([node, node, node, [24], [24]]);
+  expect(exclude.filter(({ full }) => full !== false)).toEqual([]);
+});
+
+test.each([
+  ['', 'publish ./raftbeat-*.tgz --provenance'],
+  ['yes', 'publish ./raftbeat-*.tgz --provenance --tag next'],
+])('with PRERELEASE="%s", a release runs npm %s', (value, command) => {
+  const step = release.publish.steps.find(({ run }: { run?: string }) => run?.startsWith('npm publish'));
+  expect(step.env).toHaveProperty('PRERELEASE');
+  const env = { ...process.env, PRERELEASE: value };
+  // This function takes the place of npm.
+  const script = `npm() { echo "$*"; }; ${step.run}`;
+  expect(spawnSync('bash', ['-efc', script], { env, encoding: 'utf8' }).stdout).toBe(`${command}\n`);
 });
 
 test('the ci workflow tests the oldest Node that `engines` allows', () => {

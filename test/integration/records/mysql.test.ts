@@ -9,6 +9,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CREATE_TABLE, MysqlRecord } from '../../../examples/mysql-record.js';
 import { ROOT, snippetsOfKind } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
+import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
 import { expectToPass } from '../../support/expect-to-pass.js';
 import { findMariadb, findMysql, type Mysql, startMysql } from '../../support/servers/mysql.js';
@@ -22,7 +23,7 @@ const call = () => ({ signal: new AbortController().signal });
 
 describe.each([
   { name: 'MariaDB', product: await findMariadb() },
-  { name: 'MySQL', product: await findMysql() },
+  ...(IS_BRIEF ? [] : [{ name: 'MySQL', product: await findMysql() }]),
 ])('on $name with latin1, no autocommit and no strict mode,', ({ name: productName, product }) => {
   if (product === null) return void test.skip('needs the server');
   let db: Mysql;
