@@ -69,7 +69,7 @@ describe.for(PACKAGES)('%s', (packages) => {
     expect(await session.versionsSince(3), session.run.output).toEqual([3]);
   });
 
-  describe.concurrent.runIf(withPostgres)('on PostgreSQL', () => {
+  describe.runIf(withPostgres).concurrent('on PostgreSQL', () => {
     test.concurrent('without the recipe, Vite keeps running the old job, and raftbeat warns', async ({
       expect,
     }) => {
@@ -90,9 +90,9 @@ describe.for(PACKAGES)('%s', (packages) => {
       expect(session.run.stderr).not.toContain('development.md');
     });
 
-    test.concurrent.runIf(packages === PACKAGES.at(-1))(
-      'three instances start each run once',
-      async ({ expect }) => {
+    test
+      .runIf(packages === PACKAGES.at(-1))
+      .concurrent('three instances start each run once', async ({ expect }) => {
         await using postgres = await database();
         const env = { ...postgres.env, NODE_ENV: 'production' };
         const start = () => new Session(project, 'node', programWithRecipes(0), env);
@@ -110,7 +110,6 @@ describe.for(PACKAGES)('%s', (packages) => {
         await nextLeader(leader);
         const times = sessions.flatMap(({ runs }) => runs.map(({ scheduledAt }) => scheduledAt));
         expect(times).toEqual([...new Set(times)]);
-      },
-    );
+      });
   });
 });

@@ -6,6 +6,7 @@ import { inMemory, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord, recordContract } from 'raftbeat/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { fragmentOf } from '../../docs/documents.js';
 import { cleanups } from '../../support/cleanups.js';
 import { testContract } from '../../support/contract-tests.js';
 import { fakeTimers } from '../../support/fake-timers.js';
@@ -83,16 +84,13 @@ describe('inMemory()', () => {
     expect(replicas.map((raft) => raft.isLeader())).toEqual([true, false]);
   });
 
-  test('runs a NestJS method, with one warning', async () => {
+  test("runs a NestJS method with the manual's options, and warns once", async () => {
     const job = vi.fn();
     const app = new Application();
-    const context = await app.boot(
-      { providers: [reports([LeaderCron(REPORT.cron)], job)] },
-      {
-        elector: (shared) => new Replica({ ...shared, record: inMemory() }),
-        schedules: { record: () => inMemory(), runLeaseMs: 60_000 },
-      },
-    );
+    const recipe = fragmentOf('src/docs/frameworks.md', 'inMemory()');
+    const optionsOf = new Function('RaftbeatModule', 'Replica', 'inMemory', `return ${recipe}`);
+    const options = optionsOf({ forRoot: (given: object) => given }, Replica, inMemory);
+    const context = await app.boot({ providers: [reports([LeaderCron(REPORT.cron)], job)] }, options);
     stopLater({ stop: () => context.close() });
     await vi.advanceTimersByTimeAsync(1_000);
     expect(job).toHaveBeenCalledOnce();
