@@ -114,4 +114,12 @@ describe.each([
       [{ ...FIELDS, node: '***' }, '[object Object]'],
     ]);
   });
+
+  test.each(['toString', 'toJSON'])('lets a logger replace or delete the hidden %s', (name) => {
+    const results: boolean[] = [];
+    const print = (fields: object) =>
+      results.push(Reflect.set(fields, name, undefined), Reflect.deleteProperty(fields, name));
+    warn({ info: print, warn: print, error: print });
+    expect(results).toEqual([true, true]);
+  });
 });
