@@ -47,7 +47,7 @@ export function isTrue(value: unknown): boolean {
  */
 function withoutClusterLinks(json: string): string {
   const copy = JSON.parse(json);
-  for (const cluster of Object.values(copy?.clusterMap ?? {})) {
+  for (const cluster of Object.values(copy.clusterMap ?? {})) {
     const task = Object(cluster).healthCheckTask;
     if (JSON.stringify(task?.cluster) === CLUSTER_LINK) delete task.cluster;
   }

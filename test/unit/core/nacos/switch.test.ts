@@ -30,7 +30,7 @@ describe("Nacos's replicated sendBeatOnly switch", () => {
     expect(follower(service, switches(on)).heartbeat()).toHaveLength(2);
   });
 
-  test.each([false, 'false', 0, 10, undefined])(
+  test.each([false, 'false', 0, 10, 21, undefined])(
     'set to %j, lets an empty key list delete the data',
     (off) => {
       expect(follower(service, switches(off)).heartbeat()).toEqual([]);
