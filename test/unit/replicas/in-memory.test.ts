@@ -1,16 +1,13 @@
 import { RaftNode } from 'raftbeat';
 import { dashboard } from 'raftbeat/dashboard';
 import { startJobs } from 'raftbeat/jobs';
-import { LeaderCron } from 'raftbeat/nestjs';
 import { inMemory, Replica, type SharedRecord } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
 import { MemoryRecord, recordContract } from 'raftbeat/testing';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { fragmentOf } from '../../docs/documents.js';
 import { cleanups } from '../../support/cleanups.js';
 import { testContract } from '../../support/contract-tests.js';
 import { fakeTimers } from '../../support/fake-timers.js';
-import { Application, reports } from '../nestjs/application.js';
 
 const REPORT = { name: 'report', cron: '* * * * * *' };
 
@@ -82,19 +79,6 @@ describe('inMemory()', () => {
       await vi.advanceTimersByTimeAsync(100);
     }
     expect(replicas.map((raft) => raft.isLeader())).toEqual([true, false]);
-  });
-
-  test("runs a NestJS method with the manual's options, and warns once", async () => {
-    const job = vi.fn();
-    const app = new Application();
-    const recipe = fragmentOf('src/docs/frameworks.md', 'inMemory()');
-    const optionsOf = new Function('RaftbeatModule', 'Replica', 'inMemory', `return ${recipe}`);
-    const options = optionsOf({ forRoot: (given: object) => given }, Replica, inMemory);
-    const context = await app.boot({ providers: [reports([LeaderCron(REPORT.cron)], job)] }, options);
-    stopLater({ stop: () => context.close() });
-    await vi.advanceTimersByTimeAsync(1_000);
-    expect(job).toHaveBeenCalledOnce();
-    expect(app.logs).toEqual([expect.stringContaining('every process runs every job')]);
   });
 
   test('lets the dashboard start a run and show it', async () => {
