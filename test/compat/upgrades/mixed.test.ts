@@ -2,7 +2,7 @@ import { RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { formatReport, type SimOptions, simulate } from 'raftbeat/testing';
 import { afterAll, describe, expect, test } from 'vitest';
-import { seedCount } from '../../support/brief.js';
+import { IS_BRIEF, seedCount } from '../../support/brief.js';
 import { Previous, releasesSince } from '../../support/previous-release.js';
 import { SMALL_MEMBERSHIP } from '../../verification/model/membership/bounds.js';
 import { exploreMembership } from '../../verification/model/membership/space.js';
@@ -73,7 +73,8 @@ describe('under simulated faults, every invariant holds', () => {
   });
 });
 
-test.each([
+// The previous version here is 0.2.0, and a brief run tests upgrades from the last release.
+test.skipIf(IS_BRIEF).each([
   ['the first leader runs the previous version', { a: old }],
   ['the wiped node and the next leader run the previous version', { b: old, c: old }],
 ])('when %s, the model checker finds that a wiped node rejoins safely', (_name, versions) => {
