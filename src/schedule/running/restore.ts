@@ -7,8 +7,10 @@ export function restoredState(schedule: Registration, state: State, cursorMs: nu
   const { calendar, clock, seen } = schedule;
   const now = Math.floor(clock.wallNow());
   const { pausedAtMs, resumedAtMs } = seen.beforeReset;
+  // Without a last success, the oldest due time counts from here. No run up to `cursorMs` starts in any case.
+  const firstSeenAtMs = Math.max(countsFromMs(schedule), cursorMs);
   return {
-    ...withDefinition(state, calendar.id, countsFromMs(schedule), now),
+    ...withDefinition(state, calendar.id, firstSeenAtMs, now),
     cursorMs,
     // Drop any run that came from a backup, because it ended long ago.
     run: null,

@@ -103,3 +103,31 @@ test.each([
   expect(cluster.status).not.toHaveProperty('lostRuns');
   expect(cluster.status?.recentlyLostRuns !== undefined).toBe(isShown);
 });
+
+test('the oldest due time skips a pause that followed a success', async () => {
+  const { cluster } = singleNode({ catchUp: 'none' });
+  await cluster.runTo(15);
+  await cluster.finish(cluster.control.pause());
+  await cluster.runTo(45);
+  await cluster.finish(cluster.control.resume());
+  await cluster.runTo(47);
+  expect(cluster.status).toMatchObject({ lastSuccessAtMs: wallMs(10), oldestDueAtMs: wallMs(50) });
+});
+
+test.each(KINDS)(
+  'on %s, the oldest due time counts from a reset, and stays while runs fail',
+  async (kind) => {
+    const service = await elected(kind);
+    service.add({ maxAttempts: 1 }, () => service.world.now > 35_000 && fail());
+    const dueAt = async (seconds: number) => {
+      await service.runTo(seconds);
+      return service.instances.map(({ status }) => status.oldestDueAtMs);
+    };
+    await service.runTo(33);
+    await service.finish(service.followers[0].control.deleteState());
+    expect(await dueAt(38)).toEqual(Array(3).fill(wallMs(40)));
+    expect(service.codes).toEqual([]);
+    expect(await dueAt(55)).toEqual(Array(3).fill(wallMs(40)));
+    expect(service.ticks).toEqual([10, 20, 30, 40, 50]);
+  },
+);
