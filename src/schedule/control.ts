@@ -55,7 +55,7 @@ export interface ScheduleControl {
  * Returns the controls of the schedule with the given `name`. The schedule must be registered on `raft`. The
  * controls keep working after the schedule is aborted.
  *
- * @throws RaftError `BAD_OPTION` if there is no such schedule
+ * @throws RaftError `BAD_OPTION` if there is no such schedule, which is also the case once `raft` has stopped
  *
  * @example
  * ```ts
@@ -90,11 +90,22 @@ export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleCon
 
 function notRegistered(raft: ScheduleTarget, name: unknown): RaftError {
   const { host, namePrefix = '' } = SCHEDULING.of(raft);
+  if (hasStopped(raft))
+    return new RaftError(
+      'BAD_OPTION',
+      `cannot control schedule ${shortText(name)}, because this instance has stopped, and its schedules have ended`,
+    );
   const message =
     typeof name === 'string' && host.schedules.has(namePrefix + name)
       ? `name: ${shortText(name)} was registered through another copy of raftbeat. Load only one; in Next.js, set serverExternalPackages: ['raftbeat']`
       : `name: expected the name of a schedule that is registered on this instance, got ${shortText(name)}`;
   return new RaftError('BAD_OPTION', message);
+}
+
+function hasStopped(raft: ScheduleTarget): boolean {
+  // A group has no metrics of its own, but its term is 0 while it is stopped.
+  const isRunning = 'metrics' in raft ? raft.metrics().isRunning : raft.term > 0;
+  return !isRunning && SCHEDULING.of(raft).generation() > 0;
 }
 
 async function runNow(schedule: Registration, options: RunNowOptions): Promise<Date> {
