@@ -50,3 +50,14 @@ describe.each(KINDS)('on %s,', (kind) => {
     expect(namesRemedy).toEqual([false, false, true, true]);
   });
 });
+
+test('a run that is still overdue under the next leader is reported again', async () => {
+  const service = await elected('nodes', { usesRecord: true });
+  const [watcher, next] = service.followers;
+  void watcher.add();
+  await service.runTo(18);
+  expect(service.messages('SCHEDULE_OVERDUE')).toHaveLength(1);
+  await service.finish<unknown>(service.leader.raft.resign(next.ip));
+  await service.runTo(25);
+  expect(service.messages('SCHEDULE_OVERDUE')).toHaveLength(2);
+});
