@@ -12,7 +12,7 @@ test('both jobs survive a failover', async () => {
   vi.useFakeTimers({ now: new Date('2027-01-10T02:59:48Z') });
   const record = new MemoryRecord();
   async function start(label) {
-    const jobs = await startJobs({ record, label });
+    const jobs = await startJobs({ record, label, stopOnSignals: false });
     const work = { poll: vi.fn(), sendReport: vi.fn() };
     void runJobs(jobs, work);
     return { jobs, ...work };

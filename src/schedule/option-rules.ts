@@ -1,6 +1,7 @@
 // The one table of a schedule's options, for `schedule` and for the NestJS module.
 import { checkOption, shortText } from '../core/errors.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
+import type { ScheduleOptions } from './options.js';
 import { HISTORY_MODES, type HistoryMode } from './state/recent.js';
 
 const MAX_RETRY_DELAY_MS = 366 * 86_400_000;
@@ -17,7 +18,7 @@ interface Rule {
   readonly isSetting?: true;
 }
 
-const RULES: Readonly<Record<string, Rule>> = {
+const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
   name: { check: [isGroupName, GROUP_NAME] },
   cron: {},
   timeZone: { isSetting: true },
@@ -38,6 +39,14 @@ const RULES: Readonly<Record<string, Rule>> = {
     ],
   },
   timeoutMs: { isSetting: true, check: [isPositive, 'a positive number'] },
+  maxAbandoned: {
+    isSetting: true,
+    check: [
+      (count) => count === Infinity || (Number.isInteger(count) && Number(count) >= 0),
+      'a non-negative integer or Infinity',
+    ],
+    fallback: 'abandons no call',
+  },
   runLeaseMs: {
     isSetting: true,
     check: [(ms) => isPositive(ms) && ms < Infinity, 'a positive, finite number, such as 60_000'],
@@ -53,7 +62,9 @@ const RULES: Readonly<Record<string, Rule>> = {
 };
 
 export const OPTION_NAMES: readonly string[] = Object.keys(RULES);
-export const SETTING_NAMES: readonly string[] = OPTION_NAMES.filter((name) => RULES[name]?.isSetting);
+export const SETTING_NAMES: readonly string[] = Object.entries(RULES).flatMap(([name, { isSetting }]) =>
+  isSetting ? name : [],
+);
 
 export interface IgnoredValue {
   readonly name: string;

@@ -58,10 +58,22 @@ export interface ScheduleOptions {
    */
   readonly catchUp?: 'latest' | 'none' | number | undefined;
   /**
-   * After this many ms an attempt's signal is aborted, and the attempt counts as failed.
+   * After this many ms an attempt's signal is aborted, and the attempt counts as failed. The schedule still
+   * waits for the job to end, unless `maxAbandoned` is set.
    * @default no limit
    */
   readonly timeoutMs?: number | undefined;
+  /**
+   * Lets the schedule go on without a call that has not ended at `timeoutMs`. While this many abandoned calls
+   * are pending on this instance, the next such call blocks the schedule until one of them ends. `Infinity` is
+   * allowed.
+   *
+   * An abandoned call keeps running, so a job that is merely slow overlaps its retry. It also keeps its database
+   * connection, so keep the limit well below the size of the pool.
+   *
+   * @default 0
+   */
+  readonly maxAbandoned?: number | undefined;
   /**
    * Lets an attempt finish where it started, even if leadership moves. Another instance takes the run over only
    * after this process has been silent for this many ms, such as 60,000. Requires `record`.
@@ -108,6 +120,7 @@ export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record
   readonly historyMode: HistoryMode | undefined;
   readonly maxCatchUp: number;
   readonly timeoutMs: number;
+  readonly maxAbandoned: number;
 }
 
 /**
@@ -151,6 +164,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     historyMode: ignored.has('history') ? 'no-errors' : options.history,
     maxCatchUp: maxCatchUpOf(catchUp),
     timeoutMs,
+    maxAbandoned: ignored.has('maxAbandoned') ? 0 : (options.maxAbandoned ?? 0),
     runLeaseMs: ignored.has('runLeaseMs') ? undefined : options.runLeaseMs,
     signal,
   };

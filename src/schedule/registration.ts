@@ -13,8 +13,11 @@ import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import type { ResolvedSchedule, ScheduleContext } from './options.js';
 import { FailedRuns } from './reporting/failed-runs.js';
+import type { OverdueWatch } from './reporting/overdue.js';
 import { Reports } from './reporting/reports.js';
+import { AbandonedCalls } from './running/abandoned-calls.js';
 import { Pacer } from './running/pacer.js';
+import type { Silence } from './running/takeover-wait.js';
 import { WallTimer } from './running/timers.js';
 import type { HistoryMode } from './state/recent.js';
 import { RecordStore } from './state/record-store.js';
@@ -42,7 +45,23 @@ export interface Shared {
    * For each schedule name, the only runner that may call the job. The runner can belong to an earlier
    * `schedule` call whose job has not ended.
    */
-  readonly runners: Map<string, { readonly hungFault: JobFault | null }>;
+  readonly runners: Map<string, ActiveRunner>;
+  readonly abandonedCalls: AbandonedCalls;
+  /**
+   * For each schedule name, the last write of the run lease that this instance is waiting for. An entry outlives
+   * its `schedule` call, or each reload would restart the wait.
+   */
+  readonly silences: Map<string, Silence>;
+}
+
+/** What other `schedule` calls with the same name need from the runner that may call the job. */
+export interface ActiveRunner {
+  readonly hungFault: JobFault | null;
+  readonly overdue: OverdueWatch;
+  /** Makes the runner look at its attempt again. */
+  update(): void;
+  /** See `Attempt.abandonIfDue`. */
+  abandonIfDue(): void;
 }
 
 /** Represents one `schedule` call, and holds everything that the schedule's runner and controls need. */
@@ -121,13 +140,17 @@ export function register(
     store: openStore(),
     openStore,
     seen: new SeenState(options.calendar, clock, failoverMs),
-    reports: new Reports(name, {
-      warn: host.warn,
-      onError: (error) => events.emit('error', error),
-      log,
-      failedRuns: shared.failedRuns,
-      wallNow: () => clock.wallNow(),
-    }),
+    reports: new Reports(
+      name,
+      {
+        warn: host.warn,
+        onError: (error) => events.emit('error', error),
+        log,
+        failedRuns: shared.failedRuns,
+        wallNow: () => clock.wallNow(),
+      },
+      options.maxAbandoned,
+    ),
     generation: generation(),
     isOver: () => isOver,
     end() {
@@ -217,6 +240,8 @@ function sharedOf(host: ScheduleHost): Shared {
     records: new WeakMap(),
     registrations: new Map(),
     runners: new Map(),
+    abandonedCalls: new AbandonedCalls(),
+    silences: new Map(),
   };
   sharedByHost.set(host, shared);
   return shared;

@@ -55,7 +55,12 @@ async function run(
   }
 }
 
-function warnOfOptions(options: ScheduleOptions, { reports, shared }: Registration): void {
+function warnOfOptions(
+  options: ScheduleOptions,
+  { reports, shared, maxAbandoned, timeoutMs }: Registration,
+): void {
+  if (maxAbandoned > 0 && timeoutMs === Infinity)
+    reports.warn('SUSPICIOUS_VALUE', 'has maxAbandoned but no timeoutMs, so it never abandons a call');
   for (const { fallback, problem } of ignoredValues(options))
     reports.warn('UNKNOWN_OPTION', `${fallback}, because ${problem}`);
   for (const name of Object.keys(unknownOptions(options))) {

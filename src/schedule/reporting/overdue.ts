@@ -32,7 +32,14 @@ interface Suspicion extends Election {
   /** How often `term` or `hasLeader` has changed while this run was waiting. */
   readonly changes: number;
   readonly since: number;
-  isReported: boolean;
+}
+
+/** What this node knows about why a due run has to wait. */
+export interface Obstacles {
+  /** Whether this node is the leader and waits for an attempt to end. */
+  readonly isBlocked: boolean;
+  /** Whether this node is itself still calling the job. */
+  readonly hasCall: boolean;
 }
 
 /**
@@ -42,44 +49,55 @@ interface Suspicion extends Election {
  */
 export class OverdueWatch {
   readonly #schedule: Registration;
-  #suspicion: Suspicion | null = null;
+  /** The watches of one name share this object while the job of an earlier `schedule` call is running. */
+  #memory: { suspicion: Suspicion | null } = { suspicion: null };
+  /** The `since` of the last suspicion that this watch has reported. */
+  #reportedSince: number | null = null;
 
   constructor(schedule: Registration) {
     this.#schedule = schedule;
   }
 
+  /** Continues the wait of `other`. Otherwise frequent reloads would hide a run that hangs. */
+  continueFrom(other: OverdueWatch): void {
+    this.#memory = other.#memory;
+  }
+
   /** Call this method when this node is free to start the next run itself. It may still lose leadership first. */
   onOwnTurn(): void {
-    if (this.#suspicion?.isReported === true) this.#suspicion = null;
+    if (this.#isReported) this.#memory.suspicion = null;
     this.#updateSuspicion(false);
   }
 
   /**
    * Reports the next run if it is overdue.
-   * @param isBlocked whether this node is the leader and waits for an attempt to end
    * @param refresh reads the state, because the copy in this process may be stale
    * @returns the wall-clock time at which to check again, unless the state changes
    */
-  async check(isBlocked: boolean, refresh: () => Promise<unknown>): Promise<number> {
-    const { clock, failoverMs, reports } = this.#schedule;
+  async check(obstacles: Obstacles, refresh: () => Promise<unknown>): Promise<number> {
+    const { clock, failoverMs, runLeaseMs, reports } = this.#schedule;
+    const { isBlocked } = obstacles;
     const untilMs = this.#updateSuspicion(isBlocked);
-    const suspicion = this.#suspicion;
-    if (suspicion?.isReported !== true) reports.onTime();
-    if (suspicion === null || suspicion.isReported || clock.now() - suspicion.since < failoverMs)
-      return untilMs;
+    const { suspicion } = this.#memory;
+    if (!this.#isReported) reports.onTime();
+    if (suspicion === null || this.#isReported || clock.now() - suspicion.since < failoverMs) return untilMs;
     if (!suspicion.hasLeader && suspicion.changes <= MAX_RESTARTS) return untilMs;
     const reason = await refresh().then(
-      () => reasonFor(suspicion, isBlocked),
+      () => reasonFor(suspicion, obstacles, runLeaseMs),
       (cause) => `this node cannot read its state, so the leader may have started it: ${reasonOf(cause)}`,
     );
     const nextMs = this.#updateSuspicion(isBlocked);
-    if (this.#suspicion?.since !== suspicion.since) return nextMs;
-    this.#suspicion.isReported = true;
+    if (this.#memory.suspicion?.since !== suspicion.since) return nextMs;
+    this.#reportedSince = suspicion.since;
     reports.delayed(
       'SCHEDULE_OVERDUE',
       `is overdue with the run for ${iso(suspicion.scheduledAtMs)}; ${reason}`,
     );
     return nextMs;
+  }
+
+  get #isReported(): boolean {
+    return this.#memory.suspicion?.since === this.#reportedSince;
   }
 
   /** Updates which run is suspected of being overdue, and returns the wall-clock time of the next check. */
@@ -88,8 +106,8 @@ export class OverdueWatch {
     const now = clock.wallNow();
     const term = leaderTerm();
     const due = this.#due(seen.state, term, isBlocked);
-    const known = this.#suspicion;
-    this.#suspicion = null;
+    const known = this.#memory.suspicion;
+    this.#memory.suspicion = null;
     // Check slightly after the due time, so that a run that starts on time causes no extra wakeup on
     // followers.
     if (due !== null && now < due.fromMs + failoverMs / 4) return due.fromMs + failoverMs / 4;
@@ -100,10 +118,10 @@ export class OverdueWatch {
     const isSame =
       known?.scheduledAtMs === scheduledAtMs && known.isRunning === isRunning && known.attempt === attempt;
     const election = { term: latestTerm(), hasLeader: term !== null };
-    this.#suspicion = isSame
+    this.#memory.suspicion = isSame
       ? afterElection(known, election, clock.now())
-      : { scheduledAtMs, attempt, isRunning, ...election, changes: 0, since: clock.now(), isReported: false };
-    const leftMs = this.#suspicion.since + failoverMs - clock.now();
+      : { scheduledAtMs, attempt, isRunning, ...election, changes: 0, since: clock.now() };
+    const leftMs = this.#memory.suspicion.since + failoverMs - clock.now();
     return now + (leftMs > 0 ? Math.ceil(leftMs) : failoverMs);
   }
 
@@ -129,10 +147,16 @@ export class OverdueWatch {
 function afterElection(suspicion: Suspicion, { term, hasLeader }: Election, now: number): Suspicion {
   if (suspicion.term === term && suspicion.hasLeader === hasLeader) return suspicion;
   const changed = { ...suspicion, term, hasLeader, changes: suspicion.changes + 1 };
-  return changed.changes > MAX_RESTARTS ? changed : { ...changed, since: now, isReported: false };
+  return changed.changes > MAX_RESTARTS ? changed : { ...changed, since: now };
 }
 
-function reasonFor({ isRunning, changes }: Suspicion, isBlocked: boolean): string {
+function reasonFor(
+  { isRunning, changes }: Suspicion,
+  { isBlocked, hasCall }: Obstacles,
+  runLeaseMs: number | undefined,
+): string {
+  if (isRunning && !hasCall)
+    return `the previous run has not ended, and the schedule is waiting for another process's run lease. If that process has died, the lease expires after ${runLeaseMs} ms without a renewal (runLeaseMs)`;
   if (isBlocked || isRunning) return 'the previous run has not ended';
   if (changes > MAX_RESTARTS)
     return 'the leader keeps changing (see "The leader keeps changing" in troubleshooting.md)';

@@ -46,6 +46,7 @@ interface LocalLoss {
 export class Reports {
   readonly #name: string;
   readonly #sinks: ReportSinks;
+  readonly #maxAbandoned: number;
   /** Why the next run is late, or null if it is on time. */
   #delay: string | null = null;
   /** Lost runs that only this node knows about, because the stored state does not record them. */
@@ -60,9 +61,10 @@ export class Reports {
   #failedInARow = 0;
   readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
-  constructor(name: string, sinks: ReportSinks) {
+  constructor(name: string, sinks: ReportSinks, maxAbandoned: number) {
     this.#name = name;
     this.#sinks = sinks;
+    this.#maxAbandoned = maxAbandoned;
   }
 
   /** How a message refers to the schedule. */
@@ -99,14 +101,34 @@ export class Reports {
   }
 
   hungFault({ scheduledAtMs }: Run, remedy: string): JobFault {
+    const outlook =
+      this.#maxAbandoned === 0
+        ? 'To go on without such a call at timeoutMs, set maxAbandoned'
+        : `The call is abandoned after timeoutMs, but only while fewer than maxAbandoned (${this.#maxAbandoned}) abandoned calls are pending`;
     return this.#fault(
       'hung',
-      `is blocked, because the run for ${iso(scheduledAtMs)} has not ended although its signal was aborted, and it may overlap with a retry on another instance; ${remedy}. If it hangs, restart the process`,
+      `is blocked, because the run for ${iso(scheduledAtMs)} has not ended although its signal was aborted, and it may overlap with a retry on another instance; ${remedy}. If it hangs, restart the process. ${outlook}`,
     );
   }
 
   hung({ message }: JobFault): void {
     this.#sinks.warn({ code: 'JOB_NOT_RUNNING', message });
+  }
+
+  /** @param count how many abandoned calls are pending, including this one */
+  abandoned(run: Run, count: number): void {
+    const message = this.#message(
+      `has abandoned ${attemptOf(run)}, which did not end within timeoutMs. The call keeps running, and may overlap with later attempts. Pending abandoned calls: ${count}, with maxAbandoned: ${this.#maxAbandoned}`,
+    );
+    this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_ABANDONED', message }));
+  }
+
+  abandonedCallEnded(run: Run, afterMs: number, failure: { readonly cause: unknown } | null): void {
+    const what = failure === null ? 'succeeded' : `failed: ${maskUrls(reasonOf(failure.cause))}`;
+    const message = this.#message(
+      `ignores the result of ${attemptOf(run)}, because it was abandoned; it ${what} (after ${Math.round(afterMs)} ms)`,
+    );
+    this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_ABANDONED', message }));
   }
 
   attemptStarted(run: Run): void {
@@ -166,7 +188,8 @@ export class Reports {
   attemptEnded(run: Run, limit: number, what: string, cause?: unknown): void {
     const { attempt, scheduledAtMs, result, retryAtMs, startedAtMs } = run;
     const action = retryAtMs === null ? 'gave up on' : 'will retry';
-    const condition = result === 'timedOut' && retryAtMs !== null ? ' once the job has returned' : '';
+    const waitsForJob = result === 'timedOut' && retryAtMs !== null && this.#maxAbandoned === 0;
+    const condition = waitsForJob ? ' once the job has returned' : '';
     const summary = `${action} the run for ${iso(scheduledAtMs)}${condition}`;
     const message = this.#message(`${summary}; attempt ${attempt} of ${Math.max(attempt, limit)} ${what}`);
     // Also remember the failed run in memory, so that `health` shows it. The outage that made the run fail

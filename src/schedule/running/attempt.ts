@@ -19,6 +19,10 @@ const LEASE_REMEDY =
 const BLOCKED_REMEDY =
   'a blocked event loop kept the run lease from being renewed, so shorten the synchronous steps, or move them to a worker thread or a child process';
 
+interface Failure {
+  readonly cause: unknown;
+}
+
 export interface AttemptOptions {
   readonly schedule: Registration;
   readonly hooks: TaskHooks;
@@ -28,12 +32,12 @@ export interface AttemptOptions {
 
 /**
  * One call of the job function. An attempt begins when the leader marks it as running in the stored state. It
- * ends when the call has settled and the result is recorded.
+ * ends when the call has settled or is abandoned, and the result is recorded.
  */
 export class Attempt {
   /** The latest update to this attempt that still has to be stored, or null if there is none. */
   unsaved: Run | null = null;
-  /** Whether the job function has returned or thrown, which can happen long after its timeout. */
+  /** Whether the job function has returned or thrown, which can happen long after its timeout, or is abandoned. */
   isSettled = false;
   #run: Run;
   #notes: AttemptNotes;
@@ -43,6 +47,8 @@ export class Attempt {
   readonly #since: number;
   #hang: { readonly from: number; readonly fault: JobFault; readonly remedy: string } | null = null;
   #cancelTimeout: () => void = () => {};
+  /** Makes a handover stop waiting for the job function. */
+  #release: () => void = () => {};
   /** The run as it was claimed, without the note of a handover. */
   readonly #claim: Run;
   /** Null without `runLeaseMs`, and after a crash. */
@@ -137,6 +143,25 @@ export class Attempt {
     this.#record({ ...run, result: 'pending', attempt: run.attempt - 1, retryAtMs: run.startedAtMs });
   }
 
+  /**
+   * Stops waiting for a call that has outlasted `timeoutMs`, if `maxAbandoned` allows it. The attempt then ends as
+   * if the job had thrown. An abort cancels the timer of the timeout, so the runner has to call this method.
+   *
+   * @returns the ms until the call reaches `timeoutMs`, or Infinity if there is no such time to wait for
+   */
+  abandonIfDue(): number {
+    const { name, timeoutMs, maxAbandoned, shared, reports, clock } = this.#options.schedule;
+    const count = shared.abandonedCalls.countOf(name);
+    if (this.isSettled || this.#hang === null || count >= maxAbandoned) return Infinity;
+    const leftMs = this.#since + timeoutMs - clock.now();
+    if (leftMs > 0 && this.#run.result !== 'timedOut') return leftMs;
+    shared.abandonedCalls.add(name);
+    this.#settle({ cause: timedOut(timeoutMs) });
+    this.#release();
+    reports.abandoned(this.#run, count + 1);
+    return Infinity;
+  }
+
   /** Returns the write that stores `unsaved`, or null if `state` has it already or has no place for it. */
   save(state: State): Transition | null {
     if (this.unsaved === null) return null;
@@ -223,12 +248,33 @@ export class Attempt {
       try {
         reports.attemptStarted(this.#run);
         await job({ scheduledAt: new Date(scheduledAtMs), attempt, signal, fencingToken });
-        this.#settle(null);
+        this.#onCallEnded(null);
       } catch (cause) {
-        this.#settle({ cause });
+        this.#onCallEnded({ cause });
       }
     };
-    return this.#options.hooks.running.run(work, () => this.leasedRun !== null, reports.subject);
+    const released = new Promise<void>((resolve) => {
+      this.#release = resolve;
+    });
+    return this.#options.hooks.running.run(
+      () => Promise.race([work(), released]),
+      () => this.leasedRun !== null,
+      reports.subject,
+    );
+  }
+
+  #onCallEnded(failure: Failure | null): void {
+    if (this.isSettled) this.#onAbandonedCallEnded(failure);
+    else this.#settle(failure);
+  }
+
+  /** The result changes no state, but it makes room to abandon a call that is blocking the schedule. */
+  #onAbandonedCallEnded(failure: Failure | null): void {
+    const { name, shared, reports, clock } = this.#options.schedule;
+    shared.abandonedCalls.remove(name);
+    reports.abandonedCallEnded(this.#run, clock.now() - this.#since, failure);
+    // Calls that waited for one lock end together, so let the blocking call end by itself if it can.
+    clock.afterMail(() => shared.runners.get(name)?.update());
   }
 
   /** Calls the job, and makes `stop()` wait until it has ended or is aborted. */
@@ -264,9 +310,12 @@ export class Attempt {
   #timeOut(): void {
     this.checkLeadership();
     if (this.#hang !== null) return;
-    const cause = new RaftError('TIMEOUT', `timed out after ${this.#options.schedule.timeoutMs} ms`);
+    const { timeoutMs, maxAbandoned, clock } = this.#options.schedule;
+    const cause = timedOut(timeoutMs);
     this.#abort(cause, TIMEOUT_REMEDY);
     this.#fail('timedOut', cause);
+    // A job that throws as soon as its signal is aborted need not be abandoned.
+    if (maxAbandoned > 0) clock.afterMail(() => this.abandonIfDue());
   }
 
   #abort(reason: unknown, remedy: string = this.isLeased ? LEASE_REMEDY : OVERLAP_REMEDY): void {
@@ -282,7 +331,7 @@ export class Attempt {
     onChange();
   }
 
-  #settle(failure: { readonly cause: unknown } | null): void {
+  #settle(failure: Failure | null): void {
     this.checkLeadership();
     this.#cancelTimeout();
     this.#lease?.end();
@@ -324,6 +373,10 @@ export class Attempt {
     this.#run = this.unsaved = run;
     this.#options.onChange();
   }
+}
+
+function timedOut(timeoutMs: number): RaftError {
+  return new RaftError('TIMEOUT', `timed out after ${timeoutMs} ms`);
 }
 
 function leaseLost(reason: string): RaftError {

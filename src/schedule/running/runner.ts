@@ -15,7 +15,7 @@
 import { RaftError, type RaftErrorCode } from '../../core/errors.js';
 import type { LeaderContext, RunningAttempt, Task, TaskHooks } from '../../runtime/jobs/types.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
-import type { Registration } from '../registration.js';
+import type { ActiveRunner, Registration } from '../registration.js';
 import { AdoptionWatch } from '../reporting/adoption.js';
 import { HungWatch } from '../reporting/hung-watch.js';
 import { OverdueWatch } from '../reporting/overdue.js';
@@ -56,7 +56,7 @@ const storeDelayMs = (failures: number): number => Math.min(50 * 2 ** (failures 
  * Executes one `schedule` call. All work happens in a single loop, so the job runs in the async context of
  * that call.
  */
-export class Runner implements Task {
+export class Runner implements Task, ActiveRunner {
   readonly #schedule: Registration;
   readonly #hooks: TaskHooks;
   readonly #sleeper: Sleeper;
@@ -120,6 +120,7 @@ export class Runner implements Task {
     while (!this.#isClosed && shared.runners.has(name)) {
       this.#sleeper.reset();
       await this.#sleep({ forMs: PREDECESSOR_POLL_MS });
+      await this.#watchPredecessor();
     }
     if (!this.#isClosed) {
       shared.runners.set(name, this);
@@ -182,6 +183,14 @@ export class Runner implements Task {
     return this.#attempt?.fault ?? null;
   }
 
+  get overdue(): OverdueWatch {
+    return this.#overdue;
+  }
+
+  abandonIfDue(): number {
+    return this.#attempt?.abandonIfDue() ?? Infinity;
+  }
+
   get #isClosed(): boolean {
     return this.#schedule.isOver();
   }
@@ -196,6 +205,16 @@ export class Runner implements Task {
    */
   get #hasUnsaved(): boolean {
     return !this.#hasGivenUp && (this.#inDoubt !== null || (this.#attempt?.unsaved ?? null) !== null);
+  }
+
+  /** Reports the runs that are waiting for the job of an earlier `schedule` call, which no longer reports them. */
+  async #watchPredecessor(): Promise<void> {
+    const predecessor = this.#schedule.shared.runners.get(this.#schedule.name);
+    if (predecessor === undefined || this.#isClosed) return;
+    // The predecessor sets no timer once its node has stopped, even if the node has started again since.
+    predecessor.abandonIfDue();
+    this.#overdue.continueFrom(predecessor.overdue);
+    await this.#overdue.check({ isBlocked: this.#leader !== null, hasCall: true }, () => this.#read());
   }
 
   async #tryStep(): Promise<void> {
@@ -315,16 +334,18 @@ export class Runner implements Task {
 
   async #watch(isBlocked: boolean, maxMs: number = Infinity): Promise<number | null> {
     const { clock } = this.#schedule;
+    const abandonMs = this.abandonIfDue();
     if (this.#isClosed && this.#attempt?.isSettled !== false) return null;
     // Set no timer unless the node is running, because a timer would keep the process alive.
     if (!this.#hooks.isRunning()) return Infinity;
     if (!this.#isClosed) this.#adoption.check();
-    const untilMs = this.#isClosed ? Infinity : await this.#overdue.check(isBlocked, () => this.#read());
+    const wait = { isBlocked, hasCall: this.#attempt !== null };
+    const untilMs = this.#isClosed ? Infinity : await this.#overdue.check(wait, () => this.#read());
     const hungMs = this.#hung.check(this.#attempt, this.#hooks.leadership() !== null);
     // Poll for the end of a leased attempt's term, because a replica is not woken by every election.
     const termMs =
       this.#takeover.check(false) === Infinity ? this.#hooks.options.timing.leaderTimeoutMs : Infinity;
-    return Math.min(untilMs, clock.wallNow() + Math.ceil(Math.min(hungMs, termMs, maxMs)));
+    return Math.min(untilMs, clock.wallNow() + Math.ceil(Math.min(hungMs, abandonMs, termMs, maxMs)));
   }
 
   async #read(): Promise<State> {

@@ -1,4 +1,11 @@
 import type { Registration } from '../registration.js';
+import { INITIAL } from '../state/state.js';
+
+/** The last write of a run lease that this instance has seen, and since when on the monotonic clock. */
+export interface Silence {
+  readonly writeId: string;
+  readonly since: number;
+}
 
 /**
  * Measures how long the holder of a run lease has been silent; `RunLease` is the holder's side. Followers
@@ -7,8 +14,6 @@ import type { Registration } from '../registration.js';
  */
 export class TakeoverWait {
   readonly #schedule: Registration;
-  /** The last write that this instance has seen, and since when on the monotonic clock. */
-  #silence: { readonly writeId: string; readonly since: number } | null = null;
 
   constructor(schedule: Registration) {
     this.#schedule = schedule;
@@ -19,18 +24,23 @@ export class TakeoverWait {
    * still be in progress. The holder does not renew during that term, so its silence means nothing.
    */
   check(isLeader: boolean): number {
-    const { runLeaseMs, seen, clock, leaderTerm } = this.#schedule;
+    const { name, runLeaseMs, seen, clock, leaderTerm, shared } = this.#schedule;
     const { writeId } = seen.state;
+    // A new registration that has yet to read the state knows of no later write.
+    const isUnread = seen.state === INITIAL && seen.resetAtMs === null;
+    if (!isUnread && shared.silences.get(name)?.writeId !== writeId) shared.silences.delete(name);
     // After a deletion or a restore, wait for the attempt that was running before. Its holder stores it again.
     const { run } = seen.resetAtMs === null ? seen.state : seen.beforeReset;
     if (runLeaseMs === undefined || run?.result !== 'running') return 0;
     // An attempt that was restored from a backup has no holder.
     if (seen.successOf(run) !== null) return 0;
-    if (this.#silence?.writeId !== writeId) {
+    let silence = shared.silences.get(name);
+    if (silence === undefined) {
       const hasTermEnded = isLeader || run.term === null || (leaderTerm() ?? 0) > (run.term ?? Infinity);
       if (!hasTermEnded) return Infinity;
-      this.#silence = { writeId, since: clock.now() };
+      silence = { writeId, since: clock.now() };
+      shared.silences.set(name, silence);
     }
-    return Math.max(0, this.#silence.since + runLeaseMs - clock.now());
+    return Math.max(0, silence.since + runLeaseMs - clock.now());
   }
 }

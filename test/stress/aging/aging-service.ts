@@ -24,12 +24,13 @@ const REGISTRY = { maxHistorySize: 8_192 };
 const RUN_MS = 300;
 
 /**
- * Three instances with a `whileLeader` job and a schedule. Two of them are never restarted, so that their leaks
+ * Three instances with a `whileLeader` job and two schedules. Two of them are never restarted, so that their leaks
  * accumulate. The fixture itself keeps only counters.
  */
 export class AgingService {
   readonly service: Service;
   completedRuns = 0;
+  abandonedCalls = 0;
   #leaderChanges = 0;
   readonly #lease = new MemoryRecord();
   readonly #schedule: Partial<ScheduleOptions>;
@@ -52,6 +53,7 @@ export class AgingService {
     await world.advance(ms);
     const bug = problems.find(({ code }) => code === 'INTERNAL' || code === 'LISTENER_FAILED');
     if (bug !== undefined) throw new Error(bug.message);
+    this.abandonedCalls += problems.filter(({ message }) => message.includes('has abandoned')).length;
     for (const log of [network.sent, network.answered, problems, starts]) log.length = 0;
   }
 
@@ -111,6 +113,11 @@ export class AgingService {
       if (context.attempt === 1) throw new Error('the first attempt fails');
       this.completedRuns++;
     });
+    // The first call of each run never ends, and the second ends after it has been abandoned.
+    const hanging = { name: 'hanging', timeoutMs: RUN_MS / 3, maxAbandoned: Infinity, signal };
+    void instance.add({ ...this.#schedule, ...hanging }, ({ attempt }) =>
+      attempt === 1 ? new Promise(() => {}) : attempt === 2 && instance.work(RUN_MS),
+    );
   }
 
   /** Returns a function that ends the fault. */

@@ -14,6 +14,7 @@ describe.each(KINDS)('%s neither grow nor slow down', (kind) => {
     console.log(`${result.runs} runs; ${formatAging(result)}`);
     expect(exceededLimits(result)).toEqual([]);
     expect(result.runs).toBeGreaterThan(CHANGES / 100);
+    expect(result.abandonedCalls).toBeGreaterThan(CHANGES / 100);
   });
 
   test(`in ${DAYS} days of daily runs`, async () => {
@@ -21,5 +22,6 @@ describe.each(KINDS)('%s neither grow nor slow down', (kind) => {
     console.log(`${result.runs} runs; ${formatAging(result)}`);
     expect(exceededLimits(result)).toEqual([]);
     expect(result).toMatchObject({ runs: DAYS, elections: 0 });
+    expect(result.abandonedCalls).toBeGreaterThanOrEqual(2 * DAYS);
   });
 });

@@ -8,6 +8,8 @@ import { type Aging, type Figures, measureSpeed } from './figures.js';
 export interface AgingResult extends Aging {
   /** The scheduled runs that succeeded between the two measurements. */
   readonly runs: number;
+  /** The calls that were abandoned, including those of the warm-up. */
+  readonly abandonedCalls: number;
 }
 
 const PERIOD_MS = 10_000;
@@ -49,7 +51,7 @@ export async function ageByLeaderChanges(
   plant?.(aging.service);
   await churn(count);
   const runs = aging.completedRuns - earlierRuns;
-  return { before, after: await measure(), runs };
+  return { before, after: await measure(), runs, abandonedCalls: aging.abandonedCalls };
 }
 
 /**
@@ -71,7 +73,8 @@ export async function ageByDailyRuns(
   for (let day = 0; day < days; day++) await aging.advance(DAY);
   const runs = aging.completedRuns - earlierRuns;
   const elections = service.leader.raft.term - term;
-  return { before, after: { ...(await aging.usage()), ...(await measureSpeed(aging)) }, runs, elections };
+  const after = { ...(await aging.usage()), ...(await measureSpeed(aging)) };
+  return { before, after, runs, elections, abandonedCalls: aging.abandonedCalls };
 }
 
 /** Delays the timer that reads the schedules' record each minute, because a year has 1.6 million such reads. */

@@ -99,6 +99,12 @@ test("a method's options override the module's defaults", async () => {
   });
 });
 
+test('maxAbandoned can be set for one method or for all', async () => {
+  const defaults = { timeoutMs: 9, maxAbandoned: 3 };
+  expect(await registered({}, defaults)).toMatchObject({ maxAbandoned: 3 });
+  expect(await registered({ maxAbandoned: Infinity }, defaults)).toMatchObject({ maxAbandoned: Infinity });
+});
+
 test('retryDelaysMs raises the default of maxAttempts', async () => {
   const retryDelaysMs = [1_000, 2_000, 3_000];
   expect(await registered({ retryDelaysMs })).toMatchObject({ maxAttempts: 4, retryDelaysMs });

@@ -8,7 +8,13 @@ function watch(runTerm: number | null, leaderTerm: number | null, knowledge = {}
   const world = new World();
   const state = { run: { result: 'running', term: runTerm }, writeId: 'start' };
   const seen = { state, resetAtMs: null, successOf: () => null, ...knowledge };
-  const schedule = { runLeaseMs: 8_000, seen, clock: world.host(), leaderTerm: () => leaderTerm };
+  const schedule = {
+    runLeaseMs: 8_000,
+    seen,
+    clock: world.host(),
+    leaderTerm: () => leaderTerm,
+    shared: { silences: new Map() },
+  };
   return { world, state, wait: new TakeoverWait(schedule as unknown as Registration) };
 }
 
