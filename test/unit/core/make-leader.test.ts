@@ -171,11 +171,11 @@ describe.each(['raftbeat', 'nacos'] as const)('under the %s rules', (rules) => {
       expect(core.peers.get(B)).toMatchObject({ state: 'FOLLOWER', term: 5 });
     });
 
-    test('is not confused with a candidate or a removed member when a heartbeat fails', () => {
+    test('is not confused with a candidate, a removed member or the local node when a heartbeat fails', () => {
       const core = successor(rules);
       core.peers.update(candidate(C, 6));
-      for (const ip of [C, 'removed']) core.requestFailed(ip, { type: 'beat', ...beat(A, 6) }, TIMEOUT, 0);
-      expect(core.peers.get(C)?.state).toBe('CANDIDATE');
+      for (const ip of [C, 'removed', A]) core.requestFailed(ip, { type: 'beat', ...beat(A, 6) }, TIMEOUT, 0);
+      expect([core.peers.get(C)?.state, core.self.state]).toEqual(['CANDIDATE', 'LEADER']);
     });
 
     test('is not confused with the current leader when a late heartbeat fails', () => {

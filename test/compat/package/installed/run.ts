@@ -22,6 +22,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { type BuildOptions, build } from 'esbuild';
 import { build as rolldown } from 'rolldown';
+import { readDocument } from '../../../docs/documents.js';
 import { freeAddresses } from '../../../support/ports.js';
 import { tarball } from '../../../support/tarball.js';
 
@@ -45,6 +46,7 @@ const entries = Object.keys(exports)
   .filter((name) => name !== './package.json')
   .map((name) => name.replace('.', 'raftbeat'));
 const folder = mkdtempSync(join(tmpdir(), 'raftbeat-installed-'));
+const compiler = join(typescript === undefined ? ROOT : folder, 'node_modules/typescript');
 let failures = 0;
 
 /** Runs a command in the consumer project and returns its output. Throws if it fails. */
@@ -137,7 +139,6 @@ async function checkOneCopy(): Promise<void> {
 }
 
 async function checkTypes(): Promise<void> {
-  const compiler = join(typescript === undefined ? ROOT : folder, 'node_modules/typescript');
   const release: string = JSON.parse(readFileSync(join(compiler, 'package.json'), 'utf8')).version;
   const tsc = [join(compiler, 'bin/tsc'), '--noEmit', '--strict', '--target', 'es2022', '--types', 'node'];
   // TypeScript 5 defaults to node10 resolution under "module": "commonjs". TypeScript 6 deprecates it.
@@ -155,6 +156,20 @@ async function checkTypes(): Promise<void> {
       () => run(node, [...tsc, '--module', module, '--moduleResolution', resolution, file]),
       '',
     );
+}
+
+/** Runs the README's programs that end by themselves. Those in TypeScript are first compiled in strict mode. */
+async function checkReadme(): Promise<void> {
+  const tsc = [join(compiler, 'bin/tsc'), '--strict', '--target', 'es2022', '--module', 'NodeNext'];
+  for (const { name, code, language, kind } of readDocument('README.md').snippets) {
+    if (kind !== 'script') continue;
+    writeFileSync(join(folder, `${name}.${language}`), code);
+    const compileAndRun = (): string => {
+      if (language === 'ts') run(node, [...tsc, '--types', 'node', `${name}.ts`]);
+      return String(/lead/.test(run(node, [`${name}.js`])));
+    };
+    await check(`the program ${name} names a leader`, compileAndRun, 'true');
+  }
 }
 
 async function checkAll(): Promise<void> {
@@ -187,6 +202,7 @@ async function checkAll(): Promise<void> {
     version,
   );
   await checkTypes();
+  await checkReadme();
   await check(
     'bundled for node',
     async () => run(node, [await bundled('program.mjs', { platform: 'node' }), ...ips]),
