@@ -66,7 +66,8 @@ export class NacosTransport extends BaseHttpTransport {
     _local: string,
     receive: Receive,
     settings: HttpSettings,
-    warn: (warning: RaftWarning) => void,
+    // Optional, because a subclass may pass on only the first three arguments.
+    warn: (warning: RaftWarning) => void = () => {},
   ): HttpParts {
     const bodyLimitBytes = this.#bodyLimitBytes;
     const http = new RawHttpClient({ ...settings, bodyLimitBytes });
