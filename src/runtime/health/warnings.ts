@@ -14,7 +14,8 @@ export interface RaftWarning {
    * - `JOB_NOT_RUNNING`: this node is the leader, but a `whileLeader` job has failed, or a job ignores its
    *   aborted signal. A follower also emits this warning if a `whileLeader` job or a scheduled run
    *   outlives its leadership. After `stop()` and `start()`, it names the jobs that were not registered again.
-   *   It also reports a `startJobs` call that follows another one in the same process.
+   *   It also reports a `startJobs` call that follows another one in the same process, and a replica whose
+   *   schedules all have ended PostgreSQL pools.
    * - `LARGE_RECORD`: too many schedules share one record, or a frequent schedule shares it with others. Every
    *   run rewrites the whole record.
    * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
