@@ -95,12 +95,33 @@ describe('on replicas, a poller that breaks on the leader beside a failing maile
 });
 
 describe('a replica with a failing job', () => {
-  test('hands back to a leader that has resigned, if it has no other job', async () => {
-    const trial = await Trial.start('replicas', 2, 1, false);
+  test.each([
+    ['hands back', 'no other job', false, false],
+    ['hands back', 'a second failing job', true, true],
+    ['does not hand back', 'a working job', true, false],
+  ])('%s to a failing leader that has resigned, if it has %s', async (verb, _, hasPoller, isBroken) => {
+    const trial = await Trial.start('replicas', 2, 1, hasPoller);
+    if (isBroken) {
+      for (const instance of trial.service.instances) trial.broken.add(instance);
+      await trial.pass(60);
+    }
     const { leader, followers } = trial.service;
     trial.leaders.length = 0;
     void leader.raft.resign();
     await trial.pass(30);
+    expect(trial.leaders).toEqual(verb === 'hands back' ? [followers[0], leader] : [followers[0]]);
+  });
+
+  test('hands back to a leader on which that job had recovered, and has then failed once', async () => {
+    const trial = await Trial.start('replicas', 2);
+    const { leader, followers, world } = trial.service;
+    trial.mailing.add(leader);
+    await trial.pass(45);
+    trial.mailing.delete(leader);
+    trial.leaders.length = 0;
+    await world.until(() => !leader.raft.isLeader(), 30 * L);
+    trial.mailing.add(leader);
+    await trial.pass(10);
     expect(trial.leaders).toEqual([followers[0], leader]);
   });
 

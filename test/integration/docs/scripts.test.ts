@@ -1,0 +1,34 @@
+// Runs the programs under "Scripts" in postgres.md, and a script that ignores that advice.
+import { describe, expect, test } from 'vitest';
+import { fragmentOf } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+
+const app = fragmentOf('src/docs/postgres.md', '// app.js');
+const script = fragmentOf('src/docs/postgres.md', 'migrate.js');
+
+describe.skipIf(!(await hasPostgres()))("a script that imports the service's module", () => {
+  test('exits without leading if it follows the manual', async ({ onTestFinished }) => {
+    const postgres = await startPostgres();
+    onTestFinished(() => postgres.end());
+    await using workspace = await Workspace.create();
+    workspace.write('app.js', app);
+    workspace.write('migrate.js', script);
+    const run = workspace.run(['migrate.js'], { DATABASE_URL: postgres.url, ROLE: 'script' });
+    expect(await run.ends(), run.output).toBe(0);
+    expect(run.output).not.toMatch(/is the leader|Error|JOB_NOT_RUNNING/);
+  });
+
+  test('warns and yields to the service if it only ends the pool', async ({ onTestFinished }) => {
+    const postgres = await startPostgres();
+    onTestFinished(() => postgres.end());
+    await using workspace = await Workspace.create();
+    workspace.write('app.js', app.replace('0 3 * * *', '* * * * * *'));
+    workspace.write('migrate.js', script.replace('jobs.stop()', 'jobs.elect()'));
+    const env = { DATABASE_URL: postgres.url };
+    await workspace.run(['migrate.js'], env).says(/pool has ended/);
+    const service = workspace.run(['app.js'], env);
+    await service.says(/sending the report/);
+    expect(service.output).not.toContain('pool has ended');
+  });
+});
