@@ -17,8 +17,8 @@ import { load, run } from './vitest.js';
 const TESTS = {
   // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
   // So is the choice of a successor, which depends on their jobs.
-  core: /^unit\/(core\/(?!pure).*|scenarios\/.*|jobs\/(slow-successor|successor-rule)|node\/(first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
-  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/message-size|core\/registry\/quorum-loss|schedule\/(alert-status|history-space|options|logs-and-metrics|proxies))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+  core: /^unit\/(core\/(?!pure).*|scenarios\/.*|jobs\/(slow-successor|successor-rule)|node\/(failed-requests|first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
+  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/(message-size|replayed-writes)|core\/registry\/quorum-loss|schedule\/(alert-status|history-space|options|logs-and-metrics|proxies))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|replicas\/successor-order|schedule\/(attempts|beside-a-poller|late-results|run-lease|stop-in-run))\.test\.ts$/,
   operations:
     /^unit\/(observe\/(dashboard-actions|page-reruns|unreadable-state)|transports\/schedules-command|wire\/time)\.test\.ts$/,
@@ -26,7 +26,7 @@ const TESTS = {
   schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/unreadable-state)\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
   replicas:
-    /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/every-elector|schedule\/(misused-records|start-jobs))\.test\.ts$/,
+    /^unit\/(replicas\/(?!kubernetes-service-account).*|jobs\/(every-elector|several-failing)|schedule\/(misused-records|start-jobs))\.test\.ts$/,
   env: /^unit\/env\/(?!(http|from-env)\.).*\.test\.ts$/,
   nestjs: /^unit\/nestjs\/(?!missing-module).*\.test\.ts$/,
 };
