@@ -18,10 +18,11 @@ let isStopping = false;
 async function shutDown() {
   if (isStopping) return; // a signal can arrive twice
   isStopping = true;
-  await jobs.stop(); // first, because a running report needs the pool
-  server.close(() => pool.end());
+  const closed = new Promise((resolve) => server.close(resolve)); // frees the port at once
   // Give requests 5 s. A browser's unused connection would keep the server open.
   setTimeout(() => server.closeAllConnections(), 5_000).unref();
+  await Promise.all([closed, jobs.stop()]); // a running report still needs the pool
+  await pool.end();
 }
 process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
 
