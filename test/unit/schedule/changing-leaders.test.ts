@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { L } from '../../support/constants.js';
-import { EVERY_MINUTE, elected, KINDS } from '../../support/schedules/service.js';
+import { kindsOr } from '../../support/schedules/kinds.js';
+import { EVERY_MINUTE, elected } from '../../support/schedules/service.js';
 import { LOSE } from '../../support/virtual/network.js';
 
 test('a run is reported as overdue if each leader loses its lease when it claims the run', async () => {
@@ -16,7 +17,7 @@ test('a run is reported as overdue if each leader loses its lease when it claims
   );
 });
 
-describe.each(KINDS)('on %s,', (kind) => {
+describe.each(kindsOr('groups'))('on %s,', (kind) => {
   test('a run is reported as overdue if each leader resigns before it can start the run', async () => {
     const service = (await elected(kind, { usesRecord: true })).add();
     await service.runTo(8);
