@@ -1,5 +1,6 @@
 // Measures what a quiet service costs its database: network traffic, and WAL or binary log. Each system has its
 // own server. Byte counts do not depend on the machine's load, so all systems run at once.
+// `--fleet` measures a large service on raftbeat instead, with and without a record for its frequent schedules.
 import { execFileSync, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
@@ -12,6 +13,7 @@ import pg from 'pg';
 import { condaPrograms } from '../support/conda.js';
 import { findMysql, type MysqlProduct, startMysql } from '../support/servers/mysql.js';
 import { startPostgres } from '../support/servers/postgres.js';
+import type { Workload } from './database/service.js';
 import { Machine } from './report.js';
 
 interface Database {
@@ -25,6 +27,7 @@ const { values } = parseArgs({
   options: {
     // Use whole minutes, because one schedule runs every minute.
     minutes: { type: 'string', default: '5' },
+    fleet: { type: 'boolean', default: false },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-database.json') },
   },
 });
@@ -33,10 +36,16 @@ const RIVALS_DIRECTORY = fileURLToPath(new URL('rivals', import.meta.url));
 const SERVICE = fileURLToPath(new URL('database/service.mjs', import.meta.url));
 const WARM_UP_MS = 15_000;
 const MINUTES_PER_DAY = 1_440;
+/** Of raftbeat's replies, only a record of schedules is longer. */
+const SHORT_REPLY_BYTES = 1_000;
+const QUIET: Workload = { instances: 3, daily: 12, minutely: 1, minutelyRecord: 'shared' };
+const FLEET: Workload = { instances: 30, daily: 120, minutely: 10, minutelyRecord: 'shared' };
 
 // Both rivals need Node 22 or later.
 const programs =
-  Number.parseInt(process.versions.node, 10) >= 22 ? null : await condaPrograms('node-24', 'nodejs=24');
+  values.fleet || Number.parseInt(process.versions.node, 10) >= 22
+    ? null
+    : await condaPrograms('node-24', 'nodejs=24');
 const execPath = programs === null ? process.execPath : join(programs, 'node');
 const flags = [
   '--prefix',
@@ -46,25 +55,38 @@ const flags = [
   '--no-fund',
   '--loglevel=error',
 ];
-execFileSync('npm', ['install', ...flags, ...RIVALS], { stdio: 'inherit' });
+if (!values.fleet) execFileSync('npm', ['install', ...flags, ...RIVALS], { stdio: 'inherit' });
 
 const machine = new Machine();
-const rows = await Promise.all([
-  measure('raftbeat', postgres),
-  measure('pg-boss', postgres),
-  measure('graphile-worker', postgres),
-  measure('raftbeat', mysql),
-]);
-console.log('MB a day, for three instances with twelve daily schedules and one that runs every minute:');
+const rows = await Promise.all(
+  values.fleet
+    ? [
+        measure('raftbeat', postgres, FLEET),
+        measure('raftbeat', postgres, { ...FLEET, minutelyRecord: 'separate' }),
+      ]
+    : [
+        measure('raftbeat', postgres),
+        measure('pg-boss', postgres),
+        measure('graphile-worker', postgres),
+        measure('raftbeat', mysql),
+      ],
+);
+const { instances, daily, minutely } = values.fleet ? FLEET : QUIET;
+console.log(
+  `MB a day, for ${instances} instances with ${daily} daily schedules and ${minutely} due every minute:`,
+);
 console.table(rows);
 machine.report(values.json, { rows });
 
-async function measure(system: string, start: () => Promise<Database>): Promise<object> {
+async function measure(system: string, start: () => Promise<Database>, workload = QUIET): Promise<object> {
   const database = await start();
   const url = new URL(database.url);
   const meter = await startMeter(Number(url.port));
   url.port = String(meter.port);
-  const service = fork(SERVICE, [system, url.href, RIVALS_DIRECTORY], { execPath, execArgv: [] });
+  const service = fork(SERVICE, [system, url.href, RIVALS_DIRECTORY, JSON.stringify(workload)], {
+    execPath,
+    execArgv: [],
+  });
   const exited = once(service, 'exit');
   try {
     await Promise.race([once(service, 'message'), exited]);
@@ -85,6 +107,10 @@ async function measure(system: string, start: () => Promise<Database>): Promise<
       'sent by the server': perDay(meter.bytes.sent - before.sent),
       received: perDay(meter.bytes.received - before.received),
       log: perDay((await database.logBytes()) - logBefore),
+      ...(values.fleet && {
+        record: workload.minutelyRecord,
+        'sent as whole records': perDay(meter.bytes.sentInLongReplies - before.sentInLongReplies),
+      }),
     };
   } finally {
     service.kill('SIGKILL');
@@ -95,7 +121,7 @@ async function measure(system: string, start: () => Promise<Database>): Promise<
 
 /** Starts a TCP proxy that counts bytes from the server's point of view. */
 async function startMeter(target: number) {
-  const bytes = { sent: 0, received: 0 };
+  const bytes = { sent: 0, sentInLongReplies: 0, received: 0 };
   const proxy = createServer((client) => {
     const server = connect(target, '127.0.0.1');
     for (const [from, to, direction] of [
@@ -105,6 +131,7 @@ async function startMeter(target: number) {
       from.on('error', () => to.destroy()).pipe(to);
       from.on('data', ({ length }) => {
         bytes[direction] += length;
+        if (from === server && length > SHORT_REPLY_BYTES) bytes.sentInLongReplies += length;
       });
     }
   });
@@ -113,7 +140,7 @@ async function startMeter(target: number) {
 }
 
 async function postgres(): Promise<Database> {
-  const { url, end } = await startPostgres('autovacuum=off');
+  const { url, end } = await startPostgres('autovacuum=off', 'max_connections=200');
   const pool = new pg.Pool({ connectionString: url }).on('error', () => {});
   return {
     url,

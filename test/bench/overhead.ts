@@ -33,6 +33,7 @@ const { values } = parseArgs({
   options: {
     node: { type: 'string', default: OWN_NODE },
     bare: { type: 'boolean', default: false },
+    express: { type: 'boolean', default: false },
     processes: { type: 'string', default: '6' },
     'warm-up': { type: 'string', default: '50' },
     rounds: { type: 'string', default: '30' },
@@ -44,9 +45,9 @@ const [processes, warmUpRounds, rounds] = [count('processes'), count('warm-up'),
 const names = values.only ?? `control,leader,job,replica${values.node === '22' ? ',frame' : ''}`;
 const variants = [BASELINE, ...names.split(',').map(variantNamed)];
 const execPath = await findNode();
-const needsPostgres = variants.some(({ isReplica }) => isReplica);
+const needsPostgres = values.express || variants.some(({ isReplica }) => isReplica);
 if (execPath === null || (needsPostgres && !(await hasPostgres()))) process.exit();
-const postgres = needsPostgres ? await startPostgres() : undefined;
+const postgres = needsPostgres ? await startPostgres('max_connections=200') : undefined;
 limitRun(processes * (120_000 + variants.length * (warmUpRounds + rounds) * 1_000));
 
 // Child processes inherit the core, so whatever slows it down affects them all.
@@ -57,6 +58,7 @@ const plan = {
   execPath,
   warmUpRounds,
   rounds,
+  usesExpress: values.express,
   databaseUrl: postgres?.url,
   upstreamPort: values.bare ? undefined : await startUpstream(),
 };
@@ -77,7 +79,10 @@ const rows = variants.map(({ about }, at) => ({
   'µs per request': Number(median(samples.flatMap((set) => set[at] ?? [])).toFixed(1)),
   'requests per CPU second, relative': at === 0 ? '' : relativeThroughput(at),
 }));
-console.log(`Node ${values.node}, in a service ${values.bare ? 'without' : 'with'} outgoing calls`);
+const handler = values.express ? 'Express with one query' : 'a fast handler';
+console.log(
+  `Node ${values.node}, ${handler}, in a service ${values.bare ? 'without' : 'with'} outgoing calls`,
+);
 console.table(rows);
 machine.report(values.json, { options: values, rows, samples });
 

@@ -34,6 +34,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     short: ['--seconds', '6', '--clients', '25', '--kills', '1', '--rounds', '4'],
   },
   handover: { programs: ['handover'], needs: [], short: ['--rounds', '10'] },
+  'replica-handover': { programs: ['replica-handover'], needs: [], short: ['--trials', '20'] },
   import: { programs: ['import'], needs: [], short: ['--runs', '10'] },
   keys: { programs: ['keys', 'keys/open'], needs: [], short: ['--stored', '50000', '--rounds', '1'] },
   rest: {

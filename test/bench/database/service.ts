@@ -1,5 +1,5 @@
-// Three instances of a quiet service, with default options. It sends its parent one message when it is ready,
-// and one for each run of the schedule that is due every minute.
+// The instances of a service, with default options. It sends its parent one message when it is ready,
+// and one for each run of a schedule that is due every minute.
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
@@ -10,8 +10,20 @@ import { inPostgres, Replica } from 'raftbeat/replicas';
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { endWithParent } from '../../support/parent.js';
 
-const [system = '', url = '', rivals = ''] = process.argv.slice(2);
-const DAILY = Array.from({ length: 12 }, (_, at) => `housekeeping-${at}`);
+export interface Workload {
+  readonly instances: number;
+  /** The number of schedules that are due once a day. */
+  readonly daily: number;
+  /** The number of schedules that are due every minute. The rivals always have one. */
+  readonly minutely: number;
+  /** Whether those schedules share the record of the daily ones. */
+  readonly minutelyRecord: 'shared' | 'separate';
+}
+
+const [system = '', url = '', rivals = '', workloadJson = ''] = process.argv.slice(2);
+const workload: Workload = JSON.parse(workloadJson);
+const DAILY = Array.from({ length: workload.daily }, (_, at) => `housekeeping-${at}`);
+const MINUTELY = Array.from({ length: workload.minutely }, (_, at) => `minutely-${at}`);
 const HALF_A_DAY_AWAY = `0 ${(new Date().getHours() + 12) % 24} * * *`;
 const HISTORY_ENTRIES = 5;
 let isReady = false;
@@ -28,12 +40,14 @@ async function startRaftbeat(instance: number): Promise<void> {
   const raft = new Replica({ record: open('billing') });
   await raft.start();
   const record = open('billing-schedules');
+  const minutelyRecord = workload.minutelyRecord === 'shared' ? record : open('billing-minutely');
   let finished = 0;
   for (const name of DAILY) void schedule(raft, { name, cron: HALF_A_DAY_AWAY, record }, () => finished++);
-  void schedule(raft, { name: 'minutely', cron: '* * * * *', record }, onRun);
+  for (const name of MINUTELY)
+    void schedule(raft, { name, cron: '* * * * *', record: minutelyRecord }, onRun);
   // The history is part of the record, so fill it first.
   for (let round = 1; instance === 1 && round <= HISTORY_ENTRIES; round++) {
-    await Promise.all([...DAILY, 'minutely'].map((name) => controlSchedule(raft, name).runNow()));
+    await Promise.all([...DAILY, ...MINUTELY].map((name) => controlSchedule(raft, name).runNow()));
     do await delay(500);
     while (finished < round * DAILY.length);
     await delay(500);
@@ -59,6 +73,6 @@ async function startGraphileWorker(): Promise<void> {
 
 endWithParent();
 const start = { 'pg-boss': startPgBoss, 'graphile-worker': startGraphileWorker }[system] ?? startRaftbeat;
-for (const instance of [1, 2, 3]) await start(instance);
+for (let instance = 1; instance <= workload.instances; instance++) await start(instance);
 isReady = true;
 process.send?.('ready');

@@ -16,6 +16,8 @@ export interface Plan {
   readonly execPath: string;
   readonly warmUpRounds: number;
   readonly rounds: number;
+  /** Whether the handler is an Express route that queries the database. */
+  readonly usesExpress: boolean;
   readonly databaseUrl: string | undefined;
   /** The target of the services' outgoing calls, if they make any. */
   readonly upstreamPort: number | undefined;
@@ -58,10 +60,11 @@ export async function measureTogether(variants: readonly Variant[], plan: Plan):
 async function start(
   { work, isReplica, flags = [] }: Variant,
   followers: Worker<ServiceCalls>,
-  { execPath, databaseUrl, upstreamPort }: Plan,
+  { execPath, usesExpress, databaseUrl, upstreamPort }: Plan,
 ): Promise<Service> {
   // V8 would otherwise shrink the heap at a moment that depends on how long the process has waited.
   const worker = new Worker<ServiceCalls>(PROGRAM, [], ['--no-memory-reducer', ...flags], { execPath });
+  if (usesExpress) await worker.ask('useExpress', databaseUrl);
   if (upstreamPort !== undefined) await worker.ask('callOut', upstreamPort);
   if (isReplica) await worker.ask('leadAsReplica', databaseUrl);
   else if (work !== undefined) {

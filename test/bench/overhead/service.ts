@@ -1,4 +1,4 @@
-// An HTTP service whose handler does nothing but await, with or without raftbeat.
+// An HTTP service with or without raftbeat. Its handler does nothing but await, unless `useExpress` replaces it.
 import { executionAsyncResource } from 'node:async_hooks';
 import { once } from 'node:events';
 import { createServer, request } from 'node:http';
@@ -18,7 +18,7 @@ process.nextTick(() => Object.assign(globalThis, { keptTick: executionAsyncResou
 const clock = new FreezableClock();
 let raft: ScheduleTarget | undefined;
 
-const server = createServer(async (_request, response) => {
+let server = createServer(async (_request, response) => {
   for (let step = 0; step < 20; step++) await step;
   response.end('ok');
 });
@@ -26,6 +26,7 @@ const server = createServer(async (_request, response) => {
 const calls = {
   callOut,
   startWork,
+  useExpress,
   lead: async (cluster: Cluster): Promise<void> => {
     raft = await startNode(0, cluster, clock);
   },
@@ -67,6 +68,16 @@ async function callOut(port: number): Promise<void> {
     request(url, { method: 'POST' }, (response) => response.on('data', discard)).end('{}');
     void fetch(url).then((response) => response.json());
   }, 500);
+}
+
+async function useExpress(connectionString: string): Promise<void> {
+  const [{ default: express }, { Pool }] = await Promise.all([import('express'), import('pg')]);
+  const pool = new Pool({ connectionString, idleTimeoutMillis: 0 });
+  const app = express().get('/', async (_request, response) => {
+    const { rows } = await pool.query('SELECT $1::int AS id', [1]);
+    response.json(rows[0]);
+  });
+  server = createServer(app);
 }
 
 async function startWork(work: Work): Promise<void> {
