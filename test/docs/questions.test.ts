@@ -1,4 +1,7 @@
-// Checks the answers that the FAQ links to, on virtual time.
+// Checks the answers that the FAQ links to.
+import { startJobs } from 'raftbeat/jobs';
+import { inMemory } from 'raftbeat/replicas';
+import { schedule } from 'raftbeat/schedule';
 import { describe, expect, test } from 'vitest';
 import { EVERY_MINUTE, elected } from '../support/schedules/service.js';
 
@@ -59,3 +62,31 @@ describe('when every instance is paused', () => {
     expect(service.starts[0]?.signal.aborted).toBe(true);
   });
 });
+
+test.for([
+  [{ cron: '61 * * * *' }, 'BAD_OPTION', 'BAD_OPTION'],
+  [{ runLeaseMs: -1 }, 'BAD_OPTION', 'UNKNOWN_OPTION'],
+  [{ retryDelaysMs: 1 }, 'BAD_OPTION', 'UNKNOWN_OPTION'],
+  [{ history: 1 }, 'BAD_OPTION', 'UNKNOWN_OPTION'],
+  [{ maxAbandoned: -1 }, 'UNKNOWN_OPTION', 'UNKNOWN_OPTION'],
+  [{ timezone: 'UTC' }, 'BAD_OPTION', 'BAD_OPTION'],
+  [{ maxAttemps: 1 }, 'BAD_OPTION', 'BAD_OPTION'],
+  [{ timeout: 5 }, 'UNKNOWN_OPTION', 'UNKNOWN_OPTION'],
+] as [object, string, string][])(
+  'the mistake %j gives %s from the method, and %s from the function',
+  async ([mistake, ...expected]) => {
+    const options = { name: 'report', cron: '@daily', record: inMemory(), ...mistake };
+    const codes: string[] = [];
+    for (const isMethod of [true, false]) {
+      const jobs = await startJobs({ record: inMemory({ warn: false }), stopOnSignals: false });
+      const { code } = await new Promise<{ code: string }>((resolve, reject) => {
+        jobs.on('warning', resolve);
+        if (isMethod) jobs.schedule(options, () => {});
+        else schedule(jobs, options, () => {}).catch(reject);
+      }).catch((error) => error);
+      codes.push(code);
+      await jobs.stop();
+    }
+    expect(codes).toEqual(expected);
+  },
+);
