@@ -8,12 +8,13 @@ import { SCHEDULES_RECORD } from '../replicas/schedules-record.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { AnyKind } from '../runtime/reporting/logger.js';
 import { ignoredValues } from '../schedule/option-rules.js';
-import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from '../schedule/options.js';
+import { resolveSchedule } from '../schedule/options.js';
 import { minRunLeaseMs } from '../schedule/registration.js';
 import { startSchedule } from '../schedule/start.js';
+import type { ScheduleContext, ScheduleOptions } from '../schedule/types.js';
 import { warnOfSecondStart } from './second-start.js';
 
-export type { ScheduleContext, ScheduleOptions } from '../schedule/options.js';
+export type { ScheduleContext, ScheduleOptions } from '../schedule/types.js';
 
 const DEFAULT_RUN_LEASE_MS = 60_000;
 

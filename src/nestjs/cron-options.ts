@@ -3,7 +3,8 @@ import { RaftError, shortText } from '../core/errors.js';
 import { Calendar } from '../schedule/calendar/calendar.js';
 import { formatInterval, isInterval } from '../schedule/calendar/interval.js';
 import { checkValues, ignoredValues, SETTING_NAMES } from '../schedule/option-rules.js';
-import { resolveSchedule, type ScheduleOptions } from '../schedule/options.js';
+import { resolveSchedule } from '../schedule/options.js';
+import type { ScheduleOptions } from '../schedule/types.js';
 import type { JobMethod } from './discovery.js';
 import { type CronDefaults, checkKeys, withoutUndefined } from './options.js';
 

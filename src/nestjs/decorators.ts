@@ -1,5 +1,5 @@
 import type { LeaderContext } from '../runtime/jobs/types.js';
-import type { ScheduleContext } from '../schedule/options.js';
+import type { ScheduleContext } from '../schedule/types.js';
 import { expectModule } from './missing-module.js';
 import type { LeaderCronOptions, ScheduledMethodOptions } from './options.js';
 

@@ -7,7 +7,7 @@
  */
 
 export type { LeaderContext } from '../runtime/jobs/types.js';
-export type { ScheduleContext } from '../schedule/options.js';
+export type { ScheduleContext } from '../schedule/types.js';
 export { type JobDecorator, LeaderCron, LeaderInterval, WhileLeader } from './decorators.js';
 export { ELECTOR } from './elector.js';
 export { RaftbeatModule } from './module.js';

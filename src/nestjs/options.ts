@@ -5,7 +5,7 @@ import type { SharedRecord } from '../replicas/record.js';
 import type { Replica } from '../replicas/replica.js';
 import { isMisspelling } from '../runtime/options/unknown-options.js';
 import { SETTING_NAMES } from '../schedule/option-rules.js';
-import type { ScheduleOptions } from '../schedule/options.js';
+import type { ScheduleOptions } from '../schedule/types.js';
 
 /** The options of a schedule that can be set for one method or for all. The defaults follow `@Cron`. */
 export interface CronDefaults extends Omit<ScheduleOptions, 'name' | 'cron' | 'record' | 'signal'> {

@@ -2,13 +2,14 @@
 
 import { checkOption } from '../core/errors.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
-import { resolveSchedule, type ScheduleContext, type ScheduleOptions } from './options.js';
+import { resolveSchedule } from './options.js';
 import type { ScheduleTarget } from './registration.js';
 import { startSchedule } from './start.js';
+import type { ScheduleContext, ScheduleOptions } from './types.js';
 
 export { controlSchedule, type RunNowOptions, type ScheduleControl } from './control.js';
-export type { ScheduleContext, ScheduleOptions } from './options.js';
 export type { ScheduleTarget } from './registration.js';
+export type { ScheduleContext, ScheduleOptions } from './types.js';
 
 /**
  * Runs `job` on the leader at each time that matches a cron expression, or at a fixed interval. Call `schedule`

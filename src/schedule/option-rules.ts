@@ -1,8 +1,8 @@
 // The one table of a schedule's options, for `schedule` and for the NestJS module.
 import { checkOption, shortText } from '../core/errors.js';
 import { GROUP_NAME, isGroupName } from '../wire/limits.js';
-import type { ScheduleOptions } from './options.js';
 import { HISTORY_MODES, type HistoryMode } from './state/recent.js';
+import type { ScheduleOptions } from './types.js';
 
 const MAX_RETRY_DELAY_MS = 366 * 86_400_000;
 

@@ -11,7 +11,7 @@ import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
-import type { ResolvedSchedule, ScheduleContext } from './options.js';
+import type { ResolvedSchedule } from './options.js';
 import { FailedRuns } from './reporting/failed-runs.js';
 import type { OverdueWatch } from './reporting/overdue.js';
 import { Reports } from './reporting/reports.js';
@@ -23,6 +23,7 @@ import type { HistoryMode } from './state/recent.js';
 import { RecordStore } from './state/record-store.js';
 import { SeenState } from './state/seen-state.js';
 import { inRegistry, type StateStore } from './state/store.js';
+import type { ScheduleContext } from './types.js';
 
 /** Anything that can run a schedule. */
 export type ScheduleTarget = RaftNode | RaftGroup | Replica;

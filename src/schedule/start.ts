@@ -6,10 +6,11 @@ import { findMisreads } from './calendar/misreads.js';
 import { controlSchedule, type ScheduleControl } from './control.js';
 import { Hosted } from './hosted.js';
 import { ignoredValues, OPTION_NAMES, unknownOptions } from './option-rules.js';
-import type { ResolvedSchedule, ScheduleOptions } from './options.js';
+import type { ResolvedSchedule } from './options.js';
 import { type Registration, register, type ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
 import { Runner } from './running/runner.js';
+import type { ScheduleOptions } from './types.js';
 
 /**
  * Registers a schedule, and runs it until it ends.

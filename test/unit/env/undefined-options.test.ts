@@ -74,6 +74,7 @@ const SCHEDULE = optionsOf<ScheduleOptions>()(
   'history',
   'catchUp',
   'timeoutMs',
+  'maxAbandoned',
   'runLeaseMs',
   'signal',
 );

@@ -1,0 +1,106 @@
+import type { SharedRecord } from '../replicas/record.js';
+
+/** Options of {@link schedule}. */
+export interface ScheduleOptions {
+  /**
+   * Identifies the schedule across nodes and deploys; 1 to 256 characters. A new name starts with no history.
+   */
+  readonly name: string;
+  /**
+   * A cron expression, an alias such as `@daily`, or an interval such as `@every 90m`. The expression has five
+   * fields, or six fields if the first field is the seconds.
+   *
+   * An interval takes the units `d`, `h`, `m` and `s`. It is due at its multiples since 1970, so a restart does
+   * not move it.
+   */
+  readonly cron: string;
+  /** The IANA time zone of `cron`. It does not affect an interval. @default 'UTC' */
+  readonly timeZone?: string | undefined;
+  /**
+   * The shared record in which to keep the schedule's state. Required if there is no default. Up to
+   * 500 schedules of one service may share a record. Do not use the record that holds a replica's lease, or a
+   * record that another service uses.
+   * @default the registry; with `startJobs`, the record `<name>-schedules` beside the lease
+   */
+  readonly record?: SharedRecord | undefined;
+  /**
+   * How many times a run may start, across all nodes. 1 means at most once.
+   *
+   * If this option is not set, attempts that were interrupted by a graceful handover do not count toward the
+   * limit until the next run is due.
+   *
+   * @default 3, or the length of `retryDelaysMs` plus one
+   */
+  readonly maxAttempts?: number | undefined;
+  /**
+   * How long to wait after each attempt that fails or times out, in ms. The last delay repeats if
+   * `maxAttempts` allows more attempts. A wait ends early when the next run is due or `runNow` is called, but
+   * is never cut below the default backoff.
+   * @default 1 s, doubling up to 1 minute
+   */
+  readonly retryDelaysMs?: readonly number[] | undefined;
+  /**
+   * What the state keeps about the last five successes and the last five other attempts. `'full'` includes
+   * up to 200 characters of each error, which anyone with access to the state or its backups can read.
+   * @default 'full', or 'no-errors' in a registry that HTTP or WebSocket serves without authentication
+   */
+  readonly history?: 'full' | 'no-errors' | 'none' | undefined;
+  /**
+   * Which missed runs to execute late. `'latest'` executes only the most recent missed run, and `'none'`
+   * skips them all. A number n executes up to n of the most recent missed runs, oldest first. A run that is
+   * late only because of a failover does not count as missed.
+   * @default 'latest'
+   */
+  readonly catchUp?: 'latest' | 'none' | number | undefined;
+  /**
+   * After this many ms an attempt's signal is aborted, and the attempt counts as failed. The schedule still
+   * waits for the job to end, unless `maxAbandoned` is set.
+   * @default no limit
+   */
+  readonly timeoutMs?: number | undefined;
+  /**
+   * Lets the schedule go on without a call that has not ended at `timeoutMs`. While this many abandoned calls
+   * are pending on this instance, the next such call blocks the schedule until one of them ends. `Infinity` is
+   * allowed.
+   *
+   * An abandoned call keeps running, so a job that is merely slow overlaps its retry. It also keeps its database
+   * connection, so keep the limit well below the size of the pool.
+   *
+   * @default 0
+   */
+  readonly maxAbandoned?: number | undefined;
+  /**
+   * Lets an attempt finish where it started, even if leadership moves. Another instance takes the run over only
+   * after this process has been silent for this many ms, such as 60,000. Requires `record`.
+   *
+   * `stop()` then waits for the attempt and its stored result, so also set `timeoutMs`.
+   *
+   * @default 60,000 with `startJobs`. Otherwise an attempt is aborted when leadership ends, and the next leader
+   *   retries the run
+   */
+  readonly runLeaseMs?: number | undefined;
+  /** Abort this signal to stop the schedule on this node. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** The argument of a scheduled job. */
+export interface ScheduleContext {
+  /**
+   * When the run was due, or was requested with `runNow`. It is the same for every attempt, so use it as the
+   * idempotency key.
+   */
+  readonly scheduledAt: Date;
+  /** The number of this attempt. It starts at 1, and includes attempts on other nodes. */
+  readonly attempt: number;
+  /**
+   * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. To stop early and be retried,
+   * the job must throw. A job that returns has succeeded.
+   *
+   * With `runLeaseMs`, only `timeoutMs`, a lost run lease and `stop({ crashed: true })` abort it.
+   */
+  readonly signal: AbortSignal;
+  /**
+   * The term of this leadership. Send it with each write, so that the receiver can reject a former leader.
+   */
+  readonly fencingToken: number;
+}
