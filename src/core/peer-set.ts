@@ -368,11 +368,13 @@ export class RaftPeerSet extends OutputBuffer {
   /** Applies the roles and the term that the caller of `makeLeader` has chosen. Only for a set without a core. */
   #takeRoles(leader: RaftPeer, candidate: PeerSnapshot): void {
     const self = this.self;
-    leader.term = candidate.term; // Otherwise `update` would ignore a lower term.
+    // A JavaScript caller may omit fields, and later elections compute with the local term.
+    const given = withNumericTerm({ ...leader, ...candidate });
+    leader.term = given.term; // Otherwise `update` would ignore a lower term.
     if (leader === self) {
       this.state.votes = null;
-      if (self.state !== candidate.state) this.become(candidate.state);
-      self.assign(candidate);
+      if (self.state !== given.state) this.become(given.state);
+      self.assign(given);
     } else if (this.isProtocolLeader) this.become('FOLLOWER');
   }
 

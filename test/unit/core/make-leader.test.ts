@@ -56,6 +56,17 @@ describe.each(['raftbeat', 'nacos'] as const)('under the %s rules', (rules) => {
       expect(peers.self.snapshot()).toEqual(leaderOf(A, 9));
     });
 
+    test.each([
+      [{ ip: A }, 1],
+      [{ ip: A, term: '5' }, 6],
+    ])('leaves the local node able to campaign after it was given %j', (incomplete, nextTerm) => {
+      const { peers } = observed(rules);
+      peers.makeLeader(incomplete as never);
+      expect(peers.self.state).toBe('FOLLOWER');
+      peers.campaign();
+      expect(peers.self.term).toBe(nextTerm);
+    });
+
     test('does not report a role that the local node already has', () => {
       const { peers, events } = observed(rules);
       for (let call = 0; call < 2; call++) peers.makeLeader(candidate(A, 9));
