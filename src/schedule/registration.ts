@@ -13,11 +13,10 @@ import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
 import type { ResolvedSchedule } from './options.js';
 import { FailedRuns } from './reporting/failed-runs.js';
-import type { OverdueWatch } from './reporting/overdue.js';
 import { Reports } from './reporting/reports.js';
+import type { OverdueMemory } from './reporting/suspicion.js';
 import { AbandonedCalls } from './running/abandoned-calls.js';
 import { Pacer } from './running/pacer.js';
-import type { Silence } from './running/takeover-wait.js';
 import { WallTimer } from './running/timers.js';
 import type { HistoryMode } from './state/recent.js';
 import { RecordStore } from './state/record-store.js';
@@ -55,10 +54,16 @@ export interface Shared {
   readonly silences: Map<string, Silence>;
 }
 
+/** The last write of a run lease that this instance has seen, and since when on the monotonic clock. */
+interface Silence {
+  readonly writeId: string;
+  readonly since: number;
+}
+
 /** What other `schedule` calls with the same name need from the runner that may call the job. */
 export interface ActiveRunner {
   readonly hungFault: JobFault | null;
-  readonly overdue: OverdueWatch;
+  readonly overdueMemory: OverdueMemory;
   /** Makes the runner look at its attempt again. */
   update(): void;
   /** See `Attempt.abandonIfDue`. */

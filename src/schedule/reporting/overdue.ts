@@ -2,6 +2,7 @@ import { reasonOf } from '../../runtime/reason.js';
 import type { Registration } from '../registration.js';
 import type { State } from '../state/state.js';
 import { iso } from './reports.js';
+import type { Election, OverdueMemory, Suspicion } from './suspicion.js';
 
 /**
  * Losing a leader and electing one each restart the wait for a run, but only this many times. Otherwise leaders that
@@ -13,25 +14,6 @@ const MAX_RESTARTS = 4;
 interface Due {
   readonly scheduledAtMs: number;
   readonly fromMs: number;
-}
-
-interface Election {
-  readonly term: number;
-  readonly hasLeader: boolean;
-}
-
-/**
- * A run that is due, but that the leader of `term` has not started. `since` is the time at which this node
- * first noticed the delay, on the monotonic clock.
- */
-interface Suspicion extends Election {
-  readonly scheduledAtMs: number;
-  readonly attempt: number | undefined;
-  /** Whether a leased attempt is running. Its end restarts the wait, because the leader must first read it. */
-  readonly isRunning: boolean;
-  /** How often `term` or `hasLeader` has changed while this run was waiting. */
-  readonly changes: number;
-  readonly since: number;
 }
 
 /** What this node knows about why a due run has to wait. */
@@ -49,8 +31,7 @@ export interface Obstacles {
  */
 export class OverdueWatch {
   readonly #schedule: Registration;
-  /** The watches of one name share this object while the job of an earlier `schedule` call is running. */
-  #memory: { suspicion: Suspicion | null } = { suspicion: null };
+  #memory: OverdueMemory = { suspicion: null };
   /** The `since` of the last suspicion that this watch has reported. */
   #reportedSince: number | null = null;
 
@@ -58,9 +39,13 @@ export class OverdueWatch {
     this.#schedule = schedule;
   }
 
-  /** Continues the wait of `other`. Otherwise frequent reloads would hide a run that hangs. */
-  continueFrom(other: OverdueWatch): void {
-    this.#memory = other.#memory;
+  get memory(): OverdueMemory {
+    return this.#memory;
+  }
+
+  /** Continues the wait of another watch. Otherwise frequent reloads would hide a run that hangs. */
+  continueFrom(memory: OverdueMemory): void {
+    this.#memory = memory;
   }
 
   /** Call this method when this node is free to start the next run itself. It may still lose leadership first. */

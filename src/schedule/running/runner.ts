@@ -19,6 +19,7 @@ import type { ActiveRunner, Registration } from '../registration.js';
 import { AdoptionWatch } from '../reporting/adoption.js';
 import { HungWatch } from '../reporting/hung-watch.js';
 import { OverdueWatch } from '../reporting/overdue.js';
+import type { OverdueMemory } from '../reporting/suspicion.js';
 import { withRecent } from '../state/recent.js';
 import {
   decodeState,
@@ -183,8 +184,8 @@ export class Runner implements Task, ActiveRunner {
     return this.#attempt?.fault ?? null;
   }
 
-  get overdue(): OverdueWatch {
-    return this.#overdue;
+  get overdueMemory(): OverdueMemory {
+    return this.#overdue.memory;
   }
 
   abandonIfDue(): number {
@@ -213,7 +214,7 @@ export class Runner implements Task, ActiveRunner {
     if (predecessor === undefined || this.#isClosed) return;
     // The predecessor sets no timer once its node has stopped, even if the node has started again since.
     predecessor.abandonIfDue();
-    this.#overdue.continueFrom(predecessor.overdue);
+    this.#overdue.continueFrom(predecessor.overdueMemory);
     await this.#overdue.check({ isBlocked: this.#leader !== null, hasCall: true }, () => this.#read());
   }
 

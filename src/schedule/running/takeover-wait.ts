@@ -1,12 +1,6 @@
 import type { Registration } from '../registration.js';
 import { INITIAL } from '../state/state.js';
 
-/** The last write of a run lease that this instance has seen, and since when on the monotonic clock. */
-export interface Silence {
-  readonly writeId: string;
-  readonly since: number;
-}
-
 /**
  * Measures how long the holder of a run lease has been silent; `RunLease` is the holder's side. Followers
  * measure too, or every election would restart the wait. A renewal that this instance has missed does no harm,
