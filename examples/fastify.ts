@@ -26,6 +26,8 @@ app.post('/jobs', (_request, reply) => {
 
 async function shutDown(): Promise<void> {
   app.server.close(); // Frees the port at once. app.close() comes last, because its hooks may close a job's pool.
+  // Give requests 5 s. A keep-alive connection would keep the server open after its request.
+  setTimeout(() => app.server.closeAllConnections(), 5_000).unref();
   // Do not move this to a preClose hook. Fastify abandons that hook after 10 s, even if a job is still running.
   await raft.stop();
   await app.close();

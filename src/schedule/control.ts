@@ -55,7 +55,8 @@ export interface ScheduleControl {
  * Returns the controls of the schedule with the given `name`. The schedule must be registered on `raft`. The
  * controls keep working after the schedule is aborted.
  *
- * @throws RaftError `BAD_OPTION` if there is no such schedule, which is also the case once `raft` has stopped
+ * @throws RaftError `BAD_OPTION` if there is no such schedule. That includes a schedule that has ended because
+ *   `raft` has stopped
  *
  * @example
  * ```ts

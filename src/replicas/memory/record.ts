@@ -90,6 +90,6 @@ export function checkBothInMemory(scheduleName: string, record: object, lease: o
   const [user, other] = isInMemory ? [schedule, 'the election'] : ['the election', schedule];
   throw new RaftError(
     'BAD_OPTION',
-    `record: ${user} uses inMemory(), but ${other} does not. Use it for both or for neither. For jobs that belong in every process, call startJobs a second time, with inMemory()`,
+    `record: ${user} uses inMemory(), but ${other} does not. Use it for both or for neither, and without a wrapper. For jobs that belong in every process, call startJobs a second time, with inMemory()`,
   );
 }

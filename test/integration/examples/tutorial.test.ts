@@ -1,4 +1,6 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ROOT, readDocument } from '../../docs/documents.js';
@@ -55,3 +57,23 @@ test.skipIf(!(await hasPostgres()))(
     await second.says(/polling with token/);
   },
 );
+
+test.skipIf(!(await hasPostgres()))("the tutorial's service frees its port during a report", async () => {
+  const postgres = await startPostgres();
+  onTestFinished(() => postgres.end());
+  await using workspace = await withExample();
+  const slow = "const ended = new Promise((resolve) => process.once('SIGHUP', resolve)); $& await ended;";
+  workspace.write('main.mjs', read('main.mjs').replace(/console.log\('sending the report.*/, slow));
+  workspace.write('jobs.mjs', read('jobs.mjs').replace('0 3 * * *', '* * * * * *'));
+  workspace.write('.env', `DATABASE_URL=${postgres.url}\nRAFTBEAT_UI_TOKEN=${'x'.repeat(16)}\n`);
+  const port = workspace.withFreePorts('7001');
+  const run = workspace.run(['--env-file=.env', 'main.mjs', port]);
+  await run.says(/sending the report/);
+  run.signal('SIGTERM');
+  await run.says(/no longer the leader/);
+
+  await using replacement = createServer().listen(Number(port));
+  await once(replacement, 'listening');
+  run.signal('SIGHUP');
+  expect(await run.ends(), run.output).toBe(0);
+});
