@@ -215,7 +215,9 @@ export class Runner implements Task, ActiveRunner {
     // The predecessor sets no timer once its node has stopped, even if the node has started again since.
     predecessor.abandonIfDue();
     this.#overdue.continueFrom(predecessor.overdueMemory);
-    await this.#overdue.check({ isBlocked: this.#leader !== null, hasCall: true }, () => this.#read());
+    // Rely on the watched copy. A read could outlast `stop()`, because the predecessor keeps the store open.
+    const peek = async (): Promise<unknown> => this.#schedule.store.peek();
+    await this.#overdue.check({ isBlocked: this.#leader !== null, hasCall: true }, peek);
   }
 
   async #tryStep(): Promise<void> {

@@ -53,6 +53,8 @@ test('at the limit, the next hang blocks the schedule until an abandoned call en
   expect(cluster.ticks()).toEqual([10, 20, 30]);
   expect(cluster.faults()).toMatchObject(fault('hung', 'fewer than maxAbandoned (2)'));
   first.open();
+  await cluster.runTo(55.1);
+  expect(cluster.ticks()).toEqual([10, 20, 30, 50]);
   await cluster.runTo(85);
   expect(cluster.ticks()).toEqual([10, 20, 30, 50]);
   const counts = cluster.warned('SCHEDULE_ABANDONED').map((text) => /calls: (\d)/.exec(text)?.[1]);
@@ -63,6 +65,7 @@ test('with Infinity, no hang blocks the schedule', async () => {
   const { cluster } = singleNode({ ...ONE_ATTEMPT, maxAbandoned: Infinity }, hang);
   await cluster.runTo(55);
   expect(cluster.ticks()).toEqual([10, 20, 30, 40, 50]);
+  expect(cluster.warned('SUSPICIOUS_VALUE')).toEqual([]);
 });
 
 test('by default, a hang blocks the schedule, and the warning names the option', async () => {

@@ -1,5 +1,5 @@
 import type { ScheduleOptions } from 'raftbeat/schedule';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import { hang, iso } from '../../support/schedules/schedule-cluster.js';
@@ -68,6 +68,22 @@ describe.each(kindsOr('replicas'))('on %s that keep reloading a schedule,', (kin
     await service.runTo(28);
     expect([service.ticks, service.leader.faults]).toEqual([[10, 20], []]);
   });
+});
+
+test('a reloaded schedule ends with stop(), even if the record does not respond', async () => {
+  const service = await elected('replicas');
+  const { leader } = service;
+  const first = new AbortController();
+  void leader.add({ signal: first.signal }, hang);
+  await service.runTo(11);
+  first.abort();
+  const onEnd = vi.fn();
+  void leader.add().then(onEnd);
+  await service.runTo(24);
+  leader.replyMs = () => 60_000;
+  await service.runTo(27); // The next run has just become overdue.
+  await service.stop(leader);
+  expect(onEnd).toHaveBeenCalled();
 });
 
 test("the overdue warning names the run lease, except on the run's own instance", async () => {

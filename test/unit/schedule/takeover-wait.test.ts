@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Registration } from '../../../src/schedule/registration.js';
 import { TakeoverWait } from '../../../src/schedule/running/takeover-wait.js';
+import { INITIAL } from '../../../src/schedule/state/state.js';
 import { World } from '../../support/virtual/time.js';
 
 /** Watches a running attempt with a run lease of 8 s. */
@@ -15,7 +16,7 @@ function watch(runTerm: number | null, leaderTerm: number | null, knowledge = {}
     leaderTerm: () => leaderTerm,
     shared: { silences: new Map() },
   };
-  return { world, state, wait: new TakeoverWait(schedule as unknown as Registration) };
+  return { world, state, seen, wait: new TakeoverWait(schedule as unknown as Registration) };
 }
 
 test.each([
@@ -44,4 +45,17 @@ test('the wait continues across an election, and restarts with a renewal', async
   expect(wait.check(true)).toBe(8_000);
   await world.advance(9_000);
   expect(wait.check(true)).toBe(0);
+});
+
+test.each([
+  ['continues if a new registration has yet to read the state', null, 3_000],
+  ['restarts if the state was deleted', 1, 8_000],
+])('the wait %s', async (_, resetAtMs, leftMs) => {
+  const { world, state, seen, wait } = watch(3, 4);
+  wait.check(true);
+  await world.advance(5_000);
+  Object.assign(seen, { state: INITIAL, resetAtMs, beforeReset: INITIAL });
+  wait.check(true);
+  Object.assign(seen, { state, resetAtMs: null });
+  expect(wait.check(true)).toBe(leftMs);
 });
