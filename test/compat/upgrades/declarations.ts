@@ -2,7 +2,7 @@
 import { readFileSync, realpathSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import ts from 'typescript';
-import { isInternal, TypeComparison } from './type-comparison.js';
+import { gains, isInternal, TypeComparison } from './type-comparison.js';
 
 /** Returns the breaking changes between the built packages in two folders, one line for each. */
 export function breakingChanges(oldFolder: string, newFolder: string): readonly string[] {
@@ -21,18 +21,24 @@ export function breakingChanges(oldFolder: string, newFolder: string): readonly 
     [oldRoot, newRoot].some((root) => resolve(fileName).startsWith(join(root, 'dist'))),
   );
 
-  const breaks: string[] = [];
+  const newSubpaths = subpathsOf(newRoot);
+  const breaks = Object.keys(subpathsOf(oldRoot))
+    .filter((subpath) => !(subpath in newSubpaths))
+    .map((subpath) => `${subpath}: is no longer exported`);
   const types: { name: string; before: ts.Type; after: ts.Type }[] = [];
   for (const [subpath, oldFile] of oldEntries) {
     const newFile = newEntries.get(subpath);
     const current = newFile === undefined ? undefined : exportsOf(program, newFile);
-    for (const [name, before] of exportsOf(program, oldFile)) {
-      const after = current?.get(name);
-      const keeps = (kind: ts.SymbolFlags) => !(before.flags & kind) || Boolean(after && after.flags & kind);
+    for (const [name, { symbol: before, kinds }] of exportsOf(program, oldFile)) {
+      const { symbol: after, kinds: newKinds = 0 } = current?.get(name) ?? {};
+      const keeps = (kind: ts.SymbolFlags) => !(kinds & kind) || Boolean(newKinds & kind);
       if (after === undefined || !keeps(ts.SymbolFlags.Value) || !keeps(ts.SymbolFlags.Type)) {
         breaks.push(`${name}: is no longer exported from ${subpath}`);
         continue;
       }
+      if (gains(before, after, ts.ModifierFlags.Abstract)) breaks.push(`${name}: is now abstract`);
+      if (typeArgumentCount(after) > typeArgumentCount(before))
+        breaks.push(`${name}: requires more type arguments`);
       if (before.flags & ts.SymbolFlags.Value)
         breaks.push(
           ...comparison.compare(
@@ -56,25 +62,45 @@ export function breakingChanges(oldFolder: string, newFolder: string): readonly 
   return [...new Set(breaks)].sort();
 }
 
+function subpathsOf(root: string): Readonly<Record<string, { readonly types?: string }>> {
+  return JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).exports;
+}
+
 /** Maps each subpath to its declaration file. */
 function entriesOf(root: string): ReadonlyMap<string, string> {
-  const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   return new Map(
-    Object.entries<{ types?: string }>(exports).flatMap(([subpath, { types }]) =>
+    Object.entries(subpathsOf(root)).flatMap(([subpath, { types }]) =>
       types === undefined ? [] : [[subpath, join(root, types)]],
     ),
   );
 }
 
-function exportsOf(program: ts.Program, file: string): ReadonlyMap<string, ts.Symbol> {
+interface Export {
+  readonly symbol: ts.Symbol;
+  /** Whether it can be imported as a value, as a type or as both. `export type` hides the value. */
+  readonly kinds: ts.SymbolFlags;
+}
+
+function exportsOf(program: ts.Program, file: string): ReadonlyMap<string, Export> {
   const checker = program.getTypeChecker();
   const source = program.getSourceFile(file);
   const module = source && checker.getSymbolAtLocation(source);
   if (module === undefined) throw new Error(`${file} is missing or exports nothing`);
-  const symbols = new Map<string, ts.Symbol>();
+  const symbols = new Map<string, Export>();
   for (const exported of checker.getExportsOfModule(module)) {
     const symbol = exported.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(exported) : exported;
-    if (!isInternal(symbol)) symbols.set(exported.name, symbol);
+    const isTypeOnly = exported.declarations?.some(ts.isTypeOnlyImportOrExportDeclaration) === true;
+    const kinds = isTypeOnly ? symbol.flags & ~ts.SymbolFlags.Value : symbol.flags;
+    if (!isInternal(symbol)) symbols.set(exported.name, { symbol, kinds });
   }
   return symbols;
+}
+
+/** Counts the type parameters of a class, interface or type alias that have no default. */
+function typeArgumentCount({ declarations = [] }: ts.Symbol): number {
+  const node = declarations.find(
+    (each) =>
+      ts.isClassDeclaration(each) || ts.isInterfaceDeclaration(each) || ts.isTypeAliasDeclaration(each),
+  );
+  return node?.typeParameters?.filter((parameter) => parameter.default === undefined).length ?? 0;
 }

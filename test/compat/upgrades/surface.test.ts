@@ -100,6 +100,33 @@ describe('the comparison of types', () => {
     );
   });
 
+  test('reports exports that can no longer be used as before', () => {
+    expect(
+      breaksAfter(
+        ['replicas/index', 'export { inMongo, type', 'export type { inMongo,'],
+        ['core/peer-set', ' majorityCount(', ' protected majorityCount('],
+        ['testing/memory-record', 'declare class', 'declare abstract class'],
+        ['schedule/control', 'interface RunNowOptions', '$&<T>'],
+        ['schedule/control', /: RunNowOptions/g, '$&<unknown>'],
+      ),
+    ).toEqual(
+      expect.arrayContaining([
+        'inMongo: is no longer exported from ./replicas',
+        'RaftPeerSet.majorityCount: is now protected',
+        'MemoryRecord: is now abstract',
+        'RunNowOptions: requires more type arguments',
+      ]),
+    );
+  });
+
+  test('reports a removed subpath, even one without types', () => {
+    using original = new Previous('0.7.0');
+    using edited = new Previous('0.7.0');
+    const path = join(edited.root, 'package.json');
+    writeFileSync(path, readFileSync(path, 'utf8').replace('"./package.json":', '"./manifest.json":'));
+    expect(breakingChanges(original.root, edited.root)).toEqual(['./package.json: is no longer exported']);
+  });
+
   test('accepts additions and wider inputs', () => {
     expect(
       breaksAfter(

@@ -158,6 +158,7 @@ export class TypeComparison {
     // With `exactOptionalPropertyTypes`, being optional does not allow an explicit `undefined`.
     if (direction === 'input' && this.#allowsUndefined(before) && !this.#allowsUndefined(after))
       return [`${path}: no longer includes undefined`];
+    if (gains(before, after, ts.ModifierFlags.Protected)) return [`${path}: is now protected`];
     if (!isReadonly(before) && isReadonly(after)) return [`${path}: is now read-only`];
     const [oldDefault, newDefault] = [defaultOf(before), defaultOf(after)];
     if (oldDefault && newDefault && oldDefault !== newDefault)
@@ -255,6 +256,11 @@ function requiredCount({ parameters }: ts.Signature): number {
 
 function hasModifier({ declarations = [] }: ts.Symbol, flag: ts.ModifierFlags): boolean {
   return declarations.some((declaration) => ts.getCombinedModifierFlags(declaration) & flag);
+}
+
+/** Whether only the new declaration has the modifier. */
+export function gains(before: ts.Symbol, after: ts.Symbol, flag: ts.ModifierFlags): boolean {
+  return !hasModifier(before, flag) && hasModifier(after, flag);
 }
 
 function isReadonly(symbol: ts.Symbol): boolean {
