@@ -2,7 +2,7 @@ import type { RaftErrorCode } from '../core/errors.js';
 import type { Health, HostMetrics, LinkMetrics, RaftMetrics, Tally } from '../wire/metrics-reply.js';
 import { ERROR_CODES } from './error-codes.js';
 
-/** A `RaftNode` or a `RaftHost`. */
+/** A `RaftNode`, a `RaftHost`, a `Replica` or the result of `startJobs`. */
 export interface Watched {
   metrics(): RaftMetrics | HostMetrics;
 }
