@@ -207,3 +207,16 @@ test('a call to the lease record removes its abort listener when the call finish
   await abortable(signal, async () => {});
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
+
+test('a holder counts as failing only for one election timeout after a long offer of its turn', async () => {
+  const { lease, state, see } = setUp();
+  await see({ turn: 'offered' });
+  expect(lease.wasHolderFailing).toBe(false);
+  state.now += 21_000;
+  await see({ turn: 'offered', sequence: 2 });
+  await see({ state: 'released', sequence: 3 });
+  state.now += 999;
+  expect(lease.wasHolderFailing).toBe(true);
+  state.now += 1;
+  expect(lease.wasHolderFailing).toBe(false);
+});

@@ -13,8 +13,8 @@ beforeEach(() => {
   cleanups.push(() => vi.unstubAllGlobals());
 });
 
-/** Sends a signal twice to a fake process, whose node takes `STOP_MS` to stop. Returns a spy on stderr. */
-function signal(name: string, fields: object, hasOtherListener = true) {
+/** Sends a signal to a fake process, whose node takes `STOP_MS` to stop. Returns a spy on stderr. */
+function signal(name: string, fields: object, hasOtherListener = true, times = 1) {
   const real = process;
   const { getBuiltinModule, nextTick } = real;
   const base = { pid: 7, env: {}, stderr: {}, getBuiltinModule, nextTick, kill() {}, exit() {} };
@@ -23,16 +23,17 @@ function signal(name: string, fields: object, hasOtherListener = true) {
   const stop = () => new Promise<void>((stopped) => setTimeout(stopped, STOP_MS));
   vi.stubGlobal('process', fake);
   new ExitSignals([name], stop, () => {}).listen();
-  for (const _ of [1, 2]) fake.emit(name, name);
+  for (let sent = 0; sent < times; sent++) fake.emit(name, name);
   vi.stubGlobal('process', real);
   return vi.spyOn(console, 'error').mockReturnValue();
 }
 
 test.each([
-  ['in a terminal', TERMINAL],
-  ['under ts-node-dev', { env: { TS_NODE_DEV: 'true' } }],
-])('%s, a process that outlives its stop by 5 s prints one hint', async (_, fields) => {
-  const print = signal('SIGTERM', fields);
+  ['in a terminal', TERMINAL, 1],
+  ['after a repeated signal', TERMINAL, 2],
+  ['under ts-node-dev', { env: { TS_NODE_DEV: 'true' } }, 1],
+])('%s, a process that outlives its stop by 5 s prints one hint', async (_, fields, times) => {
+  const print = signal('SIGTERM', fields, true, times);
   await vi.advanceTimersByTimeAsync(STOP_MS + 4_999);
   expect(print).not.toHaveBeenCalled();
   await vi.advanceTimersByTimeAsync(1);
