@@ -54,6 +54,13 @@ class Trial {
     return this.service.world.advance(timeouts * L);
   }
 
+  /** Repairs the mailer on `instance`, waits until it is retried there, and lets it run. */
+  async mailFor(instance: Instance, timeouts: number): Promise<void> {
+    this.mailing.add(instance);
+    await this.service.world.until(() => instance.raft.isLeader() && instance.faults.length === 0, 25 * L);
+    await this.pass(timeouts);
+  }
+
   /** Lets leadership settle, and returns whether the poller then runs. */
   async isPolling(timeouts = 30): Promise<boolean> {
     await this.pass(timeouts);
@@ -125,12 +132,57 @@ describe('a replica with a failing job', () => {
     expect(trial.leaders).toEqual([followers[0], leader]);
   });
 
-  test('stops offering its turn once that job is in a good run, and reports a second job as the only one', async () => {
+  test.each(['resigns', 'has an error in its other job'])(
+    'hands back to a leader on which that job has only just recovered, and which then %s',
+    async (trigger) => {
+      const trial = await Trial.start('replicas', 2);
+      const { leader, followers, world } = trial.service;
+      await trial.mailFor(leader, 4);
+      trial.leaders.length = 0;
+      if (trigger === 'resigns') void leader.raft.resign();
+      else trial.broken.add(leader);
+      await world.until(() => !leader.raft.isLeader(), 2 * L);
+      trial.broken.clear();
+      await trial.pass(30);
+      expect(trial.leaders).toEqual([followers[0], leader]);
+    },
+  );
+
+  test('hands back to a leader whose two jobs each throw once, a few minutes apart', async () => {
+    const trial = await Trial.start('replicas', 2);
+    const { leader, followers, world } = trial.service;
+    await trial.mailFor(leader, 60);
+    trial.mailing.clear();
+    await world.until(() => !leader.raft.isLeader(), 2 * L);
+    await trial.mailFor(leader, 30);
+    trial.leaders.length = 0;
+    trial.broken.add(leader);
+    await world.until(() => !leader.raft.isLeader(), 2 * L);
+    trial.broken.clear();
+    await trial.pass(30);
+    expect(trial.leaders).toEqual([followers[0], leader]);
+  });
+
+  test.each([
+    ['twice as long as its last attempt', 4.5, 10],
+    ['as long as its last backoff', 14.5, 20],
+    ['two timeouts, if it had failed after a long run', 30, 2],
+  ])('offers its turn until that job has run for %s', async (_, failsAfter, offeredFor) => {
     const trial = await Trial.start('replicas', 1);
     const { leader } = trial.service;
-    trial.mailing.add(leader);
-    await trial.service.world.until(() => leader.faults.length === 0, 25 * L);
-    await trial.pass(19);
+    await trial.mailFor(leader, failsAfter);
+    trial.mailing.clear();
+    await trial.pass(1.5);
+    await trial.mailFor(leader, offeredFor - 1);
+    expect(trial.turn).toBe('offered');
+    await trial.pass(2);
+    expect(trial.turn).toBeUndefined();
+  });
+
+  test('stops offering its turn once that job runs again, and reports a second job as the only one', async () => {
+    const trial = await Trial.start('replicas', 1);
+    const { leader } = trial.service;
+    await trial.mailFor(leader, 1);
     expect(trial.turn).toBe('offered');
     await trial.pass(2);
     expect(trial.turn).toBeUndefined();
