@@ -18,15 +18,27 @@ export function withFields(logger: MessageLogger): Logger {
 
 /** Adapts a logger that has the methods of a `Logger`, but may expect the message as its first argument. */
 export function inEitherOrder(logger: Logger): Logger {
-  if (isTslog(logger)) return logger;
-  const at = isWinston(logger) ? winstonMethod.bind(null, logger) : fieldsFirstMethod.bind(null, logger);
+  const at = (level: Level): Logger[Level] => {
+    if (isWinston(logger)) return winstonMethod(logger, level);
+    return isTslogMethod(logger, level) ? plainMethod(logger, level) : fieldsFirstMethod(logger, level);
+  };
   return { info: at('info'), warn: at('warn'), error: at('error') };
 }
 
-/** tslog takes the fields first, and would print the hidden methods of `fieldsFirstMethod` in every entry. */
-function isTslog(logger: object): boolean {
+/**
+ * tslog takes the fields first, and would print the hidden methods of `fieldsFirstMethod` in every entry. A method
+ * that a subclass overrides is not tslog's, and may expect the message first.
+ */
+function isTslogMethod(logger: object, level: Level): boolean {
   // A mock that is a proxy may have every property, as a function.
-  return 'attachTransport' in logger && 'settings' in logger && typeof logger.settings === 'object';
+  const isTslog = 'attachTransport' in logger && 'settings' in logger && typeof logger.settings === 'object';
+  return isTslog && countDefinitions(logger, level) === 1;
+}
+
+/** Counts the objects in a prototype chain that define `name`. */
+function countDefinitions(object: object | null, name: string): number {
+  if (object === null) return 0;
+  return Number(Object.hasOwn(object, name)) + countDefinitions(Object.getPrototypeOf(object), name);
 }
 
 /** Recognizes a winston logger, its children and the module itself. consola has `add` and `remove` too. */
@@ -42,6 +54,10 @@ function winstonMethod(logger: Winston, level: Level): Logger[Level] {
     message.includes('%') ? logger[level]({ ...fields, message }) : logger[level](message, fields);
 }
 
+function plainMethod(logger: Logger, level: Level): Logger[Level] {
+  return (fields, message) => logger[level](fields, message);
+}
+
 /**
  * A logger that expects the message first converts the fields to a string or to JSON, so both conversions
  * include the message. They are not enumerable, which hides them from pino and `console`.
@@ -52,11 +68,12 @@ function winstonMethod(logger: Winston, level: Level): Logger[Level] {
 function fieldsFirstMethod(logger: Logger, level: Level): Logger[Level] {
   return (fields, message) => {
     const entry = { ...fields };
-    function asString(this: unknown): string {
-      return this === entry ? lineOf(entry, message) : Object.prototype.toString.call(this);
+    const isCopy = (receiver: object | undefined): receiver is object => (receiver ?? entry) !== entry;
+    function asString(this: object | undefined): string {
+      return isCopy(this) ? Object.prototype.toString.call(this) : lineOf(entry, message);
     }
-    function asJson(this: object): object {
-      return this === entry ? { message, ...entry } : withoutMethods(this);
+    function asJson(this: object | undefined): object {
+      return isCopy(this) ? withoutMethods(this) : { message, ...entry };
     }
     Object.defineProperties(entry, {
       toString: { value: asString, writable: true, configurable: true },

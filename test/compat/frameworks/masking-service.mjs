@@ -8,16 +8,24 @@ import winston from 'winston';
 
 const KEY = /key-\d+/g;
 const mask = (text) => text?.replace(KEY, '[***]');
-const tslog4 = (type) => new Tslog4({ type, maskValuesRegEx: [KEY] });
-const tslog5 = (type) => new Tslog5({ type, mask: { regex: [KEY] } });
+const tslog4 = (type, Tslog = Tslog4) => new Tslog({ type, maskValuesRegEx: [KEY] });
+const tslog5 = (type, Tslog = Tslog5) => new Tslog({ type, mask: { regex: [KEY] } });
 const fromMethod = (at) => ({ info: at('info'), warn: at('warn'), error: at('error') });
 const wrapped = (log) => fromMethod((level) => log[level].bind(log));
+const messageFirst = (Tslog) =>
+  class extends Tslog {
+    error(message) {
+      return super.error(`[billing] ${message}`);
+    }
+  };
 
 const LOGGERS = {
   tslog4,
   tslog5,
   'tslog4-child': (type) => tslog4(type).getSubLogger({ name: 'jobs' }),
   'tslog5-child': (type) => tslog5(type).getSubLogger({ name: 'jobs' }),
+  'tslog4-message-first': (type) => tslog4(type, messageFirst(Tslog4)),
+  'tslog5-message-first': (type) => tslog5(type, messageFirst(Tslog5)),
   'tslog4-wrapped': (type) => wrapped(tslog4(type)),
   'tslog5-wrapped': (type) => wrapped(tslog5(type)),
   pino: () => pino({ redact: { paths: ['msg', 'stack'], censor: mask } }),

@@ -22,6 +22,7 @@ const inBothFormats = (...names: string[]) => names.flatMap((name) => [`${name} 
 
 test.each([
   ...inBothFormats('tslog4', 'tslog5', 'tslog4-child', 'tslog5-child'),
+  ...inBothFormats('tslog4-message-first', 'tslog5-message-first'),
   'pino',
   'bunyan',
   'winston',

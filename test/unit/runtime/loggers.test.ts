@@ -103,6 +103,25 @@ describe.each([
     expect(names).toEqual([...Object.keys(FIELDS), ...hidden]);
   });
 
+  test.each([
+    ['keeps the hidden methods', 'warn', ['toString', 'toJSON']],
+    ['has no hidden methods', 'info', []],
+  ])('%s for a subclass of tslog that overrides %s', (_verb, level, hidden) => {
+    const names: string[] = [];
+    const print = (fields: object) => names.push(...Object.getOwnPropertyNames(fields));
+    const tslog = { settings: {}, attachTransport() {}, info: print, warn: print, error: print };
+    warn(Object.create(Object.setPrototypeOf({ [level]: print }, tslog)));
+    expect(names).toEqual([...Object.keys(FIELDS), ...hidden]);
+  });
+
+  test('is readable if a logger calls a hidden method without its object', () => {
+    const seen: unknown[] = [];
+    const print = (fields: object) =>
+      seen.push(...['toString', 'toJSON'].map((name) => Reflect.get(fields, name)()));
+    warn({ info: print, warn: print, error: print });
+    expect(seen).toEqual([`${MESSAGE} (SLOW_JOB)`, { ...FIELDS, message: MESSAGE }]);
+  });
+
   test('does not restore the message or a masked field on a copy that has the hidden methods', () => {
     const copies: { toJSON(): unknown }[] = [];
     const print = (fields: object) => {
