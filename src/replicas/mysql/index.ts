@@ -61,6 +61,16 @@ export function inMysql(
  */
 // biome-ignore lint/suspicious/noExplicitAny: a wrapper must be able to pass this parameter on
 export function inMysql(urlOrOptions: never, name: never, options?: any): SharedRecord;
+/**
+ * Repeats the first signature, so that a type that extracts the last two signatures finds callable ones.
+ *
+ * @hidden
+ */
+export function inMysql(
+  urlOrOptions: string | URL | ConnectionOptions,
+  name: string,
+  options?: MysqlOptions,
+): SharedRecord;
 // TypeScript infers from the last signature. With two parameters, a bound `inMysql` can be passed to `map`.
 /** Returns the record with the default options. */
 export function inMysql(urlOrOptions: string | URL | ConnectionOptions, name: string): SharedRecord;

@@ -17,6 +17,11 @@ describe('inMysql', () => {
     expectTypeOf<Parameters<typeof inMysql>>().toExtend<[unknown, string]>();
   });
 
+  test('has callable signatures as its last two, which helper types extract', () => {
+    type LastTwo<F> = F extends { (...args: infer A): unknown; (...args: infer B): unknown } ? A | B : never;
+    expectTypeOf<[string, string, MysqlOptions]>().toExtend<LastTwo<typeof inMysql>>();
+  });
+
   test('rejects a misspelled option', () => {
     expectTypeOf(inMysql(url, 'billing', { connectionLifetimeMs: 60_000 })).toEqualTypeOf<SharedRecord>();
     // @ts-expect-error The option is connectionLifetimeMs.
