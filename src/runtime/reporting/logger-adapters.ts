@@ -68,7 +68,9 @@ function plainMethod(logger: Logger, level: Level): Logger[Level] {
 function fieldsFirstMethod(logger: Logger, level: Level): Logger[Level] {
   return (fields, message) => {
     const entry = { ...fields };
-    const isCopy = (receiver: object | undefined): receiver is object => (receiver ?? entry) !== entry;
+    // A call without an object has no receiver, or `globalThis` in a bundle that is not in strict mode.
+    const isCopy = (receiver: object | undefined): receiver is object =>
+      receiver !== entry && receiver !== undefined && receiver !== globalThis;
     function asString(this: object | undefined): string {
       return isCopy(this) ? Object.prototype.toString.call(this) : lineOf(entry, message);
     }

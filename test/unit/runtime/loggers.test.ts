@@ -114,10 +114,13 @@ describe.each([
     expect(names).toEqual([...Object.keys(FIELDS), ...hidden]);
   });
 
-  test('is readable if a logger calls a hidden method without its object', () => {
+  test.each([
+    ['strict', undefined],
+    ['sloppy', globalThis],
+  ])('is readable if a logger calls a hidden method without its object, in %s mode', (_mode, receiver) => {
     const seen: unknown[] = [];
     const print = (fields: object) =>
-      seen.push(...['toString', 'toJSON'].map((name) => Reflect.get(fields, name)()));
+      seen.push(...['toString', 'toJSON'].map((name) => Reflect.get(fields, name).call(receiver)));
     warn({ info: print, warn: print, error: print });
     expect(seen).toEqual([`${MESSAGE} (SLOW_JOB)`, { ...FIELDS, message: MESSAGE }]);
   });
