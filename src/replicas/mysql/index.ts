@@ -62,7 +62,15 @@ export function inMysql(
 // biome-ignore lint/suspicious/noExplicitAny: a wrapper must be able to pass this parameter on
 export function inMysql(urlOrOptions: never, name: never, options?: any): SharedRecord;
 /**
- * Repeats the first signature, so that a type that extracts the last two signatures finds callable ones.
+ * With fewer than four signatures that take options, TypeScript reports a wrong argument at the start of the call
+ * instead of on its own line, where a program may be suppressing the error.
+ *
+ * @hidden
+ */
+// biome-ignore lint/suspicious/noExplicitAny: this repeats the signature above
+export function inMysql(urlOrOptions: never, name: never, options?: any): SharedRecord;
+/**
+ * Repeats the first signature, so that such an error, and a type that extracts the last two signatures, see this one.
  *
  * @hidden
  */

@@ -22,6 +22,13 @@ describe('inMysql', () => {
     expectTypeOf<[string, string, MysqlOptions]>().toExtend<LastTwo<typeof inMysql>>();
   });
 
+  test('reports a wrong option on the line of that option', () => {
+    inMysql(url, 'billing', {
+      // @ts-expect-error The value must be a number.
+      connectionLifetimeMs: '60s',
+    });
+  });
+
   test('rejects a misspelled option', () => {
     expectTypeOf(inMysql(url, 'billing', { connectionLifetimeMs: 60_000 })).toEqualTypeOf<SharedRecord>();
     // @ts-expect-error The option is connectionLifetimeMs.
