@@ -18,27 +18,24 @@ export function withFields(logger: MessageLogger): Logger {
 
 /** Adapts a logger that has the methods of a `Logger`, but may expect the message as its first argument. */
 export function inEitherOrder(logger: Logger): Logger {
-  const at = (level: Level): Logger[Level] => {
-    if (isWinston(logger)) return winstonMethod(logger, level);
-    return isTslogMethod(logger, level) ? plainMethod(logger, level) : fieldsFirstMethod(logger, level);
-  };
+  const at = isWinston(logger) ? winstonMethod.bind(null, logger) : fieldsFirstMethod.bind(null, logger);
   return { info: at('info'), warn: at('warn'), error: at('error') };
 }
 
 /**
  * tslog takes the fields first, and would print the hidden methods of `fieldsFirstMethod` in every entry. A method
- * that a subclass overrides is not tslog's, and may expect the message first.
+ * that a subclass or a proxy has replaced is not tslog's, and may expect the message first.
  */
-function isTslogMethod(logger: object, level: Level): boolean {
+function isTslogMethod(logger: Logger, level: Level): boolean {
   // A mock that is a proxy may have every property, as a function.
   const isTslog = 'attachTransport' in logger && 'settings' in logger && typeof logger.settings === 'object';
-  return isTslog && countDefinitions(logger, level) === 1;
+  return isTslog && logger[level] === baseMethod(logger, level);
 }
 
-/** Counts the objects in a prototype chain that define `name`. */
-function countDefinitions(object: object | null, name: string): number {
-  if (object === null) return 0;
-  return Number(Object.hasOwn(object, name)) + countDefinitions(Object.getPrototypeOf(object), name);
+/** Returns the method of the most basic class that defines it. */
+function baseMethod(logger: Logger, level: Level): unknown {
+  const parent: Logger | null = Object.getPrototypeOf(logger);
+  return parent?.[level] ? baseMethod(parent, level) : logger[level];
 }
 
 /** Recognizes a winston logger, its children and the module itself. consola has `add` and `remove` too. */
@@ -54,10 +51,6 @@ function winstonMethod(logger: Winston, level: Level): Logger[Level] {
     message.includes('%') ? logger[level]({ ...fields, message }) : logger[level](message, fields);
 }
 
-function plainMethod(logger: Logger, level: Level): Logger[Level] {
-  return (fields, message) => logger[level](fields, message);
-}
-
 /**
  * A logger that expects the message first converts the fields to a string or to JSON, so both conversions
  * include the message. They are not enumerable, which hides them from pino and `console`.
@@ -68,6 +61,7 @@ function plainMethod(logger: Logger, level: Level): Logger[Level] {
 function fieldsFirstMethod(logger: Logger, level: Level): Logger[Level] {
   return (fields, message) => {
     const entry = { ...fields };
+    if (isTslogMethod(logger, level)) return logger[level](entry, message);
     // A call without an object has no receiver, or `globalThis` in a bundle that is not in strict mode.
     const isCopy = (receiver: object | undefined): receiver is object =>
       receiver !== entry && receiver !== undefined && receiver !== globalThis;

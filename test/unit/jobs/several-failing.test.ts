@@ -179,6 +179,13 @@ describe('a replica with a failing job', () => {
     expect(trial.turn).toBeUndefined();
   });
 
+  test('does not count a job that has returned as a second failing job', async () => {
+    const trial = await Trial.start('replicas', 2, 1, false);
+    void trial.service.leader.raft.whileLeader(() => {}, { retry: true });
+    await trial.pass(25);
+    expect(trial.lastReport('mailer')).toMatch(/has failed on every instance.*resign\(\)/);
+  });
+
   test('stops offering its turn once that job runs again, and reports a second job as the only one', async () => {
     const trial = await Trial.start('replicas', 1);
     const { leader } = trial.service;

@@ -103,15 +103,16 @@ describe.each([
     expect(names).toEqual([...Object.keys(FIELDS), ...hidden]);
   });
 
-  test.each([
-    ['keeps the hidden methods', 'warn', ['toString', 'toJSON']],
-    ['has no hidden methods', 'info', []],
-  ])('%s for a subclass of tslog that overrides %s', (_verb, level, hidden) => {
-    const names: string[] = [];
-    const print = (fields: object) => names.push(...Object.getOwnPropertyNames(fields));
+  test('has the hidden methods if a subclass or a proxy has replaced the method of tslog', () => {
+    const isReadable: boolean[] = [];
+    const print = (fields: object) => isReadable.push(`${fields}`.includes(MESSAGE));
+    const replaced = (fields: object) => print(fields);
     const tslog = { settings: {}, attachTransport() {}, info: print, warn: print, error: print };
-    warn(Object.create(Object.setPrototypeOf({ [level]: print }, tslog)));
-    expect(names).toEqual([...Object.keys(FIELDS), ...hidden]);
+    const subclass = (methods: object) => Object.create(Object.setPrototypeOf(methods, tslog));
+    warn(subclass({ info: replaced }));
+    warn(subclass({ warn: replaced }));
+    warn(new Proxy(subclass({}), { get: (target, name) => (name === 'warn' ? replaced : target[name]) }));
+    expect(isReadable).toEqual([false, true, true]);
   });
 
   test.each([
