@@ -31,7 +31,8 @@ export interface LeaseEntry {
   readonly candidate?: true;
   /**
    * Negotiates a handover. While its job keeps failing, the lease holder sets this field to `offered`. A
-   * replica on which the job has not failed asks to take over by changing the field to `requested`.
+   * replica on which the job has not failed asks to take over by changing the field to `requested`. In a
+   * released lease, `offered` asks the successor not to hand back.
    */
   readonly turn?: 'offered' | 'requested';
 }

@@ -73,7 +73,7 @@ export class JobFailover {
     if (now - (this.#awaySince ?? now) >= SETTLED_MS) this.#interruptions = 0;
     this.#awaySince = ip === this.#options.ip ? null : (this.#awaySince ?? now);
     this.#noteTurn(ip);
-    this.turns.onLeader(ip, now, this.#owner.wasLeaderFailing?.());
+    this.turns.onLeader(ip, now, this.#owner.wasHandoverOneWay?.());
     if (this.#startedAt === null) return;
     const tookMs = now - this.#startedAt;
     const isPrompt = tookMs < PROMPT_HEARTBEATS * timing.heartbeatMs;

@@ -90,8 +90,8 @@ export interface JobOwner {
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` reports that its last attempt to run a `retry` job failed. */
   peerHasFailedJob(ip: string): boolean;
-  /** See `RecordLease.wasHolderFailing`. Only a replica knows this. */
-  wasLeaderFailing?(): boolean;
+  /** See `RecordLease.wasHandoverOneWay`. Only a replica knows this. */
+  wasHandoverOneWay?(): boolean;
   /** Called when a job or schedule may have a new problem, which `JobRunner.faults` would return. */
   onFault?(): void;
   emitError(error: RaftError): void;

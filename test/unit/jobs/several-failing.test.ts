@@ -103,10 +103,10 @@ describe('on replicas, a poller that breaks on the leader beside a failing maile
 
 describe('a replica with a failing job', () => {
   test.each([
-    ['hands back', 'no other job', false, false],
-    ['hands back', 'a second failing job', true, true],
-    ['does not hand back', 'a working job', true, false],
-  ])('%s to a failing leader that has resigned, if it has %s', async (verb, _, hasPoller, isBroken) => {
+    ['no other job', false, false],
+    ['a second failing job', true, true],
+    ['a working job', true, false],
+  ])('hands back to a failing leader that has resigned, if it has %s', async (_, hasPoller, isBroken) => {
     const trial = await Trial.start('replicas', 2, 1, hasPoller);
     if (isBroken) {
       for (const instance of trial.service.instances) trial.broken.add(instance);
@@ -116,7 +116,16 @@ describe('a replica with a failing job', () => {
     trial.leaders.length = 0;
     void leader.raft.resign();
     await trial.pass(30);
-    expect(trial.leaders).toEqual(verb === 'hands back' ? [followers[0], leader] : [followers[0]]);
+    expect(trial.leaders).toEqual([followers[0], leader]);
+  });
+
+  test('hands back to a leader with two failing jobs, if it has no other job', async () => {
+    const trial = await Trial.start('replicas', 2, 1, false);
+    const { leader, followers } = trial.service;
+    trial.leaders.length = 0;
+    void leader.raft.whileLeader(() => Promise.reject(new Error('the pool is closed')), { retry: true });
+    await trial.pass(30);
+    expect(trial.leaders).toEqual([followers[0], leader]);
   });
 
   test('hands back to a leader on which that job had recovered, and has then failed once', async () => {

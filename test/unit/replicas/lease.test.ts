@@ -208,15 +208,59 @@ test('a call to the lease record removes its abort listener when the call finish
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
-test('a holder counts as failing only for one election timeout after a long offer of its turn', async () => {
-  const { lease, state, see } = setUp();
-  await see({ turn: 'offered' });
-  expect(lease.wasHolderFailing).toBe(false);
-  state.now += 21_000;
-  await see({ turn: 'offered', sequence: 2 });
-  await see({ state: 'released', sequence: 3 });
-  state.now += 999;
-  expect(lease.wasHolderFailing).toBe(true);
-  state.now += 1;
-  expect(lease.wasHolderFailing).toBe(false);
+describe('a one-way handover', () => {
+  test.each([
+    ['a release with an offer', [{ state: 'released', turn: 'offered' }], true],
+    ['a long offer and a plain release, as in 0.7', [{ state: 'released' }], false],
+    ['a long offer that expires', [], false],
+    ['another holder since such a release', [{ state: 'released', turn: 'offered' }, { writer: 'x' }], false],
+  ] as const)('after %s', async (_, changes, isOneWay) => {
+    const { lease, state, see } = setUp();
+    await see({ turn: 'offered' });
+    state.now += 21_000;
+    for (const change of [{ turn: 'offered', sequence: 2 } as const, ...changes]) await see(change);
+    state.now += 1_000;
+    expect([await lease.acquire(6), await lease.renew(6)]).toEqual([true, true]);
+    expect(lease.wasHandoverOneWay).toBe(isOneWay);
+  });
+
+  test.each([
+    [true, 'requested', 'offered'],
+    [true, 'offered', undefined],
+    [false, 'requested', undefined],
+  ] as const)(
+    'is passed on only at a request (failing peer: %s, turn: %s)',
+    async (isFailing, held, turn) => {
+      const { options, state, see } = setUp();
+      const lease = new RecordLease({ ...options, hasFailingPeer: () => isFailing });
+      await see({ state: 'released', turn: 'offered' });
+      await lease.refresh();
+      state.now += 1_000;
+      await lease.acquire(6);
+      await see({ ...lease.entry, turn: held });
+      await lease.release(6);
+      expect([lease.entry?.state, lease.entry?.turn]).toEqual(['released', turn]);
+    },
+  );
+
+  test.each([
+    [20_000, undefined],
+    [20_001, 'offered'],
+  ])('can follow an offer of %i ms: %s', async (offeredMs, turn) => {
+    const { options, state, see } = setUp();
+    const lease = new RecordLease({ ...options, hasSeveralFailingJobs: () => true });
+    state.hasFailedJob = true;
+    await see({ turn: 'offered' });
+    await lease.refresh();
+    state.now += 1_000;
+    await lease.acquire(6);
+    state.now += offeredMs;
+    await lease.renew(6);
+    await lease.release(6);
+    expect([lease.entry?.state, lease.entry?.turn, lease.wasHandoverOneWay]).toEqual([
+      'released',
+      turn,
+      false,
+    ]);
+  });
 });
