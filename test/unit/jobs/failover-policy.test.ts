@@ -48,6 +48,17 @@ describe('when a failing job is tried on one node after another', () => {
     turns.onFailure(0, isFirst);
     expect(takenIn(turns)).toEqual(taken);
   });
+
+  test.each([
+    ['a one-way handover to the local node counts as an attempt by the peer', A, true, [A, B]],
+    ['an ordinary handover after a long leadership does not', A, undefined, [A]],
+    ['a one-way handover to another node does not', C, true, [C]],
+  ])('%s', (_, successor, isOneWay, taken) => {
+    const turns = new Turns(A, timing);
+    turns.onLeader(B, 0);
+    turns.onLeader(successor, 21 * L, isOneWay);
+    expect([takenIn(turns), turns.hasFailingPeer]).toEqual([taken, taken.includes(B)]);
+  });
 });
 
 test.each([

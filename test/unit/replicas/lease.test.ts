@@ -208,6 +208,13 @@ test('a call to the lease record removes its abort listener when the call finish
   expect(getEventListeners(signal, 'abort')).toEqual([]);
 });
 
+test('a replica with a failed job does not offer its turn in a vacant lease', async () => {
+  const { lease, state, see } = setUp();
+  state.hasFailedJob = true;
+  await see(null);
+  expect([lease.entry?.state, lease.entry?.turn]).toEqual(['vacant', undefined]);
+});
+
 describe('a one-way handover', () => {
   test.each([
     ['a release with an offer', [{ state: 'released', turn: 'offered' }], true],
