@@ -99,8 +99,8 @@ const MUTANTS: readonly Mutant[] = [
     8,
     'after a graceful shutdown, a new replica leads within a tenth of a timeout',
     'record-lease',
-    'this.#isHandover(entry)',
-    'false',
+    'this.#isHandover(entry) ?',
+    'false ?',
   ],
   [
     9,
