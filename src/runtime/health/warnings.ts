@@ -4,6 +4,9 @@ export interface RaftWarning {
    * - `AUTHORIZE_FAILED`: a dashboard's `authorize` function threw or timed out, so a request was denied.
    * - `BAD_MESSAGE`: a message to or from a member arrived malformed or without a field, or the wrong member
    *   answered a request. Or large messages keep failing on a transport without `maxRequestBytes`.
+   *   Or a `PubSubTransport` received a message that it cannot read.
+   * - `CANNOT_SEND`: this follower receives heartbeats, but its own requests to the leader fail, so it may be
+   *   unable to win an election. The message includes the cause.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
    *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.
@@ -59,6 +62,7 @@ export interface RaftWarning {
    * - `SCHEDULE_SKIPPED`: missed runs will not be made up, usually because of `catchUp`.
    * - `SECOND_CLUSTER`: this node founded a cluster alone, lost its store and founded another. It has stopped
    *   leading permanently. Or this node is an observer of such a node, and its data is no longer updated.
+   * - `SEND_FAILED`: the `publish` function of a `PubSubTransport` failed or hangs. The message includes the cause.
    * - `SLOW_JOB`: leadership was transferred while a job was still running.
    * - `START_DELAYED`: a pm2 worker or a development node is waiting for another process to release its store
    *   or port.
@@ -77,6 +81,7 @@ export interface RaftWarning {
   readonly code:
     | 'AUTHORIZE_FAILED'
     | 'BAD_MESSAGE'
+    | 'CANNOT_SEND'
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'
@@ -109,6 +114,7 @@ export interface RaftWarning {
     | 'SCHEDULE_OVERDUE'
     | 'SCHEDULE_SKIPPED'
     | 'SECOND_CLUSTER'
+    | 'SEND_FAILED'
     | 'SLOW_JOB'
     | 'START_DELAYED'
     | 'STOP_DELAYED'
