@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { versions } from './brief.js';
 
-/** The packed releases. Add a tarball for each new release. `-2` marks a second build of a version. */
+/** The packed releases. CONTRIBUTING.md says how to add one. `-2` marks a second build of a version. */
 export const RELEASED = [
   '0.1.0',
   '0.2.0',
@@ -15,6 +15,7 @@ export const RELEASED = [
   '0.5.0',
   '0.6.0',
   '0.7.0',
+  '0.8.0',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
