@@ -17,6 +17,8 @@ export function load(app) {
   app.on(Application.EVENT_BOOTSTRAP_END, () => {
     app.options.setValue('projectDocuments', paths);
     app.options.setValue('categoryOrder', [...new Set(pages.map(({ group }) => group))]);
+    // Comments name pages, and `linkify` would read "protocol.md" as a host name.
+    app.options.setValue('markdownItOptions', { html: true, linkify: false });
   });
   app.converter.on(Converter.EVENT_CREATE_DOCUMENT, (_context, page) => {
     const { name, group, path } = pages[paths.indexOf(app.files.getReflectionPath(page))];

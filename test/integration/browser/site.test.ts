@@ -64,6 +64,17 @@ test('only images and the playground are served as raw files', () => {
   expect(files.filter((name) => !/\.(svg|png)$/.test(name))).toEqual(['playground.html']);
 });
 
+test('no page turns a file name such as protocol.md into a link to a host', () => {
+  const links = readdirSync(SITE, { recursive: true, encoding: 'utf8' })
+    .filter((path) => path.endsWith('.html'))
+    .flatMap((path) =>
+      [...readFileSync(new URL(path, SITE), 'utf8').matchAll(/href="http:\/\/([^"]+)"[^>]*>\1</g)].map(
+        ([, name]) => `${path}: ${name}`,
+      ),
+    );
+  expect(links).toEqual([]);
+});
+
 test('on a laptop, code blocks hold 90 columns and never scroll sideways', async () => {
   const page = await openPage(new URL('index.html', SITE).href, LAPTOP);
   const blocks = page.locator('pre > code');
