@@ -2,12 +2,14 @@
 // portable.
 import { execFile } from 'node:child_process';
 import { cp, readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { delimiter, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { readDocument } from '../../docs/documents.js';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
+import { condaPrograms } from '../../support/conda.js';
 import { isInstalled } from '../../support/debian.js';
 import { NPM_ENV } from '../../support/extra-certificates.js';
 import { freeAddresses } from '../../support/ports.js';
@@ -16,10 +18,13 @@ import { makeDirectory } from '../../support/temp-directory.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const ELECTION = '../package/installed/program.mjs';
+const QUIET = { npm_config_audit: 'false', npm_config_fund: 'false', npm_config_update_notifier: 'false' };
+/** The line that the manual tells users to add to `.npmrc` before they install from git. */
+const [ALLOW_GIT] = /allow-git=\w+/.exec(readDocument('src/docs/start.md').text) ?? [];
 const { peerDependencies, version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'));
 
 async function run(cwd: string, command: string, ...args: string[]): Promise<string> {
-  const options = { cwd, env: { ...process.env, ...NPM_ENV }, timeout: 280_000 };
+  const options = { cwd, env: { ...process.env, ...NPM_ENV, ...QUIET }, timeout: 280_000 };
   return (await promisify(execFile)(command, args, options)).stdout.trim();
 }
 
@@ -67,19 +72,18 @@ async function gitUrl(): Promise<string> {
   return `git+${pathToFileURL(directory)}`;
 }
 
-/** Installs `packages` into an empty project, runs `program` there, and returns its output. */
-async function installAndRun(packages: readonly string[], program: string): Promise<string> {
+/** Installs `packages` into an empty project that has the given `.npmrc`, and returns its directory. */
+async function install(packages: readonly string[], npmrc = ''): Promise<string> {
   const project = await temporaryDirectory();
   await writeFile(join(project, 'package.json'), '{ "private": true }');
-  await npm(
-    project,
-    'install',
-    '--no-audit',
-    '--no-fund',
-    '--prefer-offline',
-    '--strict-peer-deps',
-    ...packages,
-  );
+  await writeFile(join(project, '.npmrc'), npmrc);
+  await npm(project, 'install', '--prefer-offline', '--strict-peer-deps', ...packages);
+  return project;
+}
+
+/** Installs `packages` into an empty project, runs `program` there, and returns its output. */
+async function installAndRun(packages: readonly string[], program: string, npmrc = ''): Promise<string> {
+  const project = await install(packages, npmrc);
   expect(await npm(project, 'exec', '--no', '--', 'raftbeat', '--version')).toBe(version);
   await cp(new URL(program, import.meta.url), join(project, 'main.mjs'));
   return run(project, process.execPath, 'main.mjs', ...(await freeAddresses(3)));
@@ -89,11 +93,30 @@ test('when the package is installed from a tarball, a program can elect a leader
   expect(await installAndRun([tarball()], ELECTION)).toBe('elected');
 });
 
-// This installs every development dependency again.
-test.runIf(!IS_BRIEF && (await isInstalled('git')))(
+// An installation from git installs every development dependency again.
+const testsGit = !IS_BRIEF && (await isInstalled('git'));
+// npm 12 does not run on Node 20.
+const node24 = testsGit && process.platform === 'linux' ? await condaPrograms('node-24', 'nodejs=24') : null;
+
+test.runIf(testsGit)(
   'when the package is installed from a git URL, a program can elect a leader',
   async () => {
-    expect(await installAndRun([await gitUrl()], ELECTION)).toBe('elected');
+    expect(await installAndRun([await gitUrl()], ELECTION, ALLOW_GIT)).toBe('elected');
+  },
+);
+
+test.runIf(node24 !== null)(
+  "npm 12 installs the tarball, but a git URL only with the manual's setting",
+  async () => {
+    const [packed, url, tools] = [tarball(), await gitUrl(), await install(['npm@12'])];
+    onTestFinished(() => void vi.unstubAllEnvs());
+    vi.stubEnv('PATH', [join(tools, 'node_modules/.bin'), node24, process.env['PATH']].join(delimiter));
+    vi.stubEnv('npm_execpath', undefined);
+    expect(await npm(tools, '--version')).toMatch(/^12\./);
+
+    expect(await installAndRun([packed], ELECTION)).toBe('elected');
+    await expect(install([url])).rejects.toThrow('EALLOWGIT');
+    expect(await installAndRun([url], ELECTION, ALLOW_GIT)).toBe('elected');
   },
 );
 
@@ -101,6 +124,7 @@ test('the package works with the lowest supported version of each optional peer 
   // The `peerDependencies` ranges allow any version of these packages, so that no installation fails.
   const unrestricted = {
     croner: '11.0.1',
+    'prom-client': '13.0.0',
     mysql2: '3.0.0',
     '@nestjs/common': '10.0.0',
     '@nestjs/core': '10.0.0',
