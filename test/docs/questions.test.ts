@@ -1,4 +1,4 @@
-// Checks the answers that the FAQ links to.
+// Checks the manual's answers to common questions about schedules.
 import { startJobs } from 'raftbeat/jobs';
 import { inMemory } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
