@@ -17,7 +17,18 @@ export interface Program {
  */
 export const REDIS: Program = {
   name: 'redis-server',
-  args: (port) => ['--port', port, '--save', '', '--appendonly', 'no', '--repl-diskless-load', 'on-empty-db'],
+  args: (port) => [
+    '--bind',
+    '127.0.0.1',
+    '--port',
+    port,
+    '--save',
+    '',
+    '--appendonly',
+    'no',
+    '--repl-diskless-load',
+    'on-empty-db',
+  ],
 };
 
 export const NATS: Program = { name: 'nats-server', args: (port) => ['-a', '127.0.0.1', '-p', port] };
