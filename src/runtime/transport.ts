@@ -29,12 +29,18 @@ export interface BroadcastOptions extends RequestOptions {
 
 /**
  * Carries requests and replies between nodes, as opaque JSON objects. A transport may drop, delay, duplicate
- * or reorder messages. The node validates everything it receives.
+ * or reorder messages. The node validates everything it receives, and retries by itself.
+ *
+ * A copy of a heartbeat that arrives a heartbeat interval after the original is rejected. Nodes remember only
+ * the last 256 heartbeats, so on a queue that redelivers, let messages expire.
+ *
+ * For a bus that can only publish and subscribe, use `PubSubTransport` from `raftbeat/pubsub`.
  */
 export interface Transport {
   /**
    * The maximum size of a request or reply, in bytes of JSON. Data is split across messages to fit, and
-   * `publish` rejects a value that does not fit in one message. Use the same limit on all nodes.
+   * `publish` rejects a value that does not fit in one message. Use the same limit on all nodes, set it before
+   * you create the node, and subtract what your own envelope adds.
    *
    * @default no limit
    */
@@ -47,7 +53,8 @@ export interface Transport {
   checkPeer?(ip: string): void;
 
   /**
-   * Starts accepting requests for the node `local`, and passes each one to `receive`.
+   * Starts accepting requests for the node `local`, and passes each one to `receive`. A transport that wraps
+   * another should forward all four arguments.
    *
    * @param failed reports a failure that needs an operator; the node emits it as `error`
    * @param warn reports a problem that does not stop the transport; the node emits it as `warning`
@@ -62,7 +69,11 @@ export interface Transport {
 
   /**
    * Sends a request to `to` and resolves with the reply, even if it is an error reply. No timeout is needed,
-   * because the node aborts `signal`.
+   * because the node aborts `signal`. The node reports any rejection but a `RaftError` as `UNREACHABLE`, with
+   * that error as its `cause`.
+   *
+   * Node ids are case-insensitive, so `to` can differ in case from the `local` that the peer passed to `start`.
+   * If you use ids as topics or keys, convert both to lower case.
    *
    * @throws when `signal` is aborted, or as soon as it is clear that no reply will arrive
    */

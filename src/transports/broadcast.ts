@@ -9,8 +9,9 @@ export interface BroadcastTransportOptions {
   /**
    * The `BroadcastChannel` or `MessagePort` that carries all messages. A port can connect two nodes directly.
    * It can also connect a node to a hub that relays each message to all other nodes. Any object with
-   * the same methods works too, such as an adapter for your own message bus. The transport never closes a
-   * channel that you pass in.
+   * the same methods works too, if each event's `data` is the parsed message and not a JSON string. A rejected
+   * `postMessage` counts as a lost message, and is not reported, so prefer `PubSubTransport` for a message bus.
+   * The transport never closes a channel that you pass in.
    *
    * @default a `BroadcastChannel` named `raftbeat`, opened on start and closed on stop
    */

@@ -97,7 +97,7 @@ function rejectNodeRedis(option: string, client: { readonly status?: string }): 
   if (client.status !== undefined || !('pSubscribe' in client)) return;
   throw new RaftError(
     'BAD_OPTION',
-    `${option} is a node-redis client (the "redis" package), but RedisTransport requires ioredis. Install ioredis and pass new Redis(url)`,
+    `${option} is a node-redis client (the "redis" package), but RedisTransport requires ioredis. Install ioredis and pass new Redis(url), or keep node-redis and use PubSubTransport from raftbeat/pubsub on every node`,
   );
 }
 

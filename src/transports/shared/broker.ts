@@ -1,5 +1,6 @@
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
+import { maskUrls } from '../../runtime/short-error.js';
 import type { BusMessage } from './bus.js';
 
 /** How long startup waits for the broker, in ms. */
@@ -58,7 +59,7 @@ export async function subscribeWithTimeout(
   } catch (cause) {
     await undo();
     if (cause instanceof RaftError) throw cause;
-    const what = `the broker did not confirm the subscription: ${reasonOf(cause)}`;
+    const what = `the broker did not confirm the subscription: ${maskUrls(reasonOf(cause))}`;
     throw new RaftError('UNREACHABLE', what, { cause });
   }
 }

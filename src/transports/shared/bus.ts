@@ -1,6 +1,7 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
 
@@ -36,6 +37,8 @@ export interface BusListener {
   onUndeliverable(ip: string): void;
   /** The bus must call this for a failure that needs an operator's attention. */
   failed(error: RaftError): void;
+  /** The bus may call this for a problem that does not stop it. */
+  warn(warning: RaftWarning): void;
 }
 
 /**
@@ -106,10 +109,16 @@ export class BusTransport implements Transport {
    *
    * @param failed receives bus failures, and `DUPLICATE_PEER` if another process uses the id
    * `local`
+   * @param warn receives problems that do not stop the bus
    * @throws RaftError `INVALID_STATE` if already started; `ABORTED` if stopped during startup; any
    * error from opening the bus
    */
-  async start(local: string, receive: Receive, failed: (error: RaftError) => void = () => {}): Promise<void> {
+  async start(
+    local: string,
+    receive: Receive,
+    failed: (error: RaftError) => void = () => {},
+    warn: (warning: RaftWarning) => void = () => {},
+  ): Promise<void> {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     const process = String(crypto.getRandomValues(new Uint32Array(2)));
@@ -132,6 +141,7 @@ export class BusTransport implements Transport {
       onMessage: (message: unknown) => this.#received(message),
       onUndeliverable: (ip: string) => running.peers.get(nodeIdKey(ip))?.onUndeliverable(),
       failed: (error: RaftError) => this.#running === running && failed(error),
+      warn: (warning: RaftWarning) => this.#running === running && warn(warning),
     };
     const opened = this.#lifecycle.then(() => this.#bus.open(local, listener));
     this.#lifecycle = opened.catch(() => {});

@@ -3,7 +3,7 @@ import { expect, test, vi } from 'vitest';
 import { answerPeer, rejection } from '../../support/transports/http.js';
 
 test.each(['client', 'subscriber'])(
-  'RedisTransport rejects a node-redis client in the `%s` option, with an error that recommends ioredis',
+  'RedisTransport rejects a node-redis client in the `%s` option, with an error that recommends ioredis or PubSubTransport',
   async (option) => {
     const methods = {
       publish: vi.fn(),
@@ -20,7 +20,7 @@ test.each(['client', 'subscriber'])(
     });
     expect(await rejection(transport.start('a', answerPeer))).toMatchObject({
       code: 'BAD_OPTION',
-      message: expect.stringMatching(`^${option}.*ioredis`),
+      message: expect.stringMatching(`^${option}.*ioredis.*PubSubTransport`),
     });
     expect(methods.subscribe).not.toHaveBeenCalled();
   },

@@ -1,0 +1,50 @@
+/** @module raftbeat/pubsub */
+
+import { checkOption } from '../../core/errors.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { BusTransport } from '../shared/bus.js';
+import type { PubSubTransportOptions } from './options.js';
+import { TopicBus } from './topic-bus.js';
+
+export type { PubSubTransportOptions };
+
+/** The member list and a node's health report are never split across messages. */
+const MIN_MESSAGE_BYTES = 4_000;
+
+/**
+ * A transport over any message bus, given a function that publishes and one that subscribes. Node ids need
+ * not be addresses. It also runs in browsers.
+ *
+ * Give each cluster its own topic, whose messages reach every node and are neither retained nor replayed.
+ * Anyone who can publish there can act as a cluster member. Your client must reconnect and subscribe again
+ * by itself. Close it only after the node has stopped.
+ *
+ * @example
+ * ```ts
+ * import { EventEmitter } from 'node:events';
+ * import { PubSubTransport } from 'raftbeat/pubsub';
+ *
+ * const bus = new EventEmitter(); // stands in for your client
+ * const transport = new PubSubTransport({
+ *   publish: (text) => bus.emit('billing', text),
+ *   subscribe(onMessage) {
+ *     bus.on('billing', onMessage);
+ *     return () => bus.off('billing', onMessage);
+ *   },
+ * });
+ * ```
+ */
+export class PubSubTransport extends BusTransport {
+  /** @throws RaftError `BAD_OPTION` */
+  constructor(options: PubSubTransportOptions) {
+    const { publish, subscribe, maxMessageBytes, ...unknown } = options ?? {};
+    checkUnknownOptions('PubSubTransport', unknown);
+    checkOption('publish', typeof publish === 'function', 'a function that publishes a string');
+    checkOption('subscribe', typeof subscribe === 'function', 'a function that subscribes to the topic');
+    const isLimit =
+      maxMessageBytes === undefined ||
+      (Number.isInteger(maxMessageBytes) && maxMessageBytes >= MIN_MESSAGE_BYTES);
+    checkOption('maxMessageBytes', isLimit, `an integer of at least ${MIN_MESSAGE_BYTES}`, maxMessageBytes);
+    super(new TopicBus(options));
+  }
+}
