@@ -3,12 +3,10 @@ import type { RaftRequest } from '../core/messages.js';
 import { HttpClient, RawHttpClient, type RawHttpClientOptions } from '../transports/http/client.js';
 import { describeBlocked } from '../transports/http/client-errors.js';
 import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.js';
-import { readRevision } from '../wire/data.js';
 import { REMOTE_ERROR_CODES, replyFields } from '../wire/error-reply.js';
 import type { Fields } from '../wire/fields.js';
 import { isReplayRejection } from '../wire/phrases.js';
-import type { StateReply } from '../wire/replies.js';
-import { type ReportedHealth, readHealth } from '../wire/voting-status.js';
+import { readView, type View } from '../wire/state-view.js';
 import type { Address } from './address.js';
 import type { ClientOptions } from './options.js';
 
@@ -102,41 +100,4 @@ function parse(status: number, body: Buffer): unknown {
     const problem = describeBlocked(status) ?? `is not a raftbeat node: status ${status}`;
     throw new RaftError('BAD_REPLY', `the server ${problem}`, { cause });
   }
-}
-
-/** A node's `state` reply. Older versions omit `votes` and `health`. */
-export interface View
-  extends Omit<StateReply, 'peers' | 'votes' | 'members' | 'health'>,
-    Partial<Pick<StateReply, 'votes'>> {
-  /** The ids in the replying node's member list. */
-  readonly members: readonly string[];
-  readonly health?: ReportedHealth;
-}
-
-const MAX_MEMBERS = 1_000;
-
-/**
- * Decodes a `state` reply.
- * @throws RaftError `UNSUPPORTED`, `BAD_REPLY`, or the error that the node replied with
- */
-export function readView(raw: unknown): View {
-  const fields = replyFields(raw);
-  if (fields.has('groups'))
-    throw new RaftError(
-      'UNSUPPORTED',
-      'this is a RaftHost, where each group has its own leader; check it with `raftbeat state --voters`',
-    );
-  return {
-    ip: fields.ip('ip'),
-    state: fields.state('state'),
-    term: fields.integer('term'),
-    leader: fields.has('leader') ? fields.ip('leader') : null,
-    isLeader: fields.boolean('isLeader'),
-    rejoining: fields.boolean('rejoining'),
-    ...(fields.has('votes') ? { votes: fields.boolean('votes') } : {}),
-    ...(fields.has('leaseMs') ? { leaseMs: fields.number('leaseMs', 0, Number.MAX_VALUE) } : {}),
-    ...(fields.has('revision') ? { revision: readRevision(fields.object('revision')) } : {}),
-    ...(fields.has('health') ? { health: readHealth(fields.object('health')) } : {}),
-    members: fields.has('peers') ? fields.list('peers', MAX_MEMBERS, (peer) => peer.ip('ip')) : [],
-  };
 }

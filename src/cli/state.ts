@@ -1,18 +1,18 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { RaftError, textOf } from '../core/errors.js';
-import { isSameNodeId, nodeIdKey } from '../core/node-id.js';
-import { compareRevisions, NO_REVISION } from '../core/revision.js';
+import { nodeIdKey } from '../core/node-id.js';
+import { type Agreement, agreementOf, type Finding, findingOf } from '../runtime/gate/agreement.js';
+import { describeExcused } from '../runtime/gate/excused-groups.js';
+import { judgeVoters } from '../runtime/gate/verdict.js';
 import { parseEndpoint } from '../transports/http/wire.js';
-import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../wire/voting-status.js';
+import type { View } from '../wire/state-view.js';
+import type { ReportedHealth } from '../wire/voting-status.js';
 import { type Address, readAddress, rejectCredentials } from './address.js';
-import { fetchState, readView, type View } from './client.js';
+import { fetchState } from './client.js';
 import { type Command, sanitize, usageError } from './command.js';
-import { describeExcused, type ExcusedGroup } from './excused-groups.js';
 import { describeTroubledJobs, troubledJobsOf } from './job-faults.js';
 import { CLIENT_FLAGS, CLIENT_HELP, type ClientOptions, readClientOptions } from './options.js';
 import { tableOf } from './table.js';
-import { voterExcuses, voterProblems, votersOf } from './voters.js';
 
 const OPTIONS = {
   ...CLIENT_FLAGS,
@@ -43,10 +43,9 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
       const given = await Promise.all(addresses.map((address) => query(address, clientOptions)));
       return values.local ? given : [...given, ...(await queryOthers(addresses, given, clientOptions))];
     };
-    let findings = await queryAll();
-    const waitMs = values.voters ? waitForOlderHostsMs(findings) : 0;
-    if (waitMs > 0) findings = await delay(waitMs).then(queryAll);
-    const agreement = values.voters ? agreementOfVoters(findings, waitMs > 0) : agreementOf(findings);
+    const { findings, ...agreement } = values.voters
+      ? await judgeVoters({ queryAll, delay })
+      : await queryAll().then((found) => ({ findings: found, ...agreementOf(found) }));
     const ok =
       agreement.problems.length === 0 && (values.local || values.voters || allRespond(agreement.health));
     if (values.json) console.log(JSON.stringify({ ok, ...asJson(findings, agreement) }, null, 2));
@@ -54,104 +53,6 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
     return ok ? 0 : 1;
   },
 };
-
-/** One member's reply, or the reason why there is none. A host has a `status` but no `view`. */
-export type Finding = { readonly url: string; readonly status?: VotingStatus } & (
-  | { readonly view: View }
-  | { readonly view: null; readonly problem: string }
-);
-
-/** Whether the nodes agree on one leader. */
-export interface Agreement {
-  /** Null if no node reports a leader, or if they disagree. */
-  readonly leader: { readonly ip: string; readonly term: number } | null;
-  /** Empty if the nodes agree. */
-  readonly problems: readonly string[];
-  /**
-   * The cluster's health as reported by the leader. If there is no leader, the first node with the newest
-   * data supplies the report. The value is null if the chosen node does not report health.
-   */
-  readonly health: ReportedHealth | null;
-  /** The groups that `--voters` has ignored. */
-  readonly excused?: readonly ExcusedGroup[];
-}
-
-/** Checks that every node responded and reports the same leader and term. */
-export function agreementOf(findings: readonly Finding[]): Agreement {
-  const views = findings.flatMap(({ view }) => view ?? []);
-  const viewsWithLeader = views.filter(({ leader }) => leader !== null);
-  const named = new Map(
-    viewsWithLeader.map(({ leader, term }) => [
-      `${nodeIdKey(String(leader))} ${term}`,
-      `${leader} in term ${term}`,
-    ]),
-  );
-  const [only] = viewsWithLeader;
-  const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
-  // Prefer the node with the newest data. A node with an outdated member list could recommend the wrong node
-  // for recovery. Among equals, prefer a voter, because a removed node only refers to the members.
-  const newestFirst = views.toSorted(
-    (a, b) =>
-      compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||
-      Number(b.votes === true) - Number(a.votes === true),
-  );
-  const leading = newestFirst.find(({ isLeader }) => isLeader);
-  const problems = [
-    ...findings.flatMap((it) => (it.view === null ? `${it.url}: ${it.problem}` : [])),
-    ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
-    ...views.filter((view) => view.leader === null).map((view) => noLeaderProblem(view, leading)),
-    ...views.filter(isDepartingLeader).map(departureProblem),
-  ];
-  return { leader, problems, health: (leading ?? newestFirst[0])?.health ?? null };
-}
-
-/** Whether the node is a leader that has appended its own removal. */
-function isDepartingLeader({ isLeader, votes }: View): boolean {
-  return isLeader && votes === false;
-}
-
-function departureProblem({ ip }: View): string {
-  return `${ip} is being removed, so no job runs`;
-}
-
-/**
- * Describes a node that knows of no leader. If the cluster has a leader that does not list the node as a
- * member, returns the node's own health text, because no other text explains why the node sees no leader.
- */
-function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
-  if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;
-  const isUnlisted = leading?.members.every((member) => !isSameNodeId(member, ip));
-  return isUnlisted && health ? `${ip}: ${health.text}` : `${ip} has no leader`;
-}
-
-/**
- * Returns how long to wait before querying again, if the gate fails only because older hosts do not report
- * their uptime. Such a host has finished its startup wait, so one election timeout later it has run for two.
- */
-function waitForOlderHostsMs(findings: readonly Finding[]): number {
-  const passes = (areOlderHostsSettled: boolean): boolean =>
-    agreementOfVoters(findings, areOlderHostsSettled).problems.length === 0;
-  if (passes(false) || !passes(true)) return 0;
-  return Math.max(...findings.map(({ status }) => status?.groupReport?.leaderTimeoutMs ?? 0));
-}
-
-/** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
-function agreementOfVoters(findings: readonly Finding[], areOlderHostsSettled: boolean): Agreement {
-  const statuses = findings.flatMap(({ status }) => status ?? []);
-  const voters = new Set(votersOf(statuses).map(nodeIdKey));
-  const isRelevant = (view: View): boolean => voters.has(nodeIdKey(view.ip)) || isDepartingLeader(view);
-  const nodes = agreementOf(findings.filter(({ view }) => view !== null && isRelevant(view)));
-  const excuses = voterExcuses(statuses, areOlderHostsSettled);
-  const problems = [...nodes.problems, ...voterProblems(statuses, excuses)];
-  const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;
-  const informed = statuses.find(({ health }) => typeof health?.failuresTolerated === 'number');
-  return {
-    leader: nodes.leader,
-    problems: problems.length === 0 ? [] : [...unreachable, ...problems],
-    health: nodes.health ?? informed?.health ?? null,
-    excused: excuses.groups,
-  };
-}
 
 /**
  * Whether every member responds to the leader. A voter that lost its disk must count as responding, because
@@ -185,16 +86,8 @@ async function queryOthers(
   return Promise.all(others.map((ip) => query({ ...address, url: ip, endpoint: ip }, clientOptions)));
 }
 
-async function query(address: Address, clientOptions: ClientOptions): Promise<Finding> {
-  let known: Pick<Finding, 'url' | 'status'> = { url: address.url };
-  try {
-    const reply = await fetchState(address, clientOptions);
-    const status = decodeVotingStatus(reply);
-    if (status.isHost) known = { ...known, status };
-    return { ...known, status, view: readView(reply) };
-  } catch (error) {
-    return { ...known, view: null, problem: error instanceof RaftError ? error.message : textOf(error) };
-  }
+function query(address: Address, clientOptions: ClientOptions): Promise<Finding> {
+  return findingOf(address.url, fetchState(address, clientOptions));
 }
 
 function asJson(findings: readonly Finding[], agreement: Agreement): object {

@@ -2,7 +2,7 @@ import { MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
 import { expect, test } from 'vitest';
-import { voterProblems } from '../../../src/cli/voters.js';
+import { voterProblems } from '../../../src/runtime/gate/voters.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
 import { runningClock } from '../../support/patient-clock.js';
 import { freeAddresses } from '../../support/ports.js';

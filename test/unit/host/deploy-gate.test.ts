@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { voterExcuses, voterProblems } from '../../../src/cli/voters.js';
+import { voterExcuses, voterProblems } from '../../../src/runtime/gate/voters.js';
 import { MAX_LEADERLESS } from '../../../src/wire/group-report.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
 import { A, B, C, L } from '../../support/constants.js';

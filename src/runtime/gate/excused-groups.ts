@@ -1,6 +1,6 @@
-import { isSameNodeId } from '../core/node-id.js';
-import { leaderlessGroupsIn } from '../wire/phrases.js';
-import type { VotingStatus } from '../wire/voting-status.js';
+import { isSameNodeId } from '../../core/node-id.js';
+import { leaderlessGroupsIn } from '../../wire/phrases.js';
+import type { VotingStatus } from '../../wire/voting-status.js';
 
 /** How many election timeouts a host gets to open its groups. */
 const OPEN_WITHIN_TIMEOUTS = 2;

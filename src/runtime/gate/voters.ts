@@ -1,5 +1,5 @@
-import { isSameNodeId } from '../core/node-id.js';
-import type { VotingStatus } from '../wire/voting-status.js';
+import { isSameNodeId } from '../../core/node-id.js';
+import type { VotingStatus } from '../../wire/voting-status.js';
 import { type Excuses, excusesOf } from './excused-groups.js';
 
 /**

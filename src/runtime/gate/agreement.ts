@@ -1,0 +1,88 @@
+import { RaftError, textOf } from '../../core/errors.js';
+import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
+import { compareRevisions, NO_REVISION } from '../../core/revision.js';
+import { readView, type View } from '../../wire/state-view.js';
+import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../../wire/voting-status.js';
+import type { ExcusedGroup } from './excused-groups.js';
+
+/** One member's reply, or the reason why there is none. A host has a `status` but no `view`. */
+export type Finding = { readonly url: string; readonly status?: VotingStatus } & (
+  | { readonly view: View }
+  | { readonly view: null; readonly problem: string }
+);
+
+/** Decodes the outcome of a `state` request. Never rejects. */
+export async function findingOf(url: string, request: Promise<unknown>): Promise<Finding> {
+  let known: Pick<Finding, 'url' | 'status'> = { url };
+  try {
+    const reply = await request;
+    const status = decodeVotingStatus(reply);
+    if (status.isHost) known = { ...known, status };
+    return { ...known, status, view: readView(reply) };
+  } catch (error) {
+    return { ...known, view: null, problem: error instanceof RaftError ? error.message : textOf(error) };
+  }
+}
+
+/** Whether the nodes agree on one leader. */
+export interface Agreement {
+  /** Null if no node reports a leader, or if they disagree. */
+  readonly leader: { readonly ip: string; readonly term: number } | null;
+  /** Empty if the nodes agree. */
+  readonly problems: readonly string[];
+  /**
+   * The cluster's health as reported by the leader. If there is no leader, the first node with the newest
+   * data supplies the report. The value is null if the chosen node does not report health.
+   */
+  readonly health: ReportedHealth | null;
+  /** The groups that `--voters` has ignored. */
+  readonly excused?: readonly ExcusedGroup[];
+}
+
+/** Checks that every node responded and reports the same leader and term. */
+export function agreementOf(findings: readonly Finding[]): Agreement {
+  const views = findings.flatMap(({ view }) => view ?? []);
+  const viewsWithLeader = views.filter(({ leader }) => leader !== null);
+  const named = new Map(
+    viewsWithLeader.map(({ leader, term }) => [
+      `${nodeIdKey(String(leader))} ${term}`,
+      `${leader} in term ${term}`,
+    ]),
+  );
+  const [only] = viewsWithLeader;
+  const leader = named.size === 1 && only !== undefined ? { ip: String(only.leader), term: only.term } : null;
+  // Prefer the node with the newest data. A node with an outdated member list could recommend the wrong node
+  // for recovery. Among equals, prefer a voter, because a removed node only refers to the members.
+  const newestFirst = views.toSorted(
+    (a, b) =>
+      compareRevisions(b.revision ?? NO_REVISION, a.revision ?? NO_REVISION) ||
+      Number(b.votes === true) - Number(a.votes === true),
+  );
+  const leading = newestFirst.find(({ isLeader }) => isLeader);
+  const problems = [
+    ...findings.flatMap((it) => (it.view === null ? `${it.url}: ${it.problem}` : [])),
+    ...(named.size > 1 ? [`nodes disagree on the leader: ${[...named.values()].join(', ')}`] : []),
+    ...views.filter((view) => view.leader === null).map((view) => noLeaderProblem(view, leading)),
+    ...views.filter(isDepartingLeader).map(departureProblem),
+  ];
+  return { leader, problems, health: (leading ?? newestFirst[0])?.health ?? null };
+}
+
+/** Whether the node is a leader that has appended its own removal. */
+export function isDepartingLeader({ isLeader, votes }: View): boolean {
+  return isLeader && votes === false;
+}
+
+function departureProblem({ ip }: View): string {
+  return `${ip} is being removed, so no job runs`;
+}
+
+/**
+ * Describes a node that knows of no leader. If the cluster has a leader that does not list the node as a
+ * member, returns the node's own health text, because no other text explains why the node sees no leader.
+ */
+function noLeaderProblem({ ip, rejoining, health }: View, leading: View | undefined): string {
+  if (rejoining) return `${ip} has no leader: its store is empty and it is waiting for its peers`;
+  const isUnlisted = leading?.members.every((member) => !isSameNodeId(member, ip));
+  return isUnlisted && health ? `${ip}: ${health.text}` : `${ip} has no leader`;
+}

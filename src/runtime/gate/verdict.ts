@@ -1,0 +1,52 @@
+// The deploy gate's verdict, for both `checkVoters` and `raftbeat state --voters`.
+import { nodeIdKey } from '../../core/node-id.js';
+import type { View } from '../../wire/state-view.js';
+import { type Agreement, agreementOf, type Finding, isDepartingLeader } from './agreement.js';
+import { voterExcuses, voterProblems, votersOf } from './voters.js';
+
+/** How the gate reaches the members. */
+export interface Inquiry {
+  readonly queryAll: () => Promise<readonly Finding[]>;
+  readonly delay: (ms: number) => Promise<void>;
+}
+
+export interface Verdict extends Agreement {
+  readonly findings: readonly Finding[];
+}
+
+/** Queries the members. The gate passes if the result has no problems. */
+export async function judgeVoters(inquiry: Inquiry): Promise<Verdict> {
+  let findings = await inquiry.queryAll();
+  const waitMs = waitForOlderHostsMs(findings);
+  if (waitMs > 0) findings = await inquiry.delay(waitMs).then(inquiry.queryAll);
+  return { findings, ...agreementOfVoters(findings, waitMs > 0) };
+}
+
+/**
+ * Returns how long to wait before querying again, if the gate fails only because older hosts do not report
+ * their uptime. Such a host has finished its startup wait, so one election timeout later it has run for two.
+ */
+function waitForOlderHostsMs(findings: readonly Finding[]): number {
+  const passes = (areOlderHostsSettled: boolean): boolean =>
+    agreementOfVoters(findings, areOlderHostsSettled).problems.length === 0;
+  if (passes(false) || !passes(true)) return 0;
+  return Math.max(...findings.map(({ status }) => status?.groupReport?.leaderTimeoutMs ?? 0));
+}
+
+/** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
+function agreementOfVoters(findings: readonly Finding[], areOlderHostsSettled: boolean): Agreement {
+  const statuses = findings.flatMap(({ status }) => status ?? []);
+  const voters = new Set(votersOf(statuses).map(nodeIdKey));
+  const isRelevant = (view: View): boolean => voters.has(nodeIdKey(view.ip)) || isDepartingLeader(view);
+  const nodes = agreementOf(findings.filter(({ view }) => view !== null && isRelevant(view)));
+  const excuses = voterExcuses(statuses, areOlderHostsSettled);
+  const problems = [...nodes.problems, ...voterProblems(statuses, excuses)];
+  const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;
+  const informed = statuses.find(({ health }) => typeof health?.failuresTolerated === 'number');
+  return {
+    leader: nodes.leader,
+    problems: problems.length === 0 ? [] : [...unreachable, ...problems],
+    health: nodes.health ?? informed?.health ?? null,
+    excused: excuses.groups,
+  };
+}
