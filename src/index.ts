@@ -10,7 +10,7 @@
  * |---|---|
  * | Everyday use | Run jobs on the leader. {@link Elector} accepts a node, a group or a replica, and {@link MemoryNetwork} connects nodes in tests |
  * | Registry and membership | Use the replicated key-value store, and change or recover the member list |
- * | Health and metrics | Read the result of `metrics()` |
+ * | Health and metrics | Read the result of `metrics()`, and pace a rolling deploy with {@link checkVoters} |
  * | Extension points | Write your own {@link Transport} or {@link RaftStore} |
  * | Protocol core | Drive the pure state machine, {@link RaftCore}, yourself |
  * | Wire types | Inspect the messages between nodes |
@@ -71,6 +71,7 @@ export { recoverCluster } from './stores/recover.js';
 
 // ---- Health and metrics
 
+export { checkVoters, type VotersCheck } from './runtime/gate/check-voters.js';
 export type {
   AttemptCounts,
   CommonMetrics,

@@ -17,8 +17,11 @@ import { tableOf } from './table.js';
 const OPTIONS = {
   ...CLIENT_FLAGS,
   voters: { type: 'boolean', default: false },
+  strict: { type: 'boolean', default: false },
   local: { type: 'boolean', default: false },
 } as const;
+
+const PASS_URL = '; if it is running, pass its URL';
 
 export const state: Command = {
   usage: 'state URL...',
@@ -28,6 +31,7 @@ and the transport's path if it is not /raft. The other members are queried too i
 
   --voters          the deploy gate: succeed only when there is a leader and every voter can vote and has finished its startup
                     wait; on hosts of groups, ignores and prints the groups that a release adds or drops
+  --strict          with --voters: also fail if a voter that may lead cannot call its peers
   --local           query and judge only the given URLs: succeed if they respond and agree on a leader
 ${CLIENT_HELP}
 
@@ -39,17 +43,19 @@ Exit codes: 0: all members respond and agree on one leader, or the flag's condit
     const addresses = positionals.flatMap((text) => text.match(/[^\s,]+/g) ?? text).map(readAddress);
     if (addresses.length === 0) throw usageError('state: expected the URL of a member');
     if (values.voters && values.local) throw usageError('state: --voters and --local cannot be combined');
+    if (values.strict && !values.voters) throw usageError('state: --strict requires --voters');
     const queryAll = async (): Promise<readonly Finding[]> => {
       const given = await Promise.all(addresses.map((address) => query(address, clientOptions)));
       return values.local ? given : [...given, ...(await queryOthers(addresses, given, clientOptions))];
     };
     const { findings, ...agreement } = values.voters
-      ? await judgeVoters({ queryAll, delay })
+      ? await judgeVoters({ queryAll, delay, isStrict: values.strict, adviceIfSilent: PASS_URL })
       : await queryAll().then((found) => ({ findings: found, ...agreementOf(found) }));
     const ok =
       agreement.problems.length === 0 && (values.local || values.voters || allRespond(agreement.health));
     if (values.json) console.log(JSON.stringify({ ok, ...asJson(findings, agreement) }, null, 2));
     else print(findings, agreement);
+    for (const problem of agreement.tolerated ?? []) console.error(sanitize(problem));
     return ok ? 0 : 1;
   },
 };

@@ -10,6 +10,7 @@ import { leaseMs } from '../core/timing.js';
 import { suspendAwareNow } from '../runtime/clock.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { notRunning, toRaftError } from '../runtime/errors.js';
+import type { Sender } from '../runtime/gate/send-check.js';
 import { redactJobErrors } from '../runtime/health/health.js';
 import { MessageChecker } from '../runtime/health/message-checker.js';
 import type { HealthMonitor } from '../runtime/health/monitor.js';
@@ -65,6 +66,7 @@ export class HostDriver implements RunningHost {
   readonly #counters: Counters;
   readonly #metrics: () => HostMetrics;
   readonly #failed: (error: RaftError) => void;
+  readonly #warn: (warning: RaftWarning) => void;
   readonly #outboxes: ReadonlyMap<string, Outbox>;
   /**
    * The deadlines of the groups that this host leads. They have their own heap, because expired leases must
@@ -98,6 +100,7 @@ export class HostDriver implements RunningHost {
     this.monitor = monitor;
     this.#metrics = metrics;
     this.#failed = failed;
+    this.#warn = warn;
     const { clock, transport, store, timing, ip, members } = options;
     this.lease = new SharedLease(new RaftPeerSet({ local: ip, members }), timing);
     this.now = suspendAwareNow(clock, (ms) => this.#onClockJump(ms));
@@ -149,6 +152,17 @@ export class HostDriver implements RunningHost {
     this.hasEmptyStore = wasStoreEmpty && this.options.store.durable && this.groupDrivers.size === 0;
     this.#isStarted = true;
     this.#armTimer();
+  }
+
+  /** Returns what the deploy gate needs to know about this host. */
+  asSender(): Sender {
+    return {
+      isHost: true,
+      members: () => this.options.members.members,
+      follows: (ip) => this.#leaderships().has(ip),
+      hasAnswered: (ip) => this.messages.hasAnswered(ip),
+      warn: this.#warn,
+    };
   }
 
   /** Resigns if necessary and leaves a group. Returns its durable state, if any. */

@@ -6,6 +6,8 @@ import { checkOption, RaftError } from '../core/errors.js';
 import type { LeaderLostEvent, MakeLeaderEvent, RaftEvents } from '../core/events.js';
 import type { StoredState } from '../core/outputs.js';
 import { notRunning } from '../runtime/errors.js';
+import { GATE } from '../runtime/gate/check-voters.js';
+import { DeployGate } from '../runtime/gate/gate.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { describeStopWait } from '../runtime/health/waits.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
@@ -107,6 +109,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
   #failure: RaftError | null = null;
   readonly #reporter: Reporter;
   readonly #lifecycle: Lifecycle;
+  readonly #gate: DeployGate;
 
   /** @throws RaftError `BAD_OPTION` naming the invalid option */
   constructor(options: RaftHostOptions<AnyKind>) {
@@ -142,6 +145,8 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     };
     const scheduling = { host: this.#groupHost.schedules, log: this.#groupHost.scheduleLog };
     OPERATIONS.define(this, () => createOperations(scheduling, () => viewOf('host', this.metrics())));
+    this.#gate = new DeployGate(this.#options);
+    GATE.define(this, () => this.#gate);
   }
 
   /** This host's id. */
@@ -366,11 +371,12 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       );
       await transport.start(
         ip,
-        receive,
+        this.#gate.wrap(receive),
         (error) => this.emit('error', error),
         (warning) => this.emit('warning', warning),
       );
       if (!driver.isRunning) throw new RaftError('NOT_RUNNING', 'this host is not running');
+      this.#gate.start(receive, driver.asSender());
       driver.start(isEmpty);
       driver.monitor.start(promisedMs);
     } catch (error) {
@@ -401,6 +407,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     // Stop the jobs before the first `await`, so that no leader-only work starts after `stop()` has been
     // called.
     void this.#stopJobs();
+    this.#gate.stop();
     this.#watchStore();
     await started?.catch(() => {});
     // Stop the jobs again, because a `start()` that was still in progress may have started new jobs.
@@ -424,6 +431,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
 
   /** Shuts down immediately, without a handover. `error` is the failure that caused the shutdown, if any. */
   async #shutDown(error: RaftError | null = null): Promise<void> {
+    this.#gate.stop();
     if (this.#driver !== null) this.#end(this.#driver, error);
     this.#failure = error;
     for (const group of this.#groups.values()) group.stopped(error);

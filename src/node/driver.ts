@@ -12,6 +12,7 @@ import { CoreElection } from '../runtime/core-election.js';
 import { DeadlineTimer } from '../runtime/deadline-timer.js';
 import { Dispatcher } from '../runtime/dispatcher.js';
 import { notRunning, stored, toRaftError } from '../runtime/errors.js';
+import type { Sender } from '../runtime/gate/send-check.js';
 import { MessageChecker } from '../runtime/health/message-checker.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
@@ -170,6 +171,18 @@ export class NodeDriver extends Mailbox {
    */
   peerHasFailedJob(ip: string): boolean {
     return this.core.peers.isNacos || this.#dispatcher.peersWithFailedJob.has(ip);
+  }
+
+  /** Returns what the deploy gate needs to know about this node. */
+  asSender(): Sender {
+    const { peers } = this.core;
+    return {
+      isHost: false,
+      members: () => peers.members,
+      follows: (ip) => peers.leader?.ip === ip,
+      hasAnswered: (ip) => this.messages?.hasAnswered(ip) === true,
+      warn: this.#hooks.warn,
+    };
   }
 
   /** See `Dispatcher.onQuery`. */

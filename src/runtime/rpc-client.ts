@@ -13,9 +13,11 @@ import type { Transport } from './transport.js';
  */
 const MAX_PEERS_PER_SIGNAL = 5;
 
+type Outbound = Omit<Transport, 'start' | 'stop'>;
+
 /** Sends requests with deadlines. Each request settles exactly once, even if the transport misbehaves. */
 export class RpcClient {
-  readonly #transport: Transport;
+  readonly #transport: Outbound;
   readonly #clock: Clock;
   readonly #deadlineMs: number;
   readonly #rpcStats: RpcStats;
@@ -33,7 +35,7 @@ export class RpcClient {
    * @param members returns the ids in the local member list
    */
   constructor(
-    transport: Transport,
+    transport: Outbound,
     clock: Clock,
     deadlineMs: number,
     rpcStats: RpcStats = new RpcStats(),

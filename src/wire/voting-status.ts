@@ -38,6 +38,14 @@ export interface VotingStatus {
   readonly health: ReportedHealth | null;
   /** Empty for a version that does not report them. */
   readonly jobFaults: readonly ReportedFault[];
+  /** Empty once the node has shown that it can call its peers, and for a version that does not check. */
+  readonly unreached: readonly Unreached[];
+}
+
+/** A voter that has not answered a follower since that follower started. */
+export interface Unreached {
+  readonly ip: string;
+  readonly reason: string;
 }
 
 /** An entry of `health.jobFaults`, without its redacted message. */
@@ -74,7 +82,12 @@ export function decodeVotingStatus(raw: unknown): VotingStatus {
     members,
     health: fields.has('health') ? readHealth(fields.object('health')) : null,
     jobFaults: fields.has('health') ? readFaults(fields.object('health')) : [],
+    unreached: fields.has('unreached') ? fields.list('unreached', MAX_MEMBERS, readUnreached) : [],
   };
+}
+
+function readUnreached(fields: Fields): Unreached {
+  return { ip: fields.ip('ip'), reason: fields.text('reason', MAX_TEXT) };
 }
 
 function readFaults(health: Fields): readonly ReportedFault[] {

@@ -37,6 +37,8 @@ export interface Agreement {
   readonly health: ReportedHealth | null;
   /** The groups that `--voters` has ignored. */
   readonly excused?: readonly ExcusedGroup[];
+  /** The problems that only `--strict` would count. */
+  readonly tolerated?: readonly string[];
 }
 
 /** Checks that every node responded and reports the same leader and term. */

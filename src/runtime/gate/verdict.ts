@@ -2,12 +2,16 @@
 import { nodeIdKey } from '../../core/node-id.js';
 import type { View } from '../../wire/state-view.js';
 import { type Agreement, agreementOf, type Finding, isDepartingLeader } from './agreement.js';
-import { voterExcuses, voterProblems, votersOf } from './voters.js';
+import { sendProblems, voterExcuses, voterProblems, votersOf } from './voters.js';
 
-/** How the gate reaches the members. */
+/** How the gate reaches and judges the members. */
 export interface Inquiry {
   readonly queryAll: () => Promise<readonly Finding[]>;
   readonly delay: (ms: number) => Promise<void>;
+  /** Whether a follower that cannot call its peers fails the gate. */
+  readonly isStrict: boolean;
+  /** Appended to the problem of a voter that did not respond. */
+  readonly adviceIfSilent?: string;
 }
 
 export interface Verdict extends Agreement {
@@ -17,30 +21,39 @@ export interface Verdict extends Agreement {
 /** Queries the members. The gate passes if the result has no problems. */
 export async function judgeVoters(inquiry: Inquiry): Promise<Verdict> {
   let findings = await inquiry.queryAll();
-  const waitMs = waitForOlderHostsMs(findings);
+  const waitMs = waitForOlderHostsMs(findings, inquiry);
   if (waitMs > 0) findings = await inquiry.delay(waitMs).then(inquiry.queryAll);
-  return { findings, ...agreementOfVoters(findings, waitMs > 0) };
+  return { findings, ...agreementOfVoters(findings, inquiry, waitMs > 0) };
 }
 
 /**
  * Returns how long to wait before querying again, if the gate fails only because older hosts do not report
  * their uptime. Such a host has finished its startup wait, so one election timeout later it has run for two.
  */
-function waitForOlderHostsMs(findings: readonly Finding[]): number {
+function waitForOlderHostsMs(findings: readonly Finding[], inquiry: Inquiry): number {
   const passes = (areOlderHostsSettled: boolean): boolean =>
-    agreementOfVoters(findings, areOlderHostsSettled).problems.length === 0;
+    agreementOfVoters(findings, inquiry, areOlderHostsSettled).problems.length === 0;
   if (passes(false) || !passes(true)) return 0;
   return Math.max(...findings.map(({ status }) => status?.groupReport?.leaderTimeoutMs ?? 0));
 }
 
 /** Like `agreementOf`, but ignores observers and requires every voter to be able to vote. */
-function agreementOfVoters(findings: readonly Finding[], areOlderHostsSettled: boolean): Agreement {
+function agreementOfVoters(
+  findings: readonly Finding[],
+  { isStrict, adviceIfSilent }: Inquiry,
+  areOlderHostsSettled: boolean,
+): Agreement {
   const statuses = findings.flatMap(({ status }) => status ?? []);
   const voters = new Set(votersOf(statuses).map(nodeIdKey));
   const isRelevant = (view: View): boolean => voters.has(nodeIdKey(view.ip)) || isDepartingLeader(view);
   const nodes = agreementOf(findings.filter(({ view }) => view !== null && isRelevant(view)));
   const excuses = voterExcuses(statuses, areOlderHostsSettled);
-  const problems = [...nodes.problems, ...voterProblems(statuses, excuses)];
+  const failedCalls = sendProblems(statuses);
+  const problems = [
+    ...nodes.problems,
+    ...voterProblems(statuses, excuses, adviceIfSilent),
+    ...(isStrict ? failedCalls : []),
+  ];
   const unreachable = agreementOf(findings.filter(({ status }) => status === undefined)).problems;
   const informed = statuses.find(({ health }) => typeof health?.failuresTolerated === 'number');
   return {
@@ -48,5 +61,6 @@ function agreementOfVoters(findings: readonly Finding[], areOlderHostsSettled: b
     problems: problems.length === 0 ? [] : [...unreachable, ...problems],
     health: nodes.health ?? informed?.health ?? null,
     excused: excuses.groups,
+    tolerated: isStrict ? [] : failedCalls,
   };
 }

@@ -22,7 +22,7 @@ export function voterExcuses(statuses: readonly VotingStatus[], areOlderHostsSet
 }
 
 /**
- * Returns a problem description for each voter that cannot vote yet. `raftbeat state --voters` succeeds only
+ * Returns a problem description for each voter that cannot vote yet. The gate passes only
  * if the result is empty.
  *
  * Both the voter and the leader are checked. The leader's report alone is not enough, because the leader
@@ -32,6 +32,7 @@ export function voterExcuses(statuses: readonly VotingStatus[], areOlderHostsSet
 export function voterProblems(
   statuses: readonly VotingStatus[],
   { waiting, nonVoting }: Excuses = voterExcuses(statuses),
+  adviceIfSilent = '',
 ): readonly string[] {
   if (statuses.length === 0) return ['no member responded'];
   if (statuses.every(({ memberIds }) => memberIds === null))
@@ -42,12 +43,21 @@ export function voterProblems(
   if (voters.length === 0) return statuses.map(({ ip }) => `${ip} does not know any voters yet`);
   return voters.flatMap((id) => {
     const status = statuses.find(({ ip }) => isSameNodeId(ip, id));
-    if (status === undefined) return `${id} did not respond; if it is running, pass its URL`;
+    if (status === undefined) return `${id} did not respond${adviceIfSilent}`;
     const problem =
       ownProblem(waiting.has(status) ? { ...status, rejoining: false, leaderless: 0 } : status) ??
       reportedProblem(id, statuses, nonVoting.has(status));
     return problem === null ? [] : `${id} ${problem}`;
   });
+}
+
+/** Describes each call that a follower cannot make, unless the gate has had no reply from that peer either. */
+export function sendProblems(statuses: readonly VotingStatus[]): readonly string[] {
+  return statuses.flatMap(({ ip, unreached }) =>
+    unreached
+      .filter((peer) => statuses.some((status) => isSameNodeId(status.ip, peer.ip)))
+      .map((peer) => `${ip} has not been able to call ${peer.ip}: ${peer.reason}`),
+  );
 }
 
 function ownProblem(status: VotingStatus): string | null {

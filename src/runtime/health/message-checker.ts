@@ -32,6 +32,7 @@ export class MessageChecker {
   readonly #options: CheckerOptions;
   readonly #owner: MessageOwner;
   readonly #warnedAt = new Map<string, number>();
+  readonly #responders = new Set<string>();
 
   constructor(options: CheckerOptions, owner: MessageOwner) {
     this.#options = options;
@@ -54,6 +55,7 @@ export class MessageChecker {
     }
     try {
       const decoded = decode();
+      this.#responders.add(from);
       const lost = lostFromExchange(request, raw);
       if (lost === null) this.#owner.rpcStats.validReply(from, type);
       else this.#reportMalformed(from, type, 'message to or from', { code: 'BAD_REPLY', message: lost });
@@ -64,6 +66,11 @@ export class MessageChecker {
       if (error.code === 'BAD_REQUEST') this.#reportMalformed(from, type, 'request to', error);
       throw error;
     }
+  }
+
+  /** Whether `readReply` has accepted a reply from `ip`. */
+  hasAnswered(ip: string): boolean {
+    return this.#responders.has(ip);
   }
 
   /** Reports a decoded inbound request that has lost an optional field. */

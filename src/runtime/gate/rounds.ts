@@ -1,0 +1,73 @@
+import { isSameNodeId } from '../../core/node-id.js';
+import { maskUrls } from '../short-error.js';
+import { type Finding, findingOf } from './agreement.js';
+import type { VotersCheck } from './check-voters.js';
+import type { GateClient, GateOptions } from './client.js';
+import { judgeVoters } from './verdict.js';
+import { votersOf } from './voters.js';
+
+export function stoppedResult(ip: string): VotersCheck {
+  return { ok: false, problems: [`${ip} is not running`] };
+}
+
+/** Answers `checkVoters` from one start to the next stop, with one round of requests at a time. */
+export class Rounds {
+  readonly #options: GateOptions;
+  readonly #client: GateClient;
+  #last: Promise<unknown> = Promise.resolve();
+  #next: Promise<VotersCheck> | null = null;
+  #endDelay: (() => void) | null = null;
+
+  constructor(options: GateOptions, client: GateClient) {
+    this.#options = options;
+    this.#client = client;
+  }
+
+  /** Joins the next round. The running one may hold a reply that a peer gave before it was restarted. */
+  next(): Promise<VotersCheck> {
+    this.#next ??= this.#last.then(() => {
+      this.#next = null;
+      return this.#run();
+    });
+    this.#last = this.#next;
+    return this.#next;
+  }
+
+  /** Closes the client, which ends every round at once. */
+  stop(): void {
+    this.#client.close();
+    this.#endDelay?.();
+  }
+
+  async #run(): Promise<VotersCheck> {
+    const { problems } = await judgeVoters({
+      queryAll: () => this.#queryAll(),
+      delay: (ms) => this.#delay(ms),
+      isStrict: true,
+    });
+    if (this.#client.isClosed) return stoppedResult(this.#options.ip);
+    return { ok: problems.length === 0, problems: problems.map(maskUrls) };
+  }
+
+  async #queryAll(): Promise<readonly Finding[]> {
+    const query = (ip: string): Promise<Finding> => findingOf(ip, this.#client.ask(ip, { type: 'state' }));
+    const own = await query(this.#options.ip);
+    if (own.status === undefined) return [own];
+    const { ip, leader } = own.status;
+    // A leader that is being removed is no longer listed as a voter.
+    const asked = new Set(votersOf([own.status])).add(leader ?? ip);
+    const peers = [...asked].filter((id) => !isSameNodeId(id, ip));
+    return [own, ...(await Promise.all(peers.map(query)))];
+  }
+
+  async #delay(ms: number): Promise<void> {
+    if (this.#client.isClosed) return;
+    await new Promise<void>((resolve) => {
+      const cancel = this.#options.clock.setTimer(resolve, ms);
+      this.#endDelay = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+}
