@@ -11,6 +11,8 @@ export interface Progress {
   from: number;
   /** Until this time, the last batches sent are considered in flight. */
   busyUntil: number;
+  /** Set while the follower is unreachable. Until this time, its messages carry only one batch. */
+  backlogDue?: number | undefined;
   /**
    * Whether the last reply did not count toward a quorum, because it came from a learner, a suspended member
    * or a replaced store.

@@ -54,9 +54,10 @@ export class Replication {
       const progress = this.#of(ip);
       const hasBatches = progress.from < this.#datums.last.seq && now >= progress.busyUntil;
       if (!isBeat && !(hasBatches && this.#isInHistory(progress))) continue;
-      const key = hasBatches ? `${progress.from}` : `beat ${progress.match}`;
+      const maxSize = hasBatches ? this.#takeSizeLimit(progress, now) : 0;
+      const key = hasBatches ? `${progress.from} ${maxSize}` : `beat ${progress.match}`;
       const group = groups.get(key);
-      if (group === undefined) groups.set(key, { to: [ip], data: this.#data(progress, hasBatches) });
+      if (group === undefined) groups.set(key, { to: [ip], data: this.#data(progress, hasBatches, maxSize) });
       else group.to.push(ip);
       if (hasBatches && this.#isInHistory(progress)) progress.busyUntil = now + this.#timing.requestTimeoutMs;
     }
@@ -74,6 +75,7 @@ export class Replication {
     }
     progress.store = store;
     progress.isExcluded = isExcluded;
+    progress.backlogDue = undefined;
     // The store check above must come first: with `sendBeatOnly`, a reply without data may be the only sign
     // that the follower lost its store.
     if (reply === undefined) return;
@@ -116,6 +118,8 @@ export class Replication {
     progress.busyUntil = IDLE;
     progress.sentAt = undefined;
     progress.isRejecting = isRejection(code);
+    // A `TIMEOUT` needs no limit, because waiting for the reply already spaces out the retries.
+    progress.backlogDue = code === 'UNREACHABLE' ? (progress.backlogDue ?? IDLE) : undefined;
   }
 
   /** Returns the record of `ip`, or undefined if this leader has none yet. */
@@ -180,13 +184,29 @@ export class Replication {
     return from >= this.#datums.since.seq;
   }
 
-  #data(progress: Progress, hasBatches: boolean): BeatData {
+  /**
+   * Returns the size limit for the batches that are sent at `now`. A request to a dead follower fails at once,
+   * so every write would resend its whole backlog. An unreachable follower therefore gets a full message only
+   * once per heartbeat interval, and otherwise one batch.
+   *
+   * Without the full messages, a follower whose replies are lost would get the same batch forever. Without
+   * the one batch, empty heartbeats would renew the lease of a leader whose transport rejects that batch.
+   */
+  #takeSizeLimit(progress: Progress, now: number): number {
+    if (progress.backlogDue !== undefined) {
+      if (now < progress.backlogDue) return ONE_BATCH;
+      progress.backlogDue = now + this.#timing.heartbeatMs;
+    }
+    return this.#maxMessageSize;
+  }
+
+  #data(progress: Progress, hasBatches: boolean, maxSize: number): BeatData {
     const committed = this.#datums.base;
     const { membersRevision } = this.#datums;
     if (!this.#isInHistory(progress))
       return { prev: NO_REVISION, batches: [], committed, membersRevision, catchUp: committed };
     const prev = this.#revisionAt(hasBatches ? progress.from : progress.match);
-    const batches = hasBatches ? this.#datums.after(progress.from, this.#maxMessageSize) : [];
+    const batches = hasBatches ? this.#datums.after(progress.from, maxSize) : [];
     return { prev, batches, committed, membersRevision };
   }
 
@@ -200,3 +220,6 @@ export class Replication {
 }
 
 const IDLE = -Infinity;
+
+/** The size limit that yields a single batch, because `Datums.after` returns at least one. */
+const ONE_BATCH = 0;
