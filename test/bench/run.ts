@@ -64,6 +64,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   burst: { programs: ['burst', 'burst/member'], needs: [], short: ['--schedules', '1000', '--rounds', '1'] },
   history: { programs: ['history'], needs: [], short: ['--schedules', '1000'] },
+  'record-writes': { programs: ['record-writes'], needs: [], short: ['--schedules', '25'] },
   overhead: {
     programs: ['overhead', 'overhead/service'],
     needs: [],
