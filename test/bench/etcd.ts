@@ -51,3 +51,27 @@ export function startEtcd(
   });
   return member;
 }
+
+/** The status that an etcd member reports. */
+export interface Status {
+  /** The member's own id. */
+  readonly id: string;
+  /** The leader's id, or '0' if there is no leader. */
+  readonly leader: string;
+  readonly term: number;
+}
+
+/** Returns the status of the member at the address `client`, or null if it does not answer. */
+export async function statusOf(client: string): Promise<Status | null> {
+  try {
+    const url = `${client}/v3/maintenance/status`;
+    const response = await fetch(url, { method: 'POST', body: '{}', signal: AbortSignal.timeout(500) });
+    const { header, leader = '0' } = (await response.json()) as {
+      header: { member_id: string; raft_term: string };
+      leader?: string;
+    };
+    return { id: header.member_id, leader, term: Number(header.raft_term) };
+  } catch {
+    return null;
+  }
+}

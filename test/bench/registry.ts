@@ -1,5 +1,5 @@
-// Compares the write performance of three-node raftbeat and etcd clusters on the same disk. With --datums N,
-// measures follower catch-up with N keys instead.
+// Compares the write performance of three-node raftbeat and etcd clusters on the same disk, with all nodes up
+// and with a follower down. With --datums N, measures follower catch-up with N keys instead.
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -19,7 +19,7 @@ const { values } = parseArgs({
 });
 const seconds = Number(values.seconds);
 /** The time limit for the whole run. */
-const LIMIT_MS = 1_000 * (1.3 * seconds + 20);
+const LIMIT_MS = 1_000 * (1.3 * seconds + 40);
 
 const directory = directoryOfRun();
 limitRun(LIMIT_MS);

@@ -1,21 +1,12 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type EtcdUrls, etcdUrls, startEtcd } from '../etcd.js';
+import { type EtcdUrls, etcdUrls, type Status, startEtcd, statusOf } from '../etcd.js';
 import type { Candidate, Failover } from './candidate.js';
 import { nowMs } from './watch.js';
 
 const POLL_MS = 5;
 const CALM_MS = 300;
-
-/** The status that an etcd member reports. */
-interface Status {
-  /** The member's own id. */
-  readonly id: string;
-  /** The leader's id, or '0' if there is no leader. */
-  readonly leader: string;
-  readonly term: number;
-}
 
 /** etcd's internal election, with its defaults: a 100 ms heartbeat and a 1 s election timeout. */
 export class EtcdServers implements Candidate {
@@ -50,7 +41,7 @@ export class EtcdServers implements Candidate {
     const [before] = await this.#agreed(this.clients.keys(), () => true);
     await delay(CALM_MS + Math.random() * CALM_MS);
     const places = [...this.clients.keys()];
-    const all = await Promise.all(places.map((at) => this.#status(at)));
+    const all = await Promise.all(places.map((at) => statusOf(this.clients[at] ?? '')));
     const place = all.findIndex((status) => status?.id === before?.leader);
     const victim = this.#members[place] as ChildProcess;
     const at = nowMs();
@@ -86,25 +77,10 @@ export class EtcdServers implements Candidate {
   ): Promise<readonly Status[]> {
     const asked = [...places];
     for (;;) {
-      const all = await Promise.all(asked.map((at) => this.#status(at)));
+      const all = await Promise.all(asked.map((at) => statusOf(this.clients[at] ?? '')));
       const good = all.filter((status) => status !== null && status.leader !== '0' && holds(status));
       if (good.length === asked.length || (any && good.length > 0)) return good as Status[];
       await delay(POLL_MS);
-    }
-  }
-
-  /** Returns null if the member does not answer. */
-  async #status(at: number): Promise<Status | null> {
-    try {
-      const url = `${this.clients[at]}/v3/maintenance/status`;
-      const response = await fetch(url, { method: 'POST', body: '{}', signal: AbortSignal.timeout(500) });
-      const { header, leader = '0' } = (await response.json()) as {
-        header: { member_id: string; raft_term: string };
-        leader?: string;
-      };
-      return { id: header.member_id, leader, term: Number(header.raft_term) };
-    } catch {
-      return null;
     }
   }
 }

@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { serve } from '../../support/worker.js';
-import { etcdUrls, startEtcd } from '../etcd.js';
+import { etcdUrls, startEtcd, statusOf } from '../etcd.js';
 import { type Load, load, type Order, VALUE_BYTES } from './load.js';
 
 const MEMBERS = 3;
@@ -12,6 +12,7 @@ const POLL_MS = 50;
 const [directory = ''] = process.argv.slice(2);
 const value = 'x'.repeat(VALUE_BYTES);
 const members: ChildProcess[] = [];
+let addresses: readonly string[] = [];
 let client: Etcd3 | null = null;
 
 const calls = {
@@ -19,8 +20,17 @@ const calls = {
   start: async () => {
     const { clients, peers } = await etcdUrls(MEMBERS);
     for (const at of clients.keys()) members.push(startMember(at, clients, peers));
-    client = new Etcd3({ hosts: [...clients] });
-    while (!(await put('ready'))) await delay(POLL_MS);
+    addresses = clients;
+    await connect(addresses);
+  },
+  /** Kills a follower. The client then uses only the other members, so that no write has to be retried. */
+  killFollower: async () => {
+    const statuses = await Promise.all(addresses.map(statusOf));
+    const at = statuses.findIndex((status) => status !== null && status.id !== status.leader);
+    const follower = members[at];
+    if (follower === undefined) throw new Error('no etcd follower responded');
+    follower.removeAllListeners('exit').kill('SIGKILL');
+    await connect(addresses.toSpliced(at, 1));
   },
   load: async (order: Order): Promise<Load> => load(async (key) => open().put(key).value(value), order),
 };
@@ -38,6 +48,12 @@ function startMember(at: number, clients: readonly string[], peers: readonly str
     process.exit(1);
   });
   return member;
+}
+
+async function connect(hosts: readonly string[]): Promise<void> {
+  client?.close();
+  client = new Etcd3({ hosts: [...hosts] });
+  while (!(await put('ready'))) await delay(POLL_MS);
 }
 
 function open(): Etcd3 {

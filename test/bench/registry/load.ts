@@ -21,6 +21,8 @@ export interface Load {
   readonly p99: number;
   readonly max: number;
   readonly errors: number;
+  /** The CPU use of the writers' process, in cores. */
+  readonly cores: number;
 }
 
 /** Runs concurrent writers for `ms`. Each writer waits for one write to finish before it starts the next. */
@@ -29,6 +31,7 @@ export async function load(write: (key: string) => Promise<unknown>, { writers, 
   let errors = 0;
   let count = 0;
   const startedAt = performance.now();
+  const cpuBefore = process.cpuUsage();
   const writer = async (): Promise<void> => {
     while (performance.now() < startedAt + ms) {
       const at = performance.now();
@@ -43,6 +46,7 @@ export async function load(write: (key: string) => Promise<unknown>, { writers, 
   };
   await Promise.all(Array.from({ length: writers }, writer));
   const seconds = (performance.now() - startedAt) / 1_000;
+  const { user, system } = process.cpuUsage(cpuBefore);
   latencies.sort((a, b) => a - b);
   return {
     opsPerSecond: latencies.length / seconds,
@@ -50,5 +54,6 @@ export async function load(write: (key: string) => Promise<unknown>, { writers, 
     p99: quantile(latencies, 0.99),
     max: quantile(latencies, 1),
     errors,
+    cores: (user + system) / 1e6 / seconds,
   };
 }

@@ -1,8 +1,9 @@
-/** A raftbeat node with HTTP, a file store and an in-process load generator. */
+/** A raftbeat node with HTTP or WebSockets, a file store and an in-process load generator. */
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
+import { WebSocketTransport } from 'raftbeat/websocket';
 import { serve } from '../../support/worker.js';
 import { type Load, load, type Order, VALUE_BYTES } from './load.js';
 import { WatchedTransport } from './watched-transport.js';
@@ -13,12 +14,12 @@ const FILLERS = 256;
 /** The backoff after a failed write. */
 const PAUSE_MS = 250;
 
-const [ip = '', members = '', directory = ''] = process.argv.slice(2);
-const transport = new WatchedTransport();
+const [ip = '', members = '', directory = '', transport = ''] = process.argv.slice(2);
+const http = new WatchedTransport();
 const raft = new RaftNode({
   ip,
   members: members === '' ? [] : members.split(','),
-  transport,
+  transport: transport === 'websocket' ? new WebSocketTransport() : http,
   store: new FileStore(`${directory}/${ip.replace(':', '-')}`),
   registry: true,
 });
@@ -56,8 +57,8 @@ const calls = {
   publish: async (key: string) => raft.publish(key, value),
   addPeer: async (other: string) => raft.addPeer(other),
   has: async (key: string) => raft.getDatum(key) !== null,
-  /** Returns the incoming traffic since the last call. */
-  traffic: async () => transport.takeTraffic(),
+  /** Returns the incoming HTTP traffic since the last call. */
+  traffic: async () => http.takeTraffic(),
   /** Returns the longest time for which the event loop was blocked since the last call, in ms. */
   loopBlocked: async () => {
     const longestMs = loop.max / 1e6 - RESOLUTION_MS;

@@ -8,6 +8,8 @@ import type { PeerCalls } from './raftbeat-peer.js';
 const PEER = fileURLToPath(new URL('registry/raftbeat-peer.mjs', import.meta.url));
 const POLL_MS = 5;
 
+type TransportName = 'http' | 'websocket';
+
 export interface Peer {
   readonly ip: string;
   worker: Worker<PeerCalls>;
@@ -17,13 +19,15 @@ export interface Peer {
 export class RaftbeatCluster {
   readonly #directory: string;
   readonly #execArgv: readonly string[];
+  readonly #transport: TransportName;
   readonly #peers: Peer[] = [];
   #members = '';
 
   /** @param execArgv Command-line options for `node` in each process. */
-  constructor(directory: string, execArgv: readonly string[] = []) {
+  constructor(directory: string, execArgv: readonly string[] = [], transport: TransportName = 'http') {
     this.#directory = directory;
     this.#execArgv = execArgv;
+    this.#transport = transport;
   }
 
   /** Starts three nodes with empty stores, and resolves when each knows the leader. */
@@ -55,6 +59,13 @@ export class RaftbeatCluster {
     return worker.ask('load', order);
   }
 
+  /** Kills a follower, which stays in the member list. */
+  async killFollower(): Promise<void> {
+    const follower = await this.find({ leads: false });
+    this.#peers.splice(this.#peers.indexOf(follower), 1);
+    await follower.worker.killed();
+  }
+
   /** Starts an empty peer that is not a member yet. */
   async joiner(): Promise<Peer> {
     const [ip = ''] = await freeAddresses(1);
@@ -83,7 +94,7 @@ export class RaftbeatCluster {
   }
 
   #newWorker(ip: string, members: string): Worker<PeerCalls> {
-    return new Worker<PeerCalls>(PEER, [ip, members, this.#directory], this.#execArgv);
+    return new Worker<PeerCalls>(PEER, [ip, members, this.#directory, this.#transport], this.#execArgv);
   }
 }
 
