@@ -3,24 +3,30 @@ import { type Datums, sizeOfOp } from './datums.js';
 import { RESERVED_PREFIX } from './members.js';
 import type { Write } from './writes.js';
 
-/** Registry size limits, in characters. */
+/** Registry size limits, in characters. Ki is 1,024, and Mi is 1,048,576. */
 export interface RegistryLimits {
-  /** The maximum key length. @default 1024 */
+  /** The maximum key length, at most 1,024. @default 1024 */
   readonly maxKeyLength: number;
-  /** The maximum length of a JSON-encoded value. @default 65536 */
+  /** The maximum length of a JSON-encoded value, at most 1,048,576. @default 65536 */
   readonly maxValueLength: number;
   /** The maximum size of uncommitted writes. Further writes fail with `BUSY`. @default 16 Mi */
   readonly maxTailSize: number;
   /**
    * The amount of committed log to retain. A follower that falls further behind must fetch a snapshot.
+   * Raise it if writes outpace that download.
    * @default 16 Mi
    */
   readonly maxHistorySize: number;
-  /** The maximum amount of data per message. A single value that exceeds it is still sent. @default 256 Ki */
+  /**
+   * The maximum amount of data per message. A node lowers it to fit its transport's limit. A single value that
+   * exceeds it is still sent.
+   * @default 256 Ki
+   */
   readonly maxMessageSize: number;
   /**
    * The maximum total size of keys and values, counting 64 characters of overhead per key. Writes that would
-   * exceed it fail with `TOO_LARGE`; removals are exempt.
+   * exceed it fail with `TOO_LARGE`, unless they shrink the data. A node warns with `LARGE_REGISTRY` at half
+   * of this size or at 256 Mi, whichever is less.
    *
    * @default no limit
    */

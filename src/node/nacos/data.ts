@@ -20,9 +20,12 @@ export class NacosData {
   }
 
   /**
-   * Sets `key`, and resolves once a quorum has acknowledged it. A follower forwards the call to the leader.
+   * Sets `key`, and resolves once a quorum has acknowledged it. A follower forwards the call to the leader,
+   * which runs one write at a time. For up to 5 s after an election, the call can time out, because followers
+   * reject a leader's writes until its first heartbeat.
    *
-   * @param key a Nacos key for service metadata or an instance list
+   * @param key a Nacos key for service metadata or an instance list, without `,`, `%` or `+`, and of at most
+   *   about 3,500 characters when URL-encoded
    * @param value a JSON object in the shape that Nacos expects for the key
    * @throws RaftError `BAD_REQUEST`, `NO_LEADER`, `NOT_LEADER`, `BUSY`, `UNKNOWN_PEER`, `NOT_RUNNING` or
    *   `UNSUPPORTED` if the write was not accepted; `TIMEOUT` (no quorum within 5 s) or `UNREACHABLE` if the

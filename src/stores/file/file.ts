@@ -90,6 +90,9 @@ export class FileStore implements RaftStore {
   /**
    * Locks and loads the store. The result is durable, even if the previous process was killed during a save.
    *
+   * It looks for the lock's owner in `/proc` on Linux, through a socket in `/tmp` on macOS, and through a named
+   * pipe on Windows. If that socket is deleted, a paused owner can lose its lock after 5 s.
+   *
    * @returns the last saved state, or null for a new store
    * @throws RaftError `STORE_IN_USE` with the owner's pid (even if this instance is the owner),
    *   `STORE_CORRUPT`, `STORE_MISMATCH`, `STORE_TOO_NEW`, `STORE_FAILED`

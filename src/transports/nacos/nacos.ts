@@ -44,7 +44,10 @@ export interface NacosTransportOptions
  * or 1.3.2. The protocol has no authentication: anyone who can reach the port can act as a member.
  *
  * If you mount it on your own server, create that server with `maxHeaderSize: 512 * 1024`, because Nacos
- * sends long URLs. Integers above 2^53 lose precision when they pass through a raftbeat node.
+ * sends long URLs. Under a path prefix, it does not see the requests of Nacos clients, and so cannot warn with
+ * `NACOS_CLIENTS`.
+ *
+ * Integers above 2^53 lose precision when they pass through a raftbeat node.
  */
 export class NacosTransport extends BaseHttpTransport {
   /** @internal */
