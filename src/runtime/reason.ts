@@ -1,4 +1,5 @@
 import { textOf } from '../core/errors.js';
+import { withoutColors } from './color-codes.js';
 
 /** How many errors to include. The limit also prevents endless recursion if the causes form a cycle. */
 const MAX_ERRORS = 10;
@@ -8,7 +9,7 @@ const PLAIN_OBJECT = '[object Object]';
 /**
  * Describes an error together with the errors that it wraps. The message alone is often useless: `fetch` only
  * says "fetch failed", and a failed connection to a host with several addresses is an `AggregateError` with
- * an empty message.
+ * an empty message. The result has no color codes.
  */
 export function reasonOf(error: unknown): string {
   let remaining = MAX_ERRORS;
@@ -21,7 +22,7 @@ export function reasonOf(error: unknown): string {
     const details = [...new Set(wrapped.map(describe))].filter((detail) => !own.includes(detail));
     return [own, details.join('; ')].filter((part) => part !== '').join(': ') || withoutMessage(current);
   };
-  return textOf(error, describe);
+  return withoutColors(textOf(error, describe));
 }
 
 /** Describes a thrown object that has no message, such as a `Response` or the body of an API's reply. */

@@ -1,5 +1,6 @@
 // Formats the output of `raftbeat schedules`. Names and errors come from the application, so all of it is sanitized.
 
+import { withoutColors } from '../../runtime/color-codes.js';
 import {
   canRunAgain,
   elapsedMsOf,
@@ -163,11 +164,16 @@ function time(ms: number | null | undefined): string {
 /** Returns an empty string if there are no rows. */
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   if (rows.length === 0) return '';
-  return tableOf([head, ...rows.map((row) => row.map((cell) => sanitize(String(cell))))]).trimEnd();
+  return tableOf([head, ...rows.map((row) => row.map((cell) => plain(String(cell))))]).trimEnd();
 }
 
 function lines(...texts: readonly string[]): string {
-  return texts.map(sanitize).join('\n');
+  return texts.map(plain).join('\n');
+}
+
+/** An older release reports errors with their color codes. */
+function plain(text: string): string {
+  return sanitize(withoutColors(text));
 }
 
 function paragraphs(...texts: readonly string[]): string {

@@ -1,5 +1,6 @@
-import type { HostMetrics, JobFault, RaftMetrics } from '../../wire/metrics-reply.js';
+import type { HostMetrics, JobFault, RaftMetrics, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import type { JobsReport, ScheduleReport } from '../../wire/schedules.js';
+import { withoutColors } from '../color-codes.js';
 import { redactFault, redactJobErrors } from '../health/health.js';
 import type { HostedSchedule } from '../jobs/schedule-host.js';
 
@@ -22,6 +23,9 @@ export function reportOf(
   errors: boolean,
 ): JobsReport {
   const shown = (fault: JobFault): JobFault => (errors ? fault : redactFault(fault));
+  // Older releases stored errors with their color codes.
+  const shownAttempt = ({ error, ...attempt }: ScheduleAttempt): ScheduleAttempt =>
+    errors && error !== undefined ? { ...attempt, error: withoutColors(error) } : attempt;
   return {
     ...view,
     nowMs,
@@ -29,12 +33,11 @@ export function reportOf(
     jobFaults: jobFaults.filter(({ schedule }) => schedule === undefined).map(shown),
     schedules: schedules.map((schedule): ScheduleReport => {
       const fault = schedule.fault();
-      const attempts = schedule.attempts();
       const unreadable = schedule.unreadable?.();
       return {
         ...schedule.status(),
         fault: fault && shown(fault),
-        attempts: errors ? attempts : attempts.map(({ error: _error, ...attempt }) => attempt),
+        attempts: schedule.attempts().map(shownAttempt),
         ...(unreadable && { unreadable: errors ? unreadable : { wasRead: unreadable.wasRead } }),
       };
     }),
