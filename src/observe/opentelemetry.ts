@@ -7,6 +7,7 @@ import {
   metrics,
   type Observable,
 } from '@opentelemetry/api';
+import { Exported } from './exported.js';
 import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
 
 export type { Watched } from './instruments.js';
@@ -18,10 +19,10 @@ const POLL_MS = 1_000;
  * Exports metrics to OpenTelemetry under names such as `raftbeat.leader`, with UCUM units and a
  * `raftbeat.ip` attribute. Requires `@opentelemetry/api`. Values are read only at collection time.
  *
- * The SDK cannot remove a series, so a gauge that no longer applies reports 0;
- * `raftbeat.failures_tolerated` reports -1.
+ * The SDK cannot remove a series, so a gauge that no longer applies reports 0.
+ * `raftbeat.failures_tolerated` and `raftbeat.schedule.lost_run` report -1, because 0 is a real result for them.
  *
- * @param watched one or more nodes or hosts
+ * @param watched one or more instances, each with its own node id or `label`
  * @param meter defaults to the global provider's `raftbeat` meter; the provider may be registered
  * later
  * @returns a function that stops exporting
@@ -52,9 +53,10 @@ function register(watched: Watched | readonly Watched[], meter: Meter): () => vo
   // applies is therefore set to its `absentValue`, a single time.
   let resets = new Map<string, Point>();
   let isEnded = false;
+  const exported = new Exported(watched, meter);
   const remove = (): void => meter.removeBatchObservableCallback(observe, [...observables.values()]);
   const observe = (result: BatchObservableResult): void => {
-    const snapshots = isEnded ? [] : [watched].flat().map((one) => one.metrics());
+    const snapshots = isEnded ? [] : exported.read();
     const points = resets;
     resets = new Map();
     for (const snapshot of snapshots)
@@ -73,6 +75,7 @@ function register(watched: Watched | readonly Watched[], meter: Meter): () => vo
   meter.addBatchObservableCallback(observe, [...observables.values()]);
   return () => {
     isEnded = true;
+    exported.end();
     if (resets.size === 0) remove();
   };
 }

@@ -2,6 +2,7 @@
 
 import { Counter, Gauge, type Registry } from 'prom-client';
 import type { HostMetrics, RaftMetrics } from '../wire/metrics-reply.js';
+import { Exported } from './exported.js';
 import { INSTRUMENTS, type Instrument, type Watched } from './instruments.js';
 
 export type { Watched } from './instruments.js';
@@ -10,11 +11,14 @@ export type { Watched } from './instruments.js';
 export type PrometheusRegistry = Pick<Registry, 'registerMetric' | 'removeSingleMetric'>;
 
 /**
- * Registers metrics with a Prometheus registry. Requires `prom-client`. Names start with
- * `raftbeat_`, durations are in seconds, counters end in `_total`, and every series has an `ip`
- * label. Values are read only at scrape time.
+ * Registers metrics with a Prometheus registry. Requires `prom-client` 13 or later, or its successor under
+ * that name: `npm install prom-client@npm:@prometheus-io/client`.
  *
- * @param watched every node and host to export; call this function once per registry
+ * Names start with `raftbeat_`, durations are in seconds, counters end in `_total`, and every series has an `ip`
+ * label. Values are read only at scrape time. A gauge that has no value is omitted.
+ *
+ * @param watched every instance to export, each with its own node id or `label`. Call this function once per
+ *   registry
  * @returns a function that unregisters the metrics
  * @throws Error from prom-client if the metrics are already registered
  *
@@ -31,9 +35,11 @@ export function exportToPrometheus(
   watched: Watched | readonly Watched[],
   registry: PrometheusRegistry,
 ): () => void {
-  const all = oncePerTurn(() => [watched].flat().map((one) => one.metrics()));
+  const exported = new Exported(watched, registry);
+  const all = oncePerTurn(() => exported.read());
   const names = INSTRUMENTS.map((instrument) => register(instrument, registry, all));
   return () => {
+    exported.end();
     for (const name of names) registry.removeSingleMetric(name);
   };
 }
