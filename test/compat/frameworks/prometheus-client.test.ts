@@ -1,0 +1,56 @@
+// Tests the successor of prom-client. It requires Node 22 or later, so it cannot be a dev dependency.
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { ROOT, readDocument } from '../../docs/documents.js';
+import { condaPrograms } from '../../support/conda.js';
+import { Project } from './project.js';
+
+const isRecent = Number.parseInt(process.versions.node, 10) >= 22;
+const programs = isRecent ? dirname(process.execPath) : await condaPrograms('node-24', 'nodejs=24');
+
+const programFor = (client: string): string => `
+  import { register } from '${client}';
+  import { RaftNode } from 'raftbeat';
+  import { exportToPrometheus } from 'raftbeat/prometheus';
+
+  async function main() {
+    const raft = new RaftNode({ ip: 'billing', preset: 'service' });
+    const end = exportToPrometheus(raft, register);
+    await raft.elect();
+    await register.metrics(); // a second scrape must not add to the counters
+    console.log(await register.metrics());
+    end();
+    console.log('left:', register.getMetricsAsArray().length);
+    await raft.stop();
+  }
+  main();`;
+
+test.runIf(programs !== null)("metrics reach @prometheus-io/client after the manual's command", async () => {
+  const project = new Project(programs!);
+  onTestFinished(() => project.remove());
+  project.write('package.json', '{ "private": true }');
+  await project.install('@prometheus-io/client', '@types/node@22');
+  const [, packages] = /^npm install (.*@prometheus-io.*)$/m.exec(
+    readDocument('src/docs/monitoring.md').text,
+  )!;
+  await project.exec('npm', 'install', ...packages!.split(' '));
+  await project.exec('npm', 'ls', '--all');
+  expect(JSON.parse(project.read('node_modules/prom-client/package.json')).name).toBe(
+    '@prometheus-io/client',
+  );
+
+  // The alias is a second copy of the package, and an application may take its registry from either copy.
+  project.write('alias.mts', programFor('prom-client'));
+  project.write('direct.mts', programFor('@prometheus-io/client'));
+  project.write('direct.cts', programFor('@prometheus-io/client'));
+  const compilerOptions = { strict: true, module: 'NodeNext', types: ['node'], skipLibCheck: true };
+  project.write('tsconfig.json', JSON.stringify({ compilerOptions }));
+  await project.exec('node', join(ROOT, 'node_modules/typescript/bin/tsc'));
+  for (const file of ['alias.mjs', 'direct.mjs', 'direct.cjs']) {
+    const output = await project.exec('node', file);
+    expect(output, file).toContain('raftbeat_leader{ip="billing"} 1\n');
+    expect(output, file).toContain('raftbeat_elections_won_total{ip="billing"} 1\n');
+    expect(output, file).toContain('raftbeat_errors_total{ip="billing",code="JOB_FAILED"} 0\n');
+    expect(output, file).toContain('left: 0\n');
+  }
+});
