@@ -5,7 +5,8 @@ import { L } from '../../support/constants.js';
 import { type Instance, type Kind, Service } from '../../support/schedules/service.js';
 import { sweep, sweepOr } from '../../support/sweeps.js';
 
-const SEVERAL = /Several jobs are failing here.*restart or stop this instance$/;
+const SEVERAL =
+  /Several jobs are failing here.*restart or stop this instance\. .*examples\/recipes\/roles\.ts$/;
 
 class Trial {
   readonly service: Service;

@@ -1,0 +1,85 @@
+/**
+ * One election per role, for jobs that must not affect each other. Jobs that share an election move together, so
+ * a mailer that fails everywhere can keep a poller on a broken instance. Here, each job moves by itself.
+ *
+ *     DATABASE_URL=postgres://localhost/billing node --import tsx examples/recipes/roles.ts
+ *
+ * - Start a role only in the processes that register its jobs. Any other process could lead it, and run nothing.
+ * - Store the highest fencing token per role. With one stored token, the highest would lock the other roles out.
+ * - A job that changes its role has two leaders during that deploy. Remove a `whileLeader` job in one deploy, and
+ *   add it in the next. Pause a schedule before you move it, and do not let it keep its old `record`.
+ * - Use few roles. In each process, a role opens up to two connections besides the pool, and its schedules may
+ *   open two more. PostgreSQL allows 100 by default.
+ * - Roles do not spread load. One process can lead them all.
+ * - Give each role its own dashboard path, as in `app.use('/jobs/mailer', dashboard(mailer, { token }))`.
+ * - Export the metrics with `exportToPrometheus(roles, register)`. Copy the `NoLeader` alert for each role, and add
+ *   a matcher such as `ip=~"mailer@.*"` to its selectors.
+ * - The NestJS module knows only its own elector, so start and stop any other role yourself.
+ *
+ * On nodes, use a group for each job instead (see src/docs/groups.md). A group's schedules need a `record`.
+ */
+import { hostname } from 'node:os';
+import { setTimeout as sleep } from 'node:timers/promises';
+import pg from 'pg';
+import type { LeaderContext } from 'raftbeat';
+import { type Jobs, startJobs } from 'raftbeat/jobs';
+import { inPostgres } from 'raftbeat/replicas';
+
+const pool = new pg.Pool({ connectionString: process.env['DATABASE_URL'] });
+// Without this listener, a database restart would end the process.
+pool.on('error', (error) => console.error(`PostgreSQL: ${error.message}`));
+
+async function startRole(role: string): Promise<Jobs> {
+  const jobs = await startJobs({
+    record: inPostgres(pool, `billing-${role}`, { schema: 'public' }),
+    label: `${role}@${hostname()}:${process.pid}`, // roles with the same label would merge their metrics
+  });
+  return jobs.on('error', (error) => console.error(`${role}:`, error));
+}
+
+const roles = await Promise.all([startRole('poller'), startRole('mailer')]);
+const [poller, mailer] = roles;
+
+// Both handlers wait for every role, even if one fails to stop.
+async function stopRoles(crashed: boolean): Promise<void> {
+  await Promise.all(roles.map((role) => role.stop({ crashed }).catch(console.error)));
+}
+
+let isStopping = false;
+async function shutDown(): Promise<void> {
+  if (isStopping) return; // a signal can arrive twice
+  isStopping = true;
+  await stopRoles(false);
+  await pool.end();
+  process.exit();
+}
+process.on('SIGTERM', shutDown).on('SIGINT', shutDown);
+
+let hasCrashed = false;
+function crash(error: unknown): void {
+  if (hasCrashed) return;
+  hasCrashed = true;
+  process.exitCode = 1;
+  setTimeout(() => process.exit(1), 3_000); // in case the network hangs
+  void stopRoles(true).finally(() => process.exit(1));
+  try {
+    console.error(error);
+  } catch {} // logging can fail too
+}
+process.on('uncaughtException', crash).on('unhandledRejection', crash);
+
+async function poll({ signal, fencingToken }: LeaderContext): Promise<void> {
+  while (!signal.aborted) {
+    console.log(`polling with token ${fencingToken}`);
+    await sleep(1_000, undefined, { signal });
+  }
+}
+
+async function mail({ signal, fencingToken }: LeaderContext): Promise<void> {
+  while (!signal.aborted) {
+    console.log(`mailing with token ${fencingToken}`);
+    await sleep(1_000, undefined, { signal });
+  }
+}
+
+await Promise.all([poller.whileLeader(poll, { retry: true }), mailer.whileLeader(mail, { retry: true })]);
