@@ -107,4 +107,4 @@ function slowJobText(handoverMs: number): string {
 }
 
 const NOT_AWAITED =
-  "a handover did not wait for a job, because it was requested from that job's async context. The job is still running and may overlap with the next leader's job. If the job made the call, make it the last step. Otherwise, as in an unhandledRejection handler, wrap the call: outsideJob(() => raft.stop())";
+  "a handover did not wait for a job, because it was requested from that job's async context. The job is still running and may overlap with the next leader's job. If the job made the call, make it the last step. In an unhandledRejection or uncaughtException handler, call stop({ crashed: true }). Elsewhere, as in a route of a server that the job started, wrap the call: outsideJob(() => raft.stop())";

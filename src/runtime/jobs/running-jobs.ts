@@ -33,9 +33,15 @@ const runningInProcess = new Set<Invocation>();
  * `leave()` or `removePeer()`, that method waits for every job. Example:
  * `await outsideJob(() => raft.stop())`.
  *
- * Use it in code that can inherit a job's async context without being part of the job, such as an
- * `unhandledRejection` handler or a server that the job opened. If the job itself awaits such a call, the
- * handover takes the full `handoverMs`.
+ * Use it in code that inherits a job's async context without being part of the job, such as a route of a
+ * server that the job started. In an `unhandledRejection` or `uncaughtException` handler, call
+ * `stop({ crashed: true })` instead.
+ *
+ * A scheduled run also needs it to stop its instance, but must not await it. The run then succeeds, although
+ * without a run lease, `SCHEDULE_INTERRUPTED` is still reported.
+ *
+ * A job that awaits such a call delays it by `handoverMs`, or by a leased run's `timeoutMs`. In browsers, and
+ * on Node 21 to 22.2, so does a job that awaits a plain `stop()`.
  */
 export function outsideJob<T>(call: () => T): T {
   return callers?.getStore() === undefined ? call() : callers.run([], call);
