@@ -69,8 +69,8 @@ export async function startJobs(options: ReplicaOptions<AnyKind>): Promise<Jobs>
   const defaultLeaseMs = Math.max(DEFAULT_RUN_LEASE_MS, minRunLeaseMs(host));
   const schedule: Jobs['schedule'] = (given, job) => {
     const resolved = resolveSchedule(given);
-    // An invalid `maxAbandoned` only warns, because earlier versions accepted it as an unknown option.
-    const invalid = ignoredValues(given).find(({ name }) => name !== 'maxAbandoned');
+    // These two only warn, because earlier versions accepted them as unknown options.
+    const invalid = ignoredValues(given).find(({ name }) => name !== 'maxAbandoned' && name !== 'firstRun');
     if (invalid !== undefined) throw new RaftError('BAD_OPTION', invalid.problem);
     const { name, record = recordBeside(lease, name), runLeaseMs = defaultLeaseMs } = resolved;
     // A signal can stop the replica while the program is still starting. A schedule would keep that process alive.
