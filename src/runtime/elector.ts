@@ -4,7 +4,8 @@ import type { JobOptions, LeaderContext, WaitOptions } from './jobs/types.js';
 
 /**
  * Anything that takes part in an election: a `RaftNode`, a `RaftGroup` or a `Replica`. Use it as the type of
- * a parameter that accepts all three.
+ * a parameter that accepts all three. For `start()`, `stop()` and `metrics()`, which a group leaves to its
+ * host, use `RaftNode | Replica`.
  *
  * `isLeader()` is never true in two processes at once, provided that every clock runs within `clockDrift` of
  * real time, and that the stores or the shared record lose no acknowledged write.
@@ -59,18 +60,34 @@ export interface Elector {
    * returned signal is aborted when that leadership ends; call `elect` again to wait until this process is
    * re-elected. A node or a replica is started first if necessary.
    *
+   * If the elector stops first, the call rejects with `NOT_RUNNING`. Catch that error, or a standby ends with
+   * a stack trace on SIGTERM.
+   *
    * @throws any RaftError that `waitForLeader` or `start` throws
+   *
+   * @example
+   * ```ts
+   * import { fromEnv } from 'raftbeat/env';
+   *
+   * const raft = fromEnv();
+   * const leadership = await raft.elect().catch((error) => {
+   *   if (error.code !== 'NOT_RUNNING') throw error;
+   * });
+   * if (leadership) console.log('running the job with token', leadership.fencingToken);
+   * ```
    */
   elect(options?: WaitOptions): Promise<LeaderContext>;
 
   /**
    * Runs `job` each time this process becomes the leader, and aborts the job's signal when leadership ends. A
    * new run never starts before the previous one has ended. Resolves when the elector stops, the host leaves
-   * the group, or `options.signal` is aborted.
+   * the group, or `options.signal` is aborted, which also ends the job.
    *
    * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits
    * `error` instead and runs the job again. If the job throws after its signal was aborted, the error is only
-   * emitted as an event. If that error is an abort error, it is ignored.
+   * emitted, as `LISTENER_FAILED`. An `AbortError` or the signal's reason is ignored.
+   *
+   * The job runs in the `AsyncLocalStorage` context of this call. Heartbeats and event listeners do not.
    *
    * @throws the job's error, or RaftError `STORE_FAILED` or `INTERNAL` if a failure stops the elector
    *

@@ -29,15 +29,22 @@ export interface JobOptions extends WaitOptions {
   /**
    * Identifies the job in errors, in `metrics()` and on the dashboard. The default is the name of the job
    * function, or `unnamed`. Jobs that share a name are numbered: `poll`, `poll #2`.
+   *
+   * If two jobs use the same function or method, as `a.run.bind(a)` and `b.run.bind(b)` do, give each its own
+   * name. Otherwise, starting one clears the other's failure.
    */
   readonly name?: string | undefined;
   /**
    * Whether to run the job again after it throws. Either way, leadership is handed over so that every node
-   * can try the job. With `false`, `whileLeader` rejects. With `true`, an `error` event (`JOB_FAILED`)
-   * reports the failure, and this node backs off before it runs the job again. The backoff starts at 2
-   * election timeouts and doubles with each failure, up to 20 election timeouts. The node can still lead and
-   * run its other jobs during that backoff. While a scheduled run is in progress, the handover waits for the
-   * job's third failure in a row, and up to an hour longer if that attempt is a retry or the only one.
+   * can try the job.
+   *
+   * With `true`, an `error` event (`JOB_FAILED`) reports the failure, and the job backs off on this node. The
+   * backoff starts at 2 election timeouts and doubles with each failure, up to 20. A scheduled run in progress
+   * delays the handover; see "Failed jobs" in protocol.md.
+   *
+   * With `false`, `whileLeader` rejects. If you catch the error, call `whileLeader` again with the same
+   * function. Until then, this node warns with `JOB_NOT_RUNNING` whenever it leads, and hands over less and
+   * less often. A single node stays the leader, and also emits `JOB_FAILED`.
    *
    * @default false
    */

@@ -2,8 +2,19 @@ import { once } from 'node:events';
 import { createServer, request } from 'node:http';
 import { connect } from 'node:net';
 import { describe, expect, test } from 'vitest';
-import { recipesOf } from '../../docs/documents.js';
+import { readDocument, recipesOf, type Snippet } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
+
+/** Returns the program in a file, or else its `@example`, that contains `text`, and replaces that text. */
+function programIn(path: string, text: string, replacement: string): Snippet {
+  const page = readDocument(path).text;
+  const code = page
+    .split(/```(?:ts)?/)
+    .find((part) => part.includes(text))
+    ?.replaceAll(/^ {3}\*/gm, '');
+  if (code === undefined) throw new Error(`no program in ${path} contains ${text}`);
+  return { name: path, code: code.replace(text, replacement), language: 'ts', kind: 'service', page };
+}
 
 test('the signal handler of shutdown.md finishes a request and exits, despite a second SIGINT and an unused connection', async () => {
   await using workspace = await Workspace.create();
@@ -48,9 +59,13 @@ test('the signal handler of shutdown.md frees its port while stop() still waits 
   expect(run.stdout).toContain('the job has ended');
 });
 
-describe('the node:cluster program of shutdown.md', () => {
+describe('the recipe for node:cluster', () => {
   const slowEnd = 'await new Promise((resolve) => setTimeout(resolve, 200)); $&';
-  const recipe = recipesOf('src/docs/shutdown.md')("console.log('the job has ended');", slowEnd);
+  const recipe = programIn(
+    'examples/recipes/cluster-workers.ts',
+    "console.log('the job has ended');",
+    slowEnd,
+  );
 
   /** Sends `signal` to the primary. The run ends when all workers have closed their output too. */
   async function stop(code: string, signal: NodeJS.Signals) {
@@ -100,7 +115,8 @@ describe('the node:cluster program of shutdown.md', () => {
 
 test('a standby that awaits elect() ends on SIGTERM without a stack trace', async () => {
   await using workspace = await Workspace.create();
-  const recipe = recipesOf('src/docs/shutdown.md')(
+  const recipe = programIn(
+    'src/runtime/elector.ts',
     'const leadership',
     "await raft.start(); console.log('waiting'); $&",
   );
@@ -112,4 +128,24 @@ test('a standby that awaits elect() ends on SIGTERM without a stack trace', asyn
   run.signal('SIGTERM');
   expect(await run.ends(), run.output).toBe(null);
   expect(run.output).not.toMatch(/NOT_RUNNING|running the job/);
+});
+
+test.each([
+  ['a signal', "process.kill(process.pid, 'SIGTERM')", 0],
+  // A crash waits for the job only if the node has led for an election timeout.
+  ['an unhandled rejection', "setTimeout(() => Promise.reject(new Error('boom')), 5_100)", 1],
+])('the recipe for close-with-grace lets the job end after %s', async (_what, trigger, exitCode) => {
+  await using workspace = await Workspace.create();
+  const job = `async ({ signal }) => {
+    ${trigger};
+    await new Promise((resolve) => signal.addEventListener('abort', () => setTimeout(resolve, 50)));
+    console.log('last step');
+  }`;
+  const recipe = programIn(
+    'examples/recipes/close-with-grace.ts',
+    "() => console.log('running the job')",
+    job,
+  );
+  const run = workspace.run([workspace.add(recipe)]);
+  expect([await run.ends(), run.stdout], run.stderr).toEqual([exitCode, 'last step\n']);
 });

@@ -1,29 +1,25 @@
-// Runs the manual's check of an instance in two NestJS processes, whose own pool can be closed with SIGUSR2.
+// Runs the example's check of an instance in two NestJS processes, whose own pool can be closed with SIGUSR2.
 import { transformSync } from 'esbuild';
 import { expect, onTestFinished, test } from 'vitest';
-import { fragmentOf } from '../../docs/documents.js';
+import { readDocument } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { findMariadb, startMysql } from '../../support/servers/mysql.js';
 
 const product = await findMariadb();
-const check = fragmentOf('src/docs/frameworks.md', 'class PoolCheck');
+const check = readDocument('examples/nestjs/pool-check.ts').text;
 
 const PROGRAM = `
 import 'reflect-metadata';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Inject, Injectable, Module } from '@nestjs/common';
+import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { createPool } from 'mysql2/promise';
 import { inMysql } from 'raftbeat/mysql';
-import { ELECTOR, LeaderInterval, RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
+import { LeaderInterval, RaftbeatModule } from 'raftbeat/nestjs';
 import { Replica } from 'raftbeat/replicas';
 
 const url = process.env.DATABASE_URL;
-class Db {
-  pool = createPool(url);
-}
 ${check}
-Inject(Db)(PoolCheck, undefined, 0);
+const db = { provide: Db, useValue: { pool: createPool(url) } };
 class Reports {
   constructor(@Inject(Db) private db) {}
   @LeaderInterval(1_000, { record: () => inMysql(url, 'billing-outbox') })
@@ -36,7 +32,7 @@ const raftbeat = RaftbeatModule.forRoot({
   elector: (shared) => new Replica({ ...shared, record: inMysql(url, 'billing') }),
   schedules: { record: () => inMysql(url, 'billing-schedules') },
 });
-@Module({ imports: [raftbeat], providers: [Db, PoolCheck, Reports] })
+@Module({ imports: [raftbeat], providers: [db, PoolCheck, Reports] })
 class App {}
 const app = await NestFactory.createApplicationContext(App);
 process.on('SIGUSR2', () => app.get(Db).pool.end());
