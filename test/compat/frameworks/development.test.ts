@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, test } from 'vitest';
 import { IS_BRIEF, versions } from '../../support/brief.js';
 import { until } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
-import { plainProgram, programWithRecipes } from './development/programs.js';
+import { jobsModule, plainProgram, programWithRecipes, splitProgram } from './development/programs.js';
 import { Session, type Tool } from './development/session.js';
 import { Project } from './project.js';
 
@@ -67,6 +67,30 @@ describe.for(PACKAGES)('%s', (packages) => {
       await delay(200);
     }
     expect(await session.versionsSince(3), session.run.output).toEqual([3]);
+  });
+
+  test.concurrent('under Vite, edits of an imported module replace its schedule and its poller', async ({
+    expect,
+  }) => {
+    await using session = new Session(project, 'Vite', splitProgram(), SINGLE, { 'work.mjs': jobsModule(0) });
+    for (let version = 0; version <= EDITS; version++) {
+      if (version > 0) session.save(jobsModule(version), 'work.mjs');
+      expect(await session.versionsSince(version), session.run.output).toEqual([version]);
+    }
+    expect(new Set(session.run.stdout.match(/pollers: \d+/g))).toEqual(new Set(['pollers: 1']));
+  });
+
+  test.concurrent('under Vite, a module that imports jobs to register a schedule is sent to the manual', async ({
+    expect,
+  }) => {
+    const main = (version: number): string =>
+      `import { jobs } from './jobs.mjs'; ${jobsModule(version)} registerJobs(jobs);`;
+    const files = { 'jobs.mjs': splitProgram('export { jobs };') };
+    await using session = new Session(project, 'Vite', main(0), SINGLE, files);
+    await session.versionsSince(0);
+    session.save(main(1));
+    const [error] = await session.run.says(/"report" is already registered.*\n/);
+    expect(error).toContain('see "Vite" in development.md');
   });
 
   describe.runIf(withPostgres).concurrent('on PostgreSQL', () => {

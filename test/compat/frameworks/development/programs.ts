@@ -39,6 +39,26 @@ export function programWithRecipes(version: number): string {
   return replaced(withPool, /^const jobs = .*\n/m, recipe('restart(') + recipe('SIGTERM'));
 }
 
+/** Returns the program with every recipe, and with `ending` in place of its schedule. */
+export function splitProgram(
+  ending = "import { registerJobs } from './work.mjs'; registerJobs(jobs);",
+): string {
+  return replaced(programWithRecipes(0), /^jobs\.schedule[\s\S]*/m, ending);
+}
+
+/** Returns a module whose function registers a schedule, and a poller that counts its running copies. */
+export function jobsModule(version: number): string {
+  return `export function registerJobs(jobs) {
+    ${/^jobs\.schedule[\s\S]*/m.exec(plainProgram(version))?.[0]}
+    void jobs.whileLeader(async ({ signal }) => {
+      globalThis.pollers = (globalThis.pollers ?? 0) + 1;
+      console.log('pollers: ' + globalThis.pollers);
+      await new Promise((done) => signal.addEventListener('abort', done));
+      globalThis.pollers--;
+    });
+  }`;
+}
+
 /** Adds the server that keeps a service alive, and avoids top-level await, which CommonJS lacks. */
 export function asService(program: string): string {
   const imports = /^import .*\n/gm;

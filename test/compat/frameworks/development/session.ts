@@ -32,11 +32,18 @@ export class Session implements AsyncDisposable {
   readonly #tool: Tool;
   readonly #directory: string;
 
-  constructor(project: Project, tool: Tool, program: string, env: NodeJS.ProcessEnv) {
+  constructor(
+    project: Project,
+    tool: Tool,
+    program: string,
+    env: NodeJS.ProcessEnv,
+    modules: Readonly<Record<string, string>> = {},
+  ) {
     this.#tool = tool;
     this.#directory = mkdtempSync(join(project.root, 'app-'));
     writeFileSync(join(this.#directory, 'tsconfig.json'), JSON.stringify(TSCONFIG));
     writeFileSync(join(this.#directory, 'vite-server.mjs'), VITE_SERVER);
+    for (const [file, code] of Object.entries(modules)) this.save(code, file);
     this.save(program);
     const [, command, ...args] = TOOLS[tool];
     const script = command === 'node' ? [] : [project.bin(command)];
@@ -49,8 +56,7 @@ export class Session implements AsyncDisposable {
     );
   }
 
-  save(program: string): void {
-    const [file] = TOOLS[this.#tool];
+  save(program: string, file: string = TOOLS[this.#tool][0]): void {
     const source = this.#tool === 'Vite' ? program : asService(program);
     const code = file.endsWith('.cjs') ? transformSync(source, { format: 'cjs' }).code : source;
     writeFileSync(join(this.#directory, file), code);
