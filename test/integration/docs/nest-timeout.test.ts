@@ -1,20 +1,19 @@
 import { transformSync } from 'esbuild';
 import { expect, test } from 'vitest';
-import { fragmentOf } from '../../docs/documents.js';
+import { readDocument } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 
-const feeds = fragmentOf('src/docs/frameworks.md', 'class Feeds');
+const [options] = /\{ firstRun: .*?\}/.exec(readDocument('src/docs/frameworks.md').text) ?? [];
 const PROGRAM = `
 import 'reflect-metadata';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Inject, Injectable, Module } from '@nestjs/common';
+import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import type { RaftNode } from 'raftbeat';
-import { ELECTOR, type LeaderContext, LeaderInterval, RaftbeatModule, WhileLeader } from 'raftbeat/nestjs';
-import type { Replica } from 'raftbeat/replicas';
-import { controlSchedule } from 'raftbeat/schedule';
+import { LeaderInterval, RaftbeatModule } from 'raftbeat/nestjs';
 
-${feeds.replace('sync() {}', "sync() { console.log('synced'); }")}
+class Feeds {
+  @LeaderInterval('sync', 6 * 3_600_000, ${options})
+  sync() { console.log('synced'); }
+}
 @Module({ imports: [RaftbeatModule.forRoot()], providers: [Feeds] })
 class App {}
 await NestFactory.createApplicationContext(App);
