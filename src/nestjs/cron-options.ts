@@ -16,14 +16,6 @@ const UNSUPPORTED: Readonly<Record<string, string>> = {
   unrefTimeout: 'Remove it, and set RAFTBEAT_DISABLED=1 in scripts that must exit',
 };
 
-/** The aliases that only `@Cron` accepts. */
-const ALIASES: ReadonlyMap<unknown, string> = new Map([
-  ['@secondly', '* * * * * *'],
-  ['@minutely', '* * * * *'],
-  ['@weekdays', '0 0 * * 1-5'],
-  ['@weekends', '0 0 * * 0,6'],
-]);
-
 /** Matches a class name that a minifier chose, or the random name that Nest's `mixin()` gives. */
 const UNSTABLE_NAME = /^(?:.{0,2}|[\da-f]{21})$/;
 
@@ -92,7 +84,6 @@ function withDayWildcards(cron: string): string {
 function checkExpression(cron: unknown): void {
   if (typeof cron === 'object' && cron !== null)
     reject('a date is not supported. Use a cron expression, or wait for the date in a @WhileLeader method');
-  if (ALIASES.has(cron)) reject(`${cron} is not supported. Write '${ALIASES.get(cron)}' instead`);
 }
 
 function checkOptions(decorator: string, options: object): void {

@@ -78,10 +78,14 @@ function warnOfOptions(
  * Logs the next run, and warns about likely mistakes. A valid but unintended expression or time zone would
  * otherwise go unnoticed.
  */
-function announce(raft: ScheduleTarget, { name, calendar, clock, reports }: Registration): void {
+function announce(raft: ScheduleTarget, { name, calendar, clock, reports, signal }: Registration): void {
   const upcoming = (count: number): string => calendar.upcoming(clock.wallNow(), count).map(iso).join(', ');
-  for (const misread of findMisreads(calendar))
-    reports.warn('SCHEDULE_AMBIGUOUS', `${misread}. As written, it next runs at ${upcoming(3)}`);
+  // An aborted signal is the way to check an expression, or to get the controls of a removed schedule.
+  const willRun = signal?.aborted !== true;
+  const runs = willRun ? 'next runs' : 'would run';
+  for (const misread of findMisreads(calendar.cron, calendar.timeZone))
+    reports.warn('SCHEDULE_AMBIGUOUS', `${misread}. As written, it ${runs} at ${upcoming(3)}`);
+  if (!willRun) return;
   const definition = `${JSON.stringify(calendar.cron)} in ${calendar.timeZone}`;
   SCHEDULING.of(raft).log?.(
     name,

@@ -3,6 +3,7 @@ import { checkOption, RaftError, shortText } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { formatInterval, isInterval, multiplesBackwards, nextMultiple, parseInterval } from './interval.js';
 import { hasFixedLateTime, midnightGapTick } from './midnight-gap.js';
+import { plainSpelling } from './spellings.js';
 import { wrappingRangeAdvice } from './wrapping-range.js';
 import { steadyOffsetMs } from './zone-offset.js';
 
@@ -35,6 +36,7 @@ const previousMatch: Search = (cron, from) => cron.previousRuns(1, new Date(from
  * the epoch. The code calls such a scheduled time a tick.
  */
 export class Calendar {
+  /** The expression as the application wrote it, apart from whitespace. */
   readonly cron: string;
   readonly timeZone: string;
   /**
@@ -42,6 +44,8 @@ export class Calendar {
    * interval has the same id in every spelling and time zone, because it has the same times.
    */
   readonly id: string;
+  /** The expression that is parsed and stored. */
+  readonly #plain: string;
   /** Null for a cron expression. */
   readonly #intervalMs: number | null;
   readonly #mayHitMidnightGap: boolean;
@@ -70,10 +74,11 @@ export class Calendar {
     );
     validZones.add(timeZone);
     this.cron = cron.trim().replaceAll(/\s+/g, ' ');
+    this.#plain = plainSpelling(this.cron);
     this.timeZone = timeZone;
     this.id =
-      this.#intervalMs === null ? `${this.cron} ${timeZone}` : `${formatInterval(this.#intervalMs)} UTC`;
-    this.#mayHitMidnightGap = timeZone !== 'UTC' && hasFixedLateTime(this.cron);
+      this.#intervalMs === null ? `${this.#plain} ${timeZone}` : `${formatInterval(this.#intervalMs)} UTC`;
+    this.#mayHitMidnightGap = timeZone !== 'UTC' && hasFixedLateTime(this.#plain);
     if (this.#intervalMs !== null) return;
     checkOption('cron', this.#cronerTick(0) < Infinity, 'an expression that matches an existing date', cron);
   }
@@ -153,7 +158,7 @@ export class Calendar {
 
   #parse(timeZone: string): Cron {
     try {
-      return new Cron(this.cron, {
+      return new Cron(this.#plain, {
         ...zoneOption(timeZone),
         mode: '5-or-6-parts',
         // Accepts steps such as 0/5.
@@ -163,12 +168,17 @@ export class Calendar {
       });
     } catch (cause) {
       const problem = `cron: cannot parse ${shortText(this.cron)}: ${reasonOf(cause)}`;
-      const advice =
-        wrappingRangeAdvice(this.cron) ??
-        (INTERVAL_ATTEMPT.test(this.cron) ? "For a fixed interval, use the form '@every 90m'" : null);
+      const advice = adviceFor(this.#plain);
       throw new RaftError('BAD_OPTION', advice === null ? problem : `${problem}. ${advice}`, { cause });
     }
   }
+}
+
+/** Returns what to write instead of an invalid expression, or null if that is unknown. */
+function adviceFor(cron: string): string | null {
+  if (cron === '@reboot') return "To run a schedule at startup too, set firstRun: 'at-startup'";
+  const interval = INTERVAL_ATTEMPT.test(cron) ? "For a fixed interval, use the form '@every 90m'" : null;
+  return wrappingRangeAdvice(cron) ?? interval;
 }
 
 /**

@@ -1,4 +1,3 @@
-import type { Calendar } from './calendar.js';
 import { isInterval } from './interval.js';
 
 /**
@@ -22,11 +21,16 @@ const PLAIN_ZONES: ReadonlySet<string> = new Set([
  * Describes the parts of a cron expression or time zone that are valid, but probably do not mean what their
  * author intended.
  */
-export function findMisreads({ cron, timeZone }: Calendar): readonly string[] {
+export function findMisreads(cron: string, timeZone: string): readonly string[] {
   if (isInterval(cron)) return [];
-  return [findStraySpace(cron) ?? findTrailingYear(cron), findAbbreviation(timeZone)].filter(
+  return [findShiftedFields(cron) ?? findTwoDayFields(cron), findAbbreviation(timeZone)].filter(
     (text) => text !== null,
   );
+}
+
+/** Describes why the first field, which is read as seconds, was probably meant as minutes. */
+export function findShiftedFields(cron: string): string | null {
+  return findStraySpace(cron) ?? findTrailingYear(cron);
 }
 
 /**
@@ -49,6 +53,15 @@ function findTrailingYear(cron: string): string | null {
   const suggestion = JSON.stringify(fields.slice(0, 5).join(' '));
   const weekdays = /\d/.test(fields[4] ?? '') ? ', with weekdays counted from Sunday = 0 instead of 1' : '';
   return `has ${JSON.stringify(cron)}, which looks like an AWS expression that ends with the year, but six fields begin with seconds here; you probably meant ${suggestion}${weekdays}`;
+}
+
+/** Detects a day of the month beside a weekday. Standard cron needs either to match, but node-cron needs both. */
+function findTwoDayFields(cron: string): string | null {
+  const fields = cron.split(' ');
+  const [day, , weekday = '*'] = fields.slice(-3);
+  if ([day, weekday].some((field) => field === '*' || field === '?') || weekday.startsWith('+')) return null;
+  const suggestion = JSON.stringify(fields.with(-1, `+${weekday}`).join(' '));
+  return `has both a day of the month and a weekday in ${JSON.stringify(cron)}, so it runs when either matches. To require both, as node-cron does, write ${suggestion}. If you mean either day, ignore this warning`;
 }
 
 function findAbbreviation(timeZone: string): string | null {

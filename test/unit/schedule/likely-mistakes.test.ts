@@ -25,6 +25,9 @@ describe('the check for a misleading cron expression or time zone', () => {
       { cron: '* /5 * * * *' },
       /space.*meant "\*\/5 \* \* \* \*".*T22:15:00.000Z, \S+T22:15:01.000Z, \S+T22:15:02.000Z$/,
     ],
+    [{ cron: '0 3 1-7 * MON' }, /either.*node-cron.*"0 3 1-7 \* \+MON".*ignore.* 2023-11-20T03:00:00.000Z/],
+    [{ cron: '0 0 3 */2 * Monday,Friday' }, /"0 0 3 \*\/2 \* \+Monday,Friday"/],
+    [{ cron: '* /5 * 1 * MON' }, /space/],
     [{ timeZone: 'BST' }, /"BST".*Asia\/Dhaka.*2023-11-15T03:00:00.000Z/],
     [{ timeZone: 'ist' }, /Asia\/(Calcutta|Kolkata)/],
   ])('warns about %j, and lists the next three runs', (options, expected) => {
@@ -35,6 +38,12 @@ describe('the check for a misleading cron expression or time zone', () => {
     { cron: '0 0 9 ? * MON' },
     { cron: '0 0 9 * * ?' },
     { cron: '0 9 ? * MON' },
+    { cron: '0 3 1-7 * +MON' },
+    { cron: '0 3 1-7 * ?' },
+    { cron: '0 3 1-7 * *' },
+    { cron: '0 0 3 * 1 Monday' },
+    { cron: '@weekdays' },
+    { cron: '@every 1h 30m' },
     { cron: '0 /5 * * *' },
     { cron: '* */5 * * * *' },
     { timeZone: 'utc' },
@@ -72,3 +81,13 @@ test.each(['UCT', 'GMT', 'EET', 'MET', 'WET', 'PRC', 'ROC', 'ROK'])(
     expect(singleNode({ timeZone }).cluster.warned('SCHEDULE_AMBIGUOUS')).toEqual([]);
   },
 );
+
+test('a schedule whose signal is already aborted is checked, but promises no run', async () => {
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const world = new World();
+  const raft = new RaftNode({ ip: 'a', registry: true, logger, clock: world.host() });
+  await schedule(raft, { name: 'check', cron: '0 3 1-7 * MON', signal: AbortSignal.abort() }, () => {});
+  await world.advance(1);
+  expect(logger.info).not.toHaveBeenCalled();
+  expect(logger.warn).toHaveBeenCalledWith(expect.anything(), expect.stringContaining('it would run at'));
+});
