@@ -4,6 +4,12 @@ import type { Registration } from '../registration.js';
 import type { State } from '../state/state.js';
 import { runsOf } from './reports.js';
 
+interface Before {
+  readonly state: State;
+  readonly nextDueMs: number;
+  readonly wasDeleted: boolean;
+}
+
 /**
  * Reports runs that are lost when a follower gets a new or changed schedule before the leader does. The
  * follower must report these runs, because only the follower knows that they were due.
@@ -17,7 +23,7 @@ export class AdoptionWatch {
    * The stored state and this node's next scheduled time, as they were just before a leader stored this
    * node's cron expression and time zone.
    */
-  #before: { readonly state: State; readonly nextDueMs: number } | null = null;
+  #before: Before | null = null;
 
   constructor(schedule: Registration) {
     this.#schedule = schedule;
@@ -28,7 +34,10 @@ export class AdoptionWatch {
     const { state } = seen;
     const [current] = state.definitions;
     const before = this.#before;
-    this.#before = current?.id === calendar.id ? null : { state, nextDueMs: seen.nextDueMs };
+    this.#before =
+      current?.id === calendar.id
+        ? null
+        : { state, nextDueMs: seen.nextDueMs, wasDeleted: seen.resetAtMs !== null };
     if (before === null || current?.id !== calendar.id) return;
     const lost = [
       ...this.#passedOver(before.state),
@@ -38,7 +47,7 @@ export class AdoptionWatch {
     const runs = runsOf({ firstMs: Math.min(...lost), lastMs: Math.max(...lost) });
     reports.lostLocally(
       'SCHEDULE_SKIPPED',
-      `skipped the missed ${runs}; the leader got this schedule, or this definition of it, only afterwards`,
+      `skipped the missed ${runs}; ${skipReason(before)}`,
       ({ lastSuccessAtMs }) => lastSuccessAtMs !== state.lastSuccessAtMs,
     );
   }
@@ -69,4 +78,12 @@ export class AdoptionWatch {
       if (ticks.push(tick) === MAX_COMPARED_TICKS) break;
     return ticks.filter((tick) => previous.next(tick - 1) !== tick);
   }
+}
+
+function skipReason({ state, wasDeleted }: Before): string {
+  if (wasDeleted) return 'its state was deleted, and a leader stored it again only afterwards';
+  // A node that has never seen a state cannot tell a new schedule from one that was reset.
+  return state.definitions.length === 0
+    ? 'the leader got this schedule only afterwards, or its state was deleted'
+    : 'the leader got this schedule, or this definition of it, only afterwards';
 }

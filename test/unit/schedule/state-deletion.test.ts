@@ -333,3 +333,29 @@ describe('when deleteState() drops the retry of a manual run,', () => {
     ]);
   });
 });
+
+test.each([
+  ['saw the deletion', true, /; its state was deleted, and a leader/],
+  ['registered after the deletion', false, /, or its state was deleted$/],
+])('a follower that %s names it as a cause of skipped runs', async (_, isEarly, reason) => {
+  const service = await elected('replicas');
+  const { leader } = service;
+  const [follower, other] = service.followers;
+  service.kill(other);
+  service.add({}, undefined, isEarly ? [leader, follower] : [leader]);
+  await service.runTo(12);
+  leader.isDisconnected = true;
+  if (isEarly) await service.finish(follower.control.deleteState());
+  else await service.eraseState().then(() => void follower.add());
+  await service.world.advance(10);
+  follower.isDisconnected = true;
+  await service.runTo(41);
+  leader.isDisconnected = false;
+  await service.runTo(48);
+  follower.isDisconnected = false;
+  await service.runTo(65);
+  const skips = service.problems.filter(
+    ({ code, instance }) => code === 'SCHEDULE_SKIPPED' && instance === follower,
+  );
+  expect(skips.map(({ message }) => message)).toEqual([expect.stringMatching(reason)]);
+});
