@@ -5,8 +5,9 @@
  *     export RAFTBEAT_MEMBERS=127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003 REPORT_CRON='* * * * * *'
  *     RAFTBEAT_ADDRESS=127.0.0.1:7001 node --import tsx examples/node-cron.ts
  *
- * The registry cannot lease runs, so a deploy interrupts a run after 5 s (`handoverMs`), and the next leader starts
- * it again. If you have a database, use `startJobs`, as in postgres/main.mjs.
+ * The registry cannot lease runs, so a deploy aborts the job's signal at once, and the next leader starts the run
+ * again. A job that ignores its signal has `handoverMs` (5 s) to finish first.
+ * If you have a database, use `startJobs`, as in postgres/main.mjs.
  */
 import { fromEnv } from 'raftbeat/env';
 import { schedule } from 'raftbeat/schedule';

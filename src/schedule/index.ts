@@ -17,7 +17,8 @@ export type { ScheduleContext, ScheduleOptions } from './types.js';
  * job is reported by an `error` event and does not affect leadership.
  *
  * An asynchronous job must return its promise, or it counts as completed at once. Without `runLeaseMs`, a deploy
- * interrupts a run that outlasts `handoverMs`. With a database, prefer `startJobs` from `raftbeat/jobs`.
+ * aborts the job's signal immediately. A job that ignores it has `handoverMs` to finish before the next leader
+ * retries. With a database, prefer `startJobs` from `raftbeat/jobs`.
  *
  * A run can repeat if its process dies before the result is recorded. For exactly-once effects, make the job
  * idempotent per `scheduledAt`.
