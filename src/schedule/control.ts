@@ -4,7 +4,7 @@ import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
 import { findRegistration, type Registration, type ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
-import { decodeState, type State } from './state/state.js';
+import { decodeState, manualRunTime, type State } from './state/state.js';
 
 /**
  * How many times a `ScheduleControl` method retries its compare-and-swap. The limit is high because a leader
@@ -121,9 +121,7 @@ async function runNow(schedule: Registration, options: RunNowOptions): Promise<D
   const now = Math.floor(schedule.clock.wallNow());
   const isPast = scheduledAt === undefined || scheduledAt?.getTime?.() <= now;
   checkOption('scheduledAt', isPast, 'a Date that is not in the future', scheduledAt);
-  // Regular runs are due on whole seconds, so the default time must not be a whole second. Otherwise a job
-  // that deduplicates by `scheduledAt` could mistake this run for a regular run.
-  const requestedRunAtMs = scheduledAt?.getTime() ?? (now % 1_000 === 0 ? now + 1 : now);
+  const requestedRunAtMs = scheduledAt?.getTime() ?? manualRunTime(now);
   await update(schedule, (value) => withRequest(schedule, decodeState(value), requestedRunAtMs));
   return new Date(requestedRunAtMs);
 }

@@ -38,6 +38,11 @@ const RULES: Readonly<Record<keyof ScheduleOptions, Rule>> = {
       "'latest', 'none' or a maximum count",
     ],
   },
+  firstRun: {
+    isSetting: true,
+    check: [(value) => value === 'when-due' || value === 'at-startup', "'when-due' or 'at-startup'"],
+    fallback: 'makes no run at startup',
+  },
   timeoutMs: { isSetting: true, check: [isPositive, 'a positive number'] },
   maxAbandoned: {
     isSetting: true,

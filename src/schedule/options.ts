@@ -14,6 +14,7 @@ export interface ResolvedSchedule extends Pick<ScheduleOptions, 'name' | 'record
   /** Undefined unless the application has chosen one. */
   readonly historyMode: HistoryMode | undefined;
   readonly maxCatchUp: number;
+  readonly runsAtStartup: boolean;
   readonly timeoutMs: number;
   readonly maxAbandoned: number;
 }
@@ -58,6 +59,7 @@ export function resolveSchedule(options: ScheduleOptions): ResolvedSchedule {
     // An unknown value could be a failed attempt to keep errors out of the state.
     historyMode: ignored.has('history') ? 'no-errors' : options.history,
     maxCatchUp: maxCatchUpOf(catchUp),
+    runsAtStartup: options.firstRun === 'at-startup',
     timeoutMs,
     maxAbandoned: ignored.has('maxAbandoned') ? 0 : (options.maxAbandoned ?? 0),
     runLeaseMs: ignored.has('runLeaseMs') ? undefined : options.runLeaseMs,

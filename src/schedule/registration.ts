@@ -17,6 +17,7 @@ import { Reports } from './reporting/reports.js';
 import type { OverdueMemory } from './reporting/suspicion.js';
 import { AbandonedCalls } from './running/abandoned-calls.js';
 import { Pacer } from './running/pacer.js';
+import { StartupRun } from './running/startup-run.js';
 import { WallTimer } from './running/timers.js';
 import type { HistoryMode } from './state/recent.js';
 import { RecordStore } from './state/record-store.js';
@@ -52,6 +53,8 @@ export interface Shared {
    * its `schedule` call, or each reload would restart the wait.
    */
   readonly silences: Map<string, Silence>;
+  /** By schedule name. An entry outlives its `schedule` call, or each reload would repeat the run. */
+  readonly startupRuns: Map<string, StartupRun>;
 }
 
 /** The last write of a run lease that this instance has seen, and since when on the monotonic clock. */
@@ -91,6 +94,8 @@ export interface Registration extends ResolvedSchedule {
   readonly store: StateStore;
   readonly openStore: () => StateStore;
   readonly seen: SeenState;
+  /** Null without `firstRun: 'at-startup'`. */
+  readonly startupRun: StartupRun | null;
   readonly reports: Reports;
   /** See `JobRunner.generation`. */
   readonly generation: number;
@@ -146,6 +151,7 @@ export function register(
     store: openStore(),
     openStore,
     seen: new SeenState(options.calendar, clock, failoverMs),
+    startupRun: options.runsAtStartup ? startupRunOf(shared, name, clock) : null,
     reports: new Reports(
       name,
       {
@@ -182,7 +188,7 @@ function checkRunLease(host: ScheduleHost, { name, record, runLeaseMs }: Resolve
   if (record === undefined)
     throw new RaftError(
       'BAD_OPTION',
-      `runLeaseMs: schedule ${JSON.stringify(name)} needs a record, because a stopped node cannot write to the registry. Pass a record, or remove runLeaseMs and raise handoverMs`,
+      `runLeaseMs: schedule ${JSON.stringify(name)} needs a record, because a stopped node cannot write to the registry. Pass a record, or remove runLeaseMs. Without it, a deploy aborts the job's signal at once; if the job ignores its signal, raise handoverMs above its duration`,
     );
   if (host.leasedRuns === undefined)
     throw new RaftError(
@@ -234,6 +240,12 @@ function storeOpener(
   return () => store.open(name, runLeaseMs);
 }
 
+function startupRunOf({ startupRuns }: Shared, name: string, clock: Clock): StartupRun {
+  const startupRun = startupRuns.get(name) ?? new StartupRun(clock);
+  startupRuns.set(name, startupRun);
+  return startupRun;
+}
+
 function sharedOf(host: ScheduleHost): Shared {
   const { clock, timing } = host.options;
   const shared = sharedByHost.get(host) ?? {
@@ -248,6 +260,7 @@ function sharedOf(host: ScheduleHost): Shared {
     runners: new Map(),
     abandonedCalls: new AbandonedCalls(),
     silences: new Map(),
+    startupRuns: new Map(),
   };
   sharedByHost.set(host, shared);
   return shared;

@@ -53,6 +53,17 @@ export interface ScheduleOptions {
    */
   readonly catchUp?: 'latest' | 'none' | number | undefined;
   /**
+   * With `'at-startup'`, an instance makes one extra, manual run when it first leads. It makes none if any
+   * instance has started an attempt, or the schedule has been paused, since it first registered this name. A
+   * missed run that is caught up therefore serves as that run, and a reload does not repeat it.
+   *
+   * A deploy usually causes one or two such runs, and one can come hours later, when a newer instance first leads.
+   * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`.
+   *
+   * @default 'when-due'
+   */
+  readonly firstRun?: 'when-due' | 'at-startup' | undefined;
+  /**
    * After this many ms an attempt's signal is aborted, and the attempt counts as failed. The schedule still
    * waits for the job to end, unless `maxAbandoned` is set.
    * @default no limit
@@ -86,7 +97,7 @@ export interface ScheduleOptions {
 /** The argument of a scheduled job. */
 export interface ScheduleContext {
   /**
-   * When the run was due, or was requested with `runNow`. It is the same for every attempt, so use it as the
+   * When the run was due, or was requested by `runNow` or `firstRun`. It is the same for every attempt, so use it as the
    * idempotency key.
    */
   readonly scheduledAt: Date;

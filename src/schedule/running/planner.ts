@@ -10,6 +10,7 @@ import { withClaim } from '../state/recent.js';
 import {
   isUnfinished,
   type Loss,
+  manualRunTime,
   type Run,
   type Runs,
   randomId,
@@ -211,7 +212,7 @@ export class Planner {
     const first = calendar.next(after);
     if (after - now > failoverMs) return this.#waitOutSkew(after, now);
     this.#hasCaughtUp ||= first > now;
-    if (first > now) return { untilMs: first };
+    if (first > now) return this.#claimStartupRun(state, now) ?? { untilMs: first };
     if (this.#isQueuedByFailover(state, first, now))
       this.#failover = { ...this.#failover, until: Math.max(this.#failover.until, first) };
     const isDueToFailover = this.#wasDueInFailover(state, first);
@@ -224,6 +225,14 @@ export class Planner {
     if (!isDueToFailover && this.#isTooLate(state, tick, now))
       return this.#skip({ state: advanced }, first, tick, advice);
     return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);
+  }
+
+  /** Call this only when no other run is due, because any other attempt serves as the run at startup. */
+  #claimStartupRun(state: State, now: number): Transition | null {
+    const { startupRun } = this.#schedule;
+    if (startupRun?.isPending !== true) return null;
+    const write = this.#claim(state, { scheduledAtMs: manualRunTime(now), attempt: 0, isManual: true });
+    return { ...write, report: () => startupRun.end() };
   }
 
   /** A run that was due during a pause is not excused, because it would not have started anyway. */

@@ -366,6 +366,7 @@ export class Runner implements Task, ActiveRunner {
 
   #observe(state: State): void {
     this.#schedule.seen.observe(state, this.#planner?.hasSeenAll === true);
+    this.#schedule.startupRun?.observe(state);
   }
 
   async #write(next: Transition): Promise<void> {

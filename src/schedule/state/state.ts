@@ -154,6 +154,15 @@ export function withDefinition(state: State, id: string, seenAtMs: number, now: 
   return { ...state, definitions: [{ id, firstSeenAtMs, replacedAtMs: null }, ...others] };
 }
 
+/**
+ * Returns the `scheduledAt` of a manual run that is requested at `now`. It is never a whole second, as those of
+ * regular runs are. Otherwise a job that deduplicates by `scheduledAt` could mistake one for the other.
+ */
+export function manualRunTime(now: number): number {
+  const ms = Math.floor(now);
+  return ms % 1_000 === 0 ? ms + 1 : ms;
+}
+
 /** Whether a run has an attempt in progress or a retry planned. */
 export function isUnfinished(run: Run | null): run is Run {
   return run !== null && (run.result === 'running' || run.retryAtMs !== null);

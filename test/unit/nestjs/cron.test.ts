@@ -1,5 +1,6 @@
 import {
   LeaderCron,
+  LeaderInterval,
   type RaftbeatOptions,
   type ScheduleContext,
   type ScheduledMethodOptions,
@@ -105,6 +106,19 @@ test('maxAbandoned can be set for one method or for all', async () => {
   expect(await registered({ maxAbandoned: Infinity }, defaults)).toMatchObject({ maxAbandoned: Infinity });
 });
 
+test.each([
+  ['a cron method', LeaderCron('@yearly', { firstRun: 'at-startup' }), undefined, 1],
+  ['an interval method', LeaderInterval(86_400_000, { firstRun: 'at-startup' }), undefined, 1],
+  ['all methods', LeaderCron('@yearly'), 'at-startup', 1],
+  ['all methods but one', LeaderCron('@yearly', { firstRun: 'when-due' }), 'at-startup', 0],
+] as const)('firstRun can be set for %s', async (_, decorator, firstRun, runs) => {
+  const job = vi.fn();
+  const app = new Application();
+  await app.boot({ providers: [reports([decorator], job)] }, { schedules: { firstRun } });
+  await app.advance(10_000);
+  expect(job).toHaveBeenCalledTimes(runs);
+});
+
 test('retryDelaysMs raises the default of maxAttempts', async () => {
   const retryDelaysMs = [1_000, 2_000, 3_000];
   expect(await registered({ retryDelaysMs })).toMatchObject({ maxAttempts: 4, retryDelaysMs });
@@ -129,10 +143,6 @@ test.each([undefined, 'Etc/Unknown'])(
 
 test.each<[unknown, unknown, RegExp]>([
   [new Date(0), {}, /a date is not supported. Use a cron expression/],
-  ['@weekdays', {}, /Write '0 0 \* \* 1-5'/],
-  ['@weekends', {}, /Write '0 0 \* \* 0,6'/],
-  ['@minutely', {}, /Write '\* \* \* \* \*'/],
-  ['@secondly', {}, /Write '\* \* \* \* \* \*'/],
   ['*/90 * * * *', {}, /cron: .*step/],
   [null, {}, /cron: expected a cron expression/],
   ['@daily', { utcOffset: 0 }, /utcOffset is not supported. Set timeZone/],
@@ -148,6 +158,7 @@ test.each<[unknown, unknown, RegExp]>([
   ['@daily', { timeZone: 'Mars/Olympus' }, /timeZone: expected an IANA time zone/],
   ['@daily', { retryDelaysMs: 1_000 }, /AppModule: retryDelaysMs must be a list/],
   ['@daily', { history: false }, /AppModule: history must be/],
+  ['@daily', { firstRun: true }, /AppModule: firstRun must be/],
   ['@daily', null, /expected an object of options/],
   ['@daily', 'Europe/Berlin', /expected an object of options/],
 ])('%s with %j fails the bootstrap, whether or not the module is enabled', async (cron, options, problem) => {
@@ -172,6 +183,11 @@ test.each([
   ['0 0 1-30 * 1-6', '0 0 1-30 * 1-6'],
   ['0 1/2 * * 1/2', '0 1/2 * * 1-7/2'],
   ['@weekly', '@weekly'],
+  ['@weekdays', '@weekdays'],
+  ['@weekends', '@weekends'],
+  ['@minutely', '@minutely'],
+  ['@secondly', '@secondly'],
+  ['0 0 1-31 * Wednesday', '0 0 * * Wednesday'],
 ])('%s means %s, as with @Cron', async (given, cron) => {
   const app = new Application();
   await app.boot({ providers: [reports([LeaderCron(given)])] });
