@@ -29,11 +29,18 @@ export interface RunNowOptions {
  * Each method resolves once the change is stored. If the write fails, the method rejects with the error of
  * the registry or shared record. After `OUTCOME_UNKNOWN` or an error from the shared record's database, the
  * change may still take effect.
+ *
+ * A pause takes effect at once. With a `record`, the leader notices the other changes at its next read, usually
+ * within one election timeout.
  */
 export interface ScheduleControl {
   /**
    * Asks the leader for an extra run, even during a pause. If another run is in progress, the extra run
    * starts after that run has finished. The extra run does not affect the times of regular runs.
+   *
+   * The run gets the usual attempts. If another run is waiting for a retry, that run gets its remaining attempts
+   * first, after the short default delays. To retry a waiting run now, pass its `scheduledAt`. That ends its wait
+   * from `retryDelaysMs`, and adds no further run.
    *
    * @returns the run's `scheduledAt`, without waiting for the run
    * @throws RaftError `BUSY` if an earlier request has not started yet
@@ -44,9 +51,16 @@ export interface ScheduleControl {
   /** Ends a pause. The `catchUp` option decides which of the missed runs still execute. Idempotent. */
   resume(): Promise<void>;
   /**
-   * Deletes the stored state, which also ends a pause. A run that is waiting for a retry is reported as lost,
-   * and no run is repeated. A leader that still has the schedule stores a fresh state. To remove the state
-   * permanently, first abort the schedule on every instance.
+   * Deletes the stored state, which ends a pause and withdraws a manual run that has not started. A run that is
+   * waiting for a retry is reported as lost. An attempt in progress continues, with its retries.
+   *
+   * A leader that still has the schedule stores the state again, and so does a leased attempt on a former leader.
+   * To remove the state permanently, first abort the schedule on every instance, and let that attempt end. If its
+   * instance has died, or it ended just before the deletion, the schedule waits for `runLeaseMs` and reports the
+   * run as lost.
+   *
+   * Do not call this during a deploy. A new instance could repeat a run, and a waiting retry could be dropped
+   * without a report.
    */
   deleteState(): Promise<void>;
 }

@@ -129,7 +129,10 @@ export function register(
   const name = namePrefix + options.name;
   const previous = findRegistration(raft, options.name);
   if (previous?.generation === generation() && !previous.isOver() && previous.signal?.aborted !== true)
-    throw new RaftError('BAD_OPTION', `name: a schedule named ${JSON.stringify(name)} is already registered`);
+    throw new RaftError(
+      'BAD_OPTION',
+      `name: a schedule named ${JSON.stringify(name)} is already registered. If a development server has reloaded your code, see "Vite" in development.md`,
+    );
   const shared = sharedOf(host);
   const openStore = storeOpener(raft, name, options);
   checkRunLease(host, options);

@@ -20,6 +20,10 @@ export interface ScheduleOptions {
    * The shared record in which to keep the schedule's state. Required if there is no default. Up to
    * 500 schedules of one service may share a record. Do not use the record that holds a replica's lease, or a
    * record that another service uses.
+   *
+   * Every instance reads the record once per election timeout, but at most once a second. A record above 100 kB
+   * is read less often, down to once a minute, which delays `runNow`.
+   *
    * @default the registry; with `startJobs`, the record `<name>-schedules` beside the lease
    */
   readonly record?: SharedRecord | undefined;
@@ -36,6 +40,10 @@ export interface ScheduleOptions {
    * How long to wait after each attempt that fails or times out, in ms. The last delay repeats if
    * `maxAttempts` allows more attempts. A wait ends early when the next run is due or `runNow` is called, but
    * is never cut below the default backoff.
+   *
+   * For example, if an hourly job fails at 01:00 with a two-hour delay, it is retried at 02:00, just before the
+   * 02:00 run. These delays do not apply after a crash or a handover, because the job itself did not fail.
+   *
    * @default 1 s, doubling up to 1 minute
    */
   readonly retryDelaysMs?: readonly number[] | undefined;
