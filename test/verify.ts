@@ -155,9 +155,9 @@ const PARTS: Readonly<Record<string, Part>> = {
     folders: ['integration/schedules'],
   },
   brokers: {
-    about: 'the NATS and Redis transports, and DNS discovery',
-    needs: 'nats-server, redis-server, dnsmasq-base',
-    minutes: 1,
+    about: 'the NATS and Redis transports, PubSubTransport on four brokers, and DNS discovery',
+    needs: 'nats-server, redis-server, mosquitto, postgresql, rabbitmq-server, dnsmasq-base',
+    minutes: 2,
     folders: ['integration/brokers'],
   },
   replicas: {
@@ -177,7 +177,8 @@ const PARTS: Readonly<Record<string, Part>> = {
   'postgres-14': onPostgres('14'),
   'postgres-18': onPostgres('18'),
   browser: {
-    about: 'the status page, the playground and the documentation site with its API reference',
+    about:
+      'an election in a browser, the status page, the playground and the documentation site with its API reference',
     needs: 'chromium',
     minutes: 3,
     folders: ['integration/browser', 'integration/playground'],

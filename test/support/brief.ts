@@ -10,6 +10,8 @@ export const FULL_ONLY: readonly string[] = [
   'test/integration/records/faults/mysql.test.ts',
   // It sends the same signals to the same program on PostgreSQL.
   'test/integration/records/run-lease.test.ts',
+  // It runs the same suite on three other brokers.
+  'test/integration/brokers/pubsub/rabbitmq.test.ts',
   // It tests upgrades from the last release.
   'test/compat/upgrades/stranded.test.ts',
   'test/integration/replicas/state-upgrade.test.ts',

@@ -33,6 +33,9 @@ export const REDIS: Program = {
 
 export const NATS: Program = { name: 'nats-server', args: (port) => ['-a', '127.0.0.1', '-p', port] };
 
+/** Without a configuration file, Mosquitto 2 listens only on loopback, and needs no password. */
+export const MOSQUITTO: Program = { name: 'mosquitto', args: (port) => ['-p', port] };
+
 /** A server running as a child process. */
 export class Server {
   /** `127.0.0.1:port`. */

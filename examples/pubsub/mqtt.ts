@@ -1,0 +1,24 @@
+// Leader election over MQTT, with mqtt.js 5. Start it three times, as a, b and c:
+// RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/mqtt.ts
+import mqtt from 'mqtt';
+import { fromEnv } from 'raftbeat/env';
+import { PubSubTransport } from 'raftbeat/pubsub';
+
+const { BUS_URL: url = 'mqtt://127.0.0.1' } = process.env;
+const topic = 'billing-raft';
+
+const client = await mqtt.connectAsync(url, { queueQoSZero: false }); // no offline queue
+client.on('error', console.error);
+const transport = new PubSubTransport({
+  publish: (text) => client.publishAsync(topic, text),
+  async subscribe(onMessage) {
+    const listener = (from: string, body: Buffer) => from === topic && onMessage(body);
+    await client.subscribeAsync(topic);
+    client.on('message', listener);
+    return () => client.off('message', listener).unsubscribeAsync(topic);
+  },
+});
+
+const raft = fromEnv({ transport });
+raft.on('makeLeader', ({ leader, term }) => console.log(`${leader.ip} leads in term ${term}`));
+await raft.start();

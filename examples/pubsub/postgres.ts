@@ -1,0 +1,31 @@
+// Leader election over PostgreSQL's LISTEN and NOTIFY, with pg 8. Start it three times, as a, b and c:
+// RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/postgres.ts
+import pg from 'pg';
+import { fromEnv } from 'raftbeat/env';
+import { PubSubTransport } from 'raftbeat/pubsub';
+
+const { BUS_URL: url = 'postgres://127.0.0.1/postgres' } = process.env;
+const topic = 'billing-raft';
+
+const config = { connectionString: url, connectionTimeoutMillis: 2_000, query_timeout: 2_000 };
+const pool = new pg.Pool({ ...config, max: 1, idleTimeoutMillis: 0 }).on('error', console.error);
+const transport = new PubSubTransport({
+  maxMessageBytes: 7_999, // the limit of NOTIFY
+  publish: (text) => pool.query('select pg_notify($1, $2)', [topic, text]),
+  async subscribe(onMessage) {
+    const listener = new pg.Pool({ ...config, max: 1 }).on('error', console.error);
+    listener.on('connect', (client) => client.on('notification', ({ payload = '' }) => onMessage(payload)));
+    const listen = () => listener.query(`listen ${pg.escapeIdentifier(topic)}`);
+    await listen();
+    // pg does not subscribe again after a lost connection. Repeating LISTEN is harmless, and reconnects.
+    const timer = setInterval(() => listen().catch(console.error), 1_000);
+    return () => {
+      clearInterval(timer);
+      return listener.end();
+    };
+  },
+});
+
+const raft = fromEnv({ transport });
+raft.on('makeLeader', ({ leader, term }) => console.log(`${leader.ip} leads in term ${term}`));
+await raft.start();

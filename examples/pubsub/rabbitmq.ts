@@ -1,0 +1,33 @@
+// Leader election over RabbitMQ, with amqplib 2. Start it three times, as a, b and c:
+// RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/rabbitmq.ts
+import { type Channel, type ChannelModel, connect } from 'amqplib';
+import { fromEnv } from 'raftbeat/env';
+import { PubSubTransport } from 'raftbeat/pubsub';
+
+const { BUS_URL: url = 'amqp://127.0.0.1' } = process.env;
+const topic = 'billing-raft';
+
+let channel: Channel | undefined;
+const transport = new PubSubTransport({
+  publish: (text) => channel?.publish('amq.direct', topic, Buffer.from(text)),
+  async subscribe(onMessage) {
+    // This runs again after each reconnect. Each node has its own queue, so it receives every message.
+    async function setup(model: ChannelModel): Promise<void> {
+      channel = (await model.createChannel()).on('error', console.error);
+      const { queue } = await channel.assertQueue('', { exclusive: true });
+      await channel.bindQueue(queue, 'amq.direct', topic);
+      await channel.consume(queue, (message) => message && onMessage(message.content), { noAck: true });
+    }
+    const connection = await connect(url, {
+      noDelay: true,
+      recovery: { setup, maxDelay: 1_000, initialMaxRetries: 0 },
+    });
+    connection.on('error', console.error);
+    // Close the channel first, or the last message is lost.
+    return () => channel?.close().finally(() => connection.close());
+  },
+});
+
+const raft = fromEnv({ transport });
+raft.on('makeLeader', ({ leader, term }) => console.log(`${leader.ip} leads in term ${term}`));
+await raft.start();

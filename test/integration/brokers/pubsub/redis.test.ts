@@ -1,0 +1,25 @@
+import { createClient } from 'redis';
+import { test } from 'vitest';
+import { cleanups } from '../../../support/cleanups.js';
+import { isInstalled } from '../../../support/debian.js';
+import { REDIS, Server } from '../../../support/servers/server.js';
+import { expectToSurvive } from './suite.js';
+
+test.runIf(await isInstalled('redis-server'))(
+  'the node-redis example survives stray messages and a broker restart',
+  async () => {
+    const server = await Server.start(REDIS);
+    cleanups.push(() => server.end());
+    const url = `redis://${server.address}`;
+    await expectToSurvive('redis.ts', {
+      url,
+      crash: () => server.end(),
+      recover: () => server.restart(),
+      async publish(topic, text) {
+        const client = await createClient({ url }).connect();
+        await client.publish(topic, text);
+        await client.close();
+      },
+    });
+  },
+);

@@ -1,0 +1,70 @@
+import { expect } from 'vitest';
+import { cleanups } from '../../../support/cleanups.js';
+import { type Run, runExample, until } from '../../../support/runs.js';
+import { makeDirectory } from '../../../support/temp-directory.js';
+
+export interface Broker {
+  readonly url: string;
+  crash(): Promise<void>;
+  recover(): Promise<void>;
+  /** Publishes as another application would. */
+  publish(topic: string, text: string): Promise<void>;
+}
+
+const MEMBERS = ['a', 'b', 'c'];
+
+/** Runs three processes of an example in `examples/pubsub` through stray messages and outages of its broker. */
+export async function expectToSurvive(example: string, broker: Broker): Promise<void> {
+  const [directory, remove] = await makeDirectory();
+  const runs = MEMBERS.map((ip) =>
+    runExample(`pubsub/${example}`, [], {
+      BUS_URL: broker.url,
+      RAFTBEAT_MEMBERS: MEMBERS.join(),
+      RAFTBEAT_ADDRESS: ip,
+      RAFTBEAT_DATA_DIR: directory,
+      RAFTBEAT_TIMEOUT_MS: '1000',
+    }),
+  );
+  cleanups.push(remove, ...runs.map((run) => () => run[Symbol.asyncDispose]()));
+  const allSay = (what: RegExp) => Promise.all(runs.map((run) => run.says(what)));
+  await leaderAfter(0, runs);
+
+  for (const text of ['hello', '', 'null', '{"order":1}']) await broker.publish('billing-raft', text);
+  await allSay(/ignored a message/);
+
+  await broker.crash();
+  await allSay(/could not publish a message: \S|has settled/);
+  await allSay(/NO_LEADER/);
+  const lastTerm = Math.max(...runs.map((run) => leaderOf(run).term));
+  await broker.recover();
+  const { ip, term } = await leaderAfter(lastTerm, runs);
+
+  const leader = runs[MEMBERS.indexOf(ip)]!;
+  const others = runs.filter((run) => run !== leader);
+  await expectToStop(leader);
+  await leaderAfter(term, others);
+
+  await broker.crash();
+  await Promise.all(others.map(expectToStop));
+}
+
+function leaderOf({ stdout }: Run): { readonly ip: string; readonly term: number } {
+  const [, ip = '', term = 0] = /(\w+) leads in term (\d+)\n$/.exec(stdout) ?? [];
+  return { ip, term: Number(term) };
+}
+
+/** Waits until all processes name the same leader, in a term above `term`. */
+function leaderAfter(term: number, runs: readonly Run[]): Promise<ReturnType<typeof leaderOf>> {
+  return until(
+    () => {
+      const leader = leaderOf(runs[0]!);
+      return leader.term > term && runs.every((run) => leaderOf(run).term === leader.term) && leader;
+    },
+    () => `a leader after term ${term} in\n${runs.map(({ output }) => output).join('\n')}`,
+  );
+}
+
+async function expectToStop(run: Run): Promise<void> {
+  run.signal('SIGTERM');
+  expect(await run.ends(), run.output).toBeNull();
+}

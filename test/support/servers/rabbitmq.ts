@@ -1,0 +1,48 @@
+import { cleanups } from '../cleanups.js';
+import { isInstalled } from '../debian.js';
+import { makeDirectory } from '../temp-directory.js';
+import { Server } from './server.js';
+
+const SCRIPTS = '/usr/lib/rabbitmq/bin';
+const NODE = 'rabbit@localhost';
+
+/** Looks for a script that does nothing, because `rabbitmq-server --version` would start the server. */
+export function hasRabbitMq(): Promise<boolean> {
+  return isInstalled(`${SCRIPTS}/rabbitmq-defaults`, 'rabbitmq-server');
+}
+
+/** Starts a server for the current test. AMQP, Erlang's distribution and its port mapper all use loopback. */
+export async function startRabbitMq(): Promise<Server> {
+  const [directory, remove] = await makeDirectory();
+  const epmd = await Server.start({ name: 'epmd', args: (port) => ['-address', '127.0.0.1', '-port', port] });
+  cleanups.push(remove, () => epmd.end());
+  const server = await Server.start({
+    name: 'env',
+    args: (port) => [
+      `HOME=${directory}`,
+      `ERL_CRASH_DUMP=${directory}/crash`,
+      `ERL_EPMD_PORT=${epmd.port}`,
+      'ERL_AFLAGS=-start_epmd false -kernel inet_dist_use_interface {127,0,0,1}',
+      `RABBITMQ_NODENAME=${NODE}`,
+      'RABBITMQ_NODE_IP_ADDRESS=127.0.0.1',
+      `RABBITMQ_NODE_PORT=${port}`,
+      // Keep away from the files of the machine's own server.
+      ...[
+        'CONF_ENV_FILE',
+        'CONFIG_FILE',
+        'CONFIG_FILES',
+        'ADVANCED_CONFIG_FILE',
+        'ENABLED_PLUGINS_FILE',
+        'MNESIA_BASE',
+        'LOG_BASE',
+      ].map((name) => `RABBITMQ_${name}=${directory}/${name}`),
+      // With this, the script replaces itself with the server, so that a signal reaches the server.
+      'RABBITMQ_ALLOW_INPUT=true',
+      ...[`${SCRIPTS}/rabbitmq-server`, '-noinput', '-sname', NODE],
+      // The unused syslog client would bind a UDP socket to all interfaces.
+      ...['-syslog', 'protocol', '{rfc3164,udp,[{ip,{127,0,0,1}}]}'],
+    ],
+  });
+  cleanups.push(() => server.end());
+  return server;
+}
