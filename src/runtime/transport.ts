@@ -21,8 +21,8 @@ export interface RequestOptions {
 /** Options for `Transport.broadcast`. */
 export interface BroadcastOptions extends RequestOptions {
   /**
-   * Call this for each reply, including error replies. `from` must be the id of the peer that replied,
-   * because the lease depends on it. Peers that do not reply need no call.
+   * Call this for each reply, including error replies, until `signal` is aborted. `from` must be the id of the
+   * peer that replied, because the lease depends on it. Peers that do not reply need no call.
    */
   readonly answered: (from: string, reply: unknown) => void;
 }

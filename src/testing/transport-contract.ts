@@ -32,9 +32,14 @@ export interface TransportHarness {
 /** Options for {@link transportContract}. */
 export interface TransportContractOptions {
   /**
-   * Also checks guarantees that the built-in transports give, but that a node does not need. The built-in
-   * transports detect a stopped peer without a deadline, deliver no duplicates, survive a `receive` that
-   * rejects, and handle calls in any order.
+   * Also checks guarantees that the built-in transports give, but that a node does not need:
+   *
+   * - A request to a stopped peer rejects even if its signal is never aborted, and nothing is delivered twice.
+   * - `request()` rejects before `start()`, after `stop()`, and if its signal is already aborted.
+   * - `stop()` is idempotent and rejects pending requests. A second `start()` rejects.
+   * - A `receive` that rejects fails only that request.
+   *
+   * With or without this option, broadcasts and disconnect detection are tested if the transport has them.
    *
    * @default false
    */

@@ -23,7 +23,7 @@ export interface RedisTransportOptions {
   /**
    * The `ioredis` client used for publishing, connected to a single server or a Redis Cluster. It
    * can be shared, and the transport never closes it. Set its `socketTimeout` so that it detects
-   * half-open connections.
+   * half-open connections. A Redis replica is rejected, because its messages would not reach other servers.
    */
   readonly client: RedisTransportClient;
 

@@ -38,7 +38,8 @@ export interface WebSocketTransportOptions extends HttpTransportOptions {
 /**
  * A transport that keeps one WebSocket per pair of nodes, at `{path}/link`. Requires the `ws`
  * package. A closed connection is detected immediately, so `releaseOnDisconnect` is supported; the
- * next request reconnects. It serves the same HTTP endpoints as `HttpTransport`.
+ * next request reconnects. It serves the same HTTP endpoints as `HttpTransport`, and can share an HTTP server
+ * with your own `WebSocketServer`.
  *
  * With a `secret`, both ends authenticate and sign every message. Without a secret or mutual TLS,
  * anyone who can reach the port can act as a cluster member.
@@ -55,7 +56,8 @@ export class WebSocketTransport extends BaseHttpTransport {
   readonly #pingMs: number;
   /**
    * Accepts a WebSocket upgrade at `{path}/link`, and returns false for any other path. Use it when
-   * you mount the transport yourself: `server.on('upgrade', transport.upgrade)`.
+   * you mount the transport yourself: `server.on('upgrade', transport.upgrade)`. For other paths, it leaves the
+   * socket open for your own listener to accept or destroy.
    */
   readonly upgrade: UpgradeHandler = (req, socket, head) => {
     // Node removes its own `error` listener before it emits `upgrade`. If no other handler takes the socket, a
