@@ -23,10 +23,12 @@ class IpcTransport implements Transport {
 
   async start(local: string, receive: Receive): Promise<void> {
     this.#local = local;
-    this.#onMessage = async ({ from, id, request, reply }) => {
+    const handle = async ({ from, id, request, reply }: Message): Promise<void> => {
       if (request === undefined) this.#replies.get(id)?.(reply);
       else post({ from: local, to: from, id, reply: await receive(request, from) });
     };
+    // An unreadable message or a failed reply must not end the process.
+    this.#onMessage = (message) => handle(message).catch(console.error);
     process.on('message', this.#onMessage);
   }
 
@@ -35,8 +37,8 @@ class IpcTransport implements Transport {
     const reply = new Promise<unknown>((resolve, reject) => {
       this.#replies.set(id, resolve);
       signal.addEventListener('abort', () => reject(signal.reason), { once: true });
+      post({ from: this.#local, to, id, request }); // if this throws, the request rejects
     });
-    post({ from: this.#local, to, id, request });
     return reply.finally(() => this.#replies.delete(id));
   }
 
