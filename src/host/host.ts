@@ -194,8 +194,6 @@ export class RaftHost extends Emitter<RaftHostEvents> {
     return this.#lifecycle.start(() => this.#start());
   }
 
-  /** With `{ crashed: true }`, stops after an uncaught error. Each group hands over or not by itself. See `StopOptions`. */
-  stop(options?: StopArgument): Promise<void>;
   /**
    * Shuts down gracefully. The host aborts its jobs' signals, waits up to `handoverMs` for the jobs to end,
    * and transfers every group that it leads. Pending `whileLeader` and `waitForLeader` calls then settle, and
@@ -209,9 +207,13 @@ export class RaftHost extends Emitter<RaftHostEvents> {
    * If a job calls this method, the handover does not wait for that job, even if the job does not await the
    * call. The call should therefore be the job's last step.
    *
+   * After an uncaught error, pass `{ crashed: true }`. Each group then hands over or not by itself.
+   *
    * @throws the first error from closing the transport or the store; an error in one does not prevent closing
    *   the other
    */
+  stop(options?: StopArgument): Promise<void>;
+  /** Shuts down gracefully. This signature applies when `stop` is passed as a callback. */
   stop(): Promise<void>;
   stop(options: StopArgument = null): Promise<void> {
     const { leasedRuns } = this.#groupHost.schedules;
