@@ -1,6 +1,7 @@
 import { MemoryStore, RaftNode, type RaftNodeOptions } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { HttpTransport } from 'raftbeat/http';
+import { WebSocketTransport } from 'raftbeat/websocket';
 import { expect, test } from 'vitest';
 import { voterProblems } from '../../../src/runtime/gate/voters.js';
 import { decodeVotingStatus } from '../../../src/wire/voting-status.js';
@@ -187,3 +188,30 @@ test('the CLI reports a usage error for an empty argument, such as an unset shel
   await (await start({ ip, members: [ip] })).waitForLeader();
   expect(await exitCode(ip, '')).toBe(2);
 });
+
+test.each([HttpTransport, WebSocketTransport])(
+  'only `--strict` fails for a follower that cannot call its peers (%#)',
+  async (Transport) => {
+    const [a = '', b = '', c = '', nowhere = ''] = await freeAddresses(4);
+    const members = [{ ip: a, priority: 9 }, { ip: b, priority: 0 }, c];
+    const store = new MemoryStore();
+    const [, , voter] = await Promise.all(
+      [{ ip: a }, { ip: b }, { ip: c, store }].map((own) => start({ ...own, members }, RaftNode, Transport)),
+    );
+    await eventually(() => exitCode('--voters', '--strict', a)).toBe(0);
+    await voter!.stop();
+    let isBroken = true;
+    const transport = new Transport({ address: (id) => (isBroken && id !== c ? nowhere : id) });
+    await start({ ip: c, members, store, transport });
+    await eventually(() => exitCode('--voters', a)).toBe(0);
+
+    const stderr = expect.stringMatching(`${c} has not been able to call ${b}: .*ECONNREFUSED`);
+    const plain = await raftbeat(['state', '--voters', '--json', a]);
+    expect(plain).toMatchObject({ code: 0, stderr });
+    expect(JSON.parse(plain.stdout)).toMatchObject({ ok: true, problems: [] });
+    expect(await raftbeat(['state', '--voters', '--strict', a])).toMatchObject({ code: 1, stderr });
+    expect(await exitCode('--strict', a)).toBe(2);
+    isBroken = false;
+    await eventually(() => exitCode('--voters', '--strict', a)).toBe(0);
+  },
+);
