@@ -27,6 +27,7 @@ import {
   settingsOf,
   validate,
 } from './options.js';
+import { OwnCertificate } from './own-certificate.js';
 import { type HttpListener, listenerFor } from './server.js';
 import { checkEndpoint } from './wire.js';
 
@@ -54,6 +55,7 @@ interface Running extends HttpParts {
   /** Set if the transport has declared the node as open to any client. */
   readonly undeclare: (() => void) | null;
   readonly listener: HttpListener | null;
+  readonly certificate: OwnCertificate | null;
   readonly warn: (warning: RaftWarning) => void;
 }
 
@@ -119,7 +121,10 @@ export abstract class BaseHttpTransport implements Transport {
   request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
     if (this.#running === null)
       return Promise.reject(new RaftError('NOT_RUNNING', 'transport is not running'));
-    return this.#running.client.request(to, request, options.signal);
+    const { client, certificate } = this.#running;
+    const reply = client.request(to, request, options.signal);
+    if (certificate === null) return reply;
+    return reply.catch((error: unknown) => Promise.reject(certificate.explain(error, to)));
   }
 
   /**
@@ -156,6 +161,7 @@ export abstract class BaseHttpTransport implements Transport {
     const running = {
       ...parts,
       warn,
+      certificate: OwnCertificate.of(this.#options.tls),
       listener: listenerFor(this.#options, settings.address(local), mounted),
       undeclare: isUnauthenticated(this.#options) ? declareOpen(local) : null,
     };
