@@ -112,6 +112,8 @@ export function reportMisplacedTiming(options: RaftCoreOptions, timing: Timing):
 /**
  * Reads a state from the caller's own storage, which may keep only the term and the vote, or return numbers as
  * strings. Without `promisedMs`, the startup wait lasts this node's own election timeout.
+ *
+ * @throws RaftError `BAD_OPTION` without a term. Assuming 0 would let the node vote twice in one term
  */
 export function readStored(stored: StoredState): StoredState {
   const { term, voteFor, promisedMs, learner, ...rest } = stored;
@@ -121,6 +123,12 @@ export function readStored(stored: StoredState): StoredState {
     voteFor: voteFor || null,
     promisedMs: Number(promisedMs) || 0,
   };
+  checkOption(
+    'stored',
+    !Number.isNaN(state.term),
+    'an awaited and parsed state with a term, or null',
+    stored,
+  );
   return learner === undefined || learner === null ? state : { ...state, learner: Number(learner) };
 }
 

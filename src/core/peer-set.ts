@@ -288,7 +288,7 @@ export class RaftPeerSet extends OutputBuffer {
 
   /** @internal Returns `message` with its sender's id and term normalized. */
   normalized<Message extends { readonly peer: PeerSnapshot }>(message: Message): Message {
-    const peer = withNumericTerm(message.peer);
+    const peer = withNumericTerm(message.peer, 0); // Nacos reads a missing term as 0 too.
     const ip = this.spelled(peer.ip);
     return ip === peer.ip && peer === message.peer ? message : { ...message, peer: { ...peer, ip } };
   }

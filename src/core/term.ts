@@ -48,7 +48,13 @@ export function raiseTerm(self: RaftPeer, term: number): void {
 /**
  * Returns `fields` with its term as a number. A caller's own decoder may yield a string or a bigint, and the
  * term after "5" would then be "51".
+ *
+ * @param ifMissing the term to assume if `fields` has none
  */
-export function withNumericTerm<Fields extends { readonly term: number }>(fields: Fields): Fields {
-  return typeof fields.term === 'number' ? fields : { ...fields, term: Number(fields.term) };
+export function withNumericTerm<Fields extends { readonly term: number }>(
+  fields: Fields,
+  ifMissing?: number,
+): Fields {
+  const { term = ifMissing } = fields;
+  return typeof fields.term === 'number' ? fields : { ...fields, term: Number(term) };
 }

@@ -91,3 +91,25 @@ test("a peer's state is ignored if another member answered the query", () => {
   expect(core.peers.self.term).toBe(0);
   expect(errors).toEqual([expect.stringContaining(`BAD_REPLY: ${C} answered a request for ${B}`)]);
 });
+
+test('a heartbeat without a term has term 0', () => {
+  const { core } = start({});
+  const announced: string[] = [];
+  core.peers.on('makeLeader', ({ leader, term }) => announced.push(`${leader.ip} ${term}`));
+  const withoutTerm = () => core.receivedBeat({ peer: { ip: C, state: 'LEADER' } as never, datums: [] }, L);
+  withoutTerm();
+  withoutTerm();
+  core.receivedBeat({ peer: leaderOf(B, 5), datums: [] }, L);
+  expect(withoutTerm).toThrow(expect.objectContaining({ code: 'OUT_OF_DATE' }));
+  expect(announced).toEqual([`${C} 0`, `${B} 5`]);
+});
+
+test.each(['{"term":5}', Promise.resolve({ term: 5 }), {}])('a stored state of %o is rejected', (stored) => {
+  expect(() => start({ stored })).toThrow(
+    expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^stored: .*parsed/) }),
+  );
+});
+
+test.each([null, '', '0'])('a stored term of %o is read as 0', (term) => {
+  expect(start({ stored: { term } }).core.peers.self.term).toBe(0);
+});
