@@ -33,8 +33,11 @@ export class Reporter {
   readonly #ip: string;
   readonly #log: LogWriter | null;
   readonly #stderr: StderrFallback;
+  readonly #isInner: () => boolean;
 
-  constructor({ ip, clock, logger }: ReporterOptions) {
+  /** @param isInner whether the owner is the inner node of a replica, which logs the leader changes itself */
+  constructor({ ip, clock, logger }: ReporterOptions, isInner: () => boolean = () => false) {
+    this.#isInner = isInner;
     this.#ip = ip;
     this.#log = logger === undefined ? null : new LogWriter(logger, clock);
     this.#stderr = new StderrFallback(ip);
@@ -108,16 +111,19 @@ export class Reporter {
     change: MakeLeaderEvent | LeaderLostEvent,
     group: string | undefined,
   ): void {
-    if (this.#log === null) return;
+    if ((this.#log === null && !debug.enabled) || this.#isInner()) return;
     const { leader, term } = change;
     const reason = LOSS_REASONS.get(change);
     const because = reason === undefined ? '' : `, because ${reason}`;
     const fields = { ...this.#fields(event, group), leader: leader.ip, term };
-    const message = `raftbeat: ${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} the leader`;
+    const role = group === undefined ? 'the leader' : `the leader of group ${group}`;
+    const text = `${leader.ip} is ${event === 'makeLeader' ? 'now' : 'no longer'} ${role}`;
+    debug('%s: %s in term %d%s', this.#ip, text, term, because);
+    const message = `raftbeat: ${text}${because}`;
     // Rate-limit the logging of leader changes only for the groups of a host. One host failure changes the
     // leader of thousands of groups, whereas a node has few changes.
-    if (group === undefined) this.#log.write('info', fields, message + because);
-    else this.#log.writeLimited('info', fields, `${message} of group ${group}${because}`);
+    if (group === undefined) this.#log?.write('info', fields, message);
+    else this.#log?.writeLimited('info', fields, message);
   }
 
   #fields(event: LogFields['event'], group: string | undefined): LogFields {
