@@ -12,13 +12,16 @@ abstract class LeaderEvent {
     this.local = local;
   }
 
-  /** The term in which `leader` was elected: its fencing token. */
+  /**
+   * The term in which `leader` was elected: its fencing token. `JSON.stringify(event)` and `{ ...event }` leave
+   * this getter out, so read `leader.term` there.
+   */
   get term(): number {
     return this.leader.term;
   }
 }
 
-/** Emitted when this node learns of a new leader, including itself. */
+/** Emitted when this node learns of a new leader, including itself. A re-elected leader is announced again. */
 export class MakeLeaderEvent extends LeaderEvent {}
 
 /**
@@ -27,7 +30,10 @@ export class MakeLeaderEvent extends LeaderEvent {}
  */
 export class LeaderElectFinishedEvent extends LeaderEvent {}
 
-/** Emitted when the leader announced by the last `MakeLeaderEvent` is lost. */
+/**
+ * Emitted when the leader announced by the last `MakeLeaderEvent` is lost. On the leader itself, it follows the
+ * end of the jobs in a handover or a shutdown, and comes at once after `STORE_FAILED`.
+ */
 export class LeaderLostEvent extends LeaderEvent {}
 
 /** Emitted when this node changes role, or starts another election as a candidate. */

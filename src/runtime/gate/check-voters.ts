@@ -14,7 +14,8 @@ export const GATE: HiddenGetter<{ check(): Promise<VotersCheck> } | undefined> =
 /**
  * The deploy gate: checks that there is a leader, and that every voter can vote and call its peers. It gives the
  * verdict of `raftbeat state --voters --strict` through the node's own transport, which must carry `state`
- * requests. After each restart, poll the restarted node until `ok` is true.
+ * requests. After each restart, poll the restarted node until `ok` is true. If that node only accepts
+ * connections, poll another.
  *
  * **Do not use it as a readiness, liveness or startup probe.** It fails on every node while one voter is down.
  *

@@ -21,7 +21,8 @@ export interface RaftWarning {
    *   schedules all have ended PostgreSQL pools.
    * - `LARGE_RECORD`: too many schedules share one record, or a frequent schedule shares it with others. Every
    *   run rewrites the whole record.
-   * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory.
+   * - `LARGE_REGISTRY`: the registry is approaching its size limit or the available memory. The warning
+   *   repeats when the size doubles.
    * - `LEAKED_TRANSACTION`: the application returned a PostgreSQL connection to its pool inside a
    *   transaction, so schedules bypass the pool until that transaction ends.
    * - `LEARNING`: this node has an empty store but the cluster holds data, so the node cannot vote until it
@@ -33,8 +34,8 @@ export interface RaftWarning {
    *   it.
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
    * - `NO_AUTHENTICATION`: the transport listens beyond loopback without a secret or client certificates.
-   * - `NO_LEADER`: there has been no leader for several election timeouts, or a new cluster is waiting for a
-   *   node. The message says why and what to do.
+   * - `NO_LEADER`: there has been no leader for five election timeouts, or a new cluster has waited for a
+   *   node for about one. The message says why and what to do, and repeats with backoff.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
    * - `OUTDATED_DEPENDENCY`: the installed version of `ws` lacks memory limits that `WebSocketTransport`
    *   relies on.
@@ -72,9 +73,10 @@ export interface RaftWarning {
    *   replica's Kubernetes Lease.
    * - `SUSPICIOUS_VALUE`: a secret or the data directory contains something like quotes, a comment or an
    *   unexpanded variable. Or the member list looks incomplete, or `runLeaseMs` is below two election timeouts.
-   *   Or a transport or dashboard is probably set up incorrectly.
+   *   Or a transport, dashboard or metrics exporter is probably set up incorrectly.
    * - `UNKNOWN_OPTION`: a member field, an environment variable or a schedule's option is ignored,
-   *   probably because it is misspelled.
+   *   probably because it is misspelled. For the options of transports, discovery and method calls, this is a
+   *   Node.js process warning instead of an event.
    * - `VOLATILE_REGISTRY`: a multi-node registry has no durable store, so overlapping restarts can lose the
    *   quorum and the data.
    */
