@@ -33,6 +33,7 @@ export interface DashboardOptions<FrameworkRequest = IncomingMessage> {
   /**
    * An access token of at least 16 ASCII characters; surrounding whitespace is ignored. The page asks for it,
    * and other clients send it as `Authorization: Bearer ...`. While `controls` is off, `?token=...` also works.
+   * Behind Basic authentication, use `authorize` instead, because a token needs the same header.
    */
   readonly token?: string | undefined;
 
@@ -41,6 +42,8 @@ export interface DashboardOptions<FrameworkRequest = IncomingMessage> {
    * of exactly `true` within 10 s allows it. It receives the request that the handler was called with, so
    * annotate the parameter to get the type of Express or Fetch. An exception denies the request and emits an
    * `AUTHORIZE_FAILED` warning.
+   *
+   * With `express-session`, read `request.session`. With `handler.fetch`, use `request.headers.get('cookie')`.
    */
   readonly authorize?:
     | ((request: FrameworkRequest, access: 'view' | 'control') => boolean | PromiseLike<boolean>)
@@ -67,7 +70,10 @@ export interface Dashboard {
 
 /**
  * Returns a handler for a page that shows the leader, the jobs in trouble and each schedule's recent attempts
- * with their errors. `raftbeat schedules` can use the same URL.
+ * with their errors. `raftbeat schedules` can use the same URL, and `?json` returns a `JobsReport`.
+ *
+ * The page polls once a second while it is visible. After an HTTP 429, it polls at most once every 15 s until it
+ * is reloaded.
  *
  * @param raft a `RaftNode`, `Replica`, `RaftGroup` or `RaftHost`
  * @throws RaftError `BAD_OPTION` if an option is invalid, or if there is neither `token` nor `authorize`

@@ -52,18 +52,21 @@ export interface PeerProblem {
 export interface Health {
   /**
    * True if there is a leader, and both `missing` and `nonVoting` are empty. On a host, every group must have
-   * a leader.
+   * a leader. It is false while the leader is being removed from the cluster.
    */
   readonly ok: boolean;
   /** A summary for operators: who the leader is, what is wrong, and what to do. The wording may change. */
   readonly text: string;
   /**
    * How many more voters can fail without making an election impossible. The value is 0 if there is no
-   * leader. It is null on a follower or a stopped node, because those nodes cannot know. On a host, the value
+   * leader. It is null on a follower, a replica or a stopped node, which cannot know. On a host, the value
    * is a lower bound for the groups that the host leads.
    */
   readonly failuresTolerated: number | null;
-  /** The members that do not respond or that reject this node's requests. */
+  /**
+   * The members that do not respond or that reject this node's requests. The leader notices a silent member after
+   * one election timeout.
+   */
   readonly missing: readonly string[];
   /** The voters that respond but cannot vote, for example after losing their store. */
   readonly nonVoting: readonly string[];
@@ -74,6 +77,7 @@ export interface Health {
   readonly eventLoopDelay: EventLoopDelay | null;
   /**
    * The jobs in this process that have failed, are waiting for a retry or are hung. They do not affect `ok`.
+   * The list includes schedules, and has at most 100 entries per node or group.
    */
   readonly jobFaults: readonly JobFault[];
 }
@@ -309,12 +313,20 @@ export interface JobStatus {
 /**
  * A problem with a `whileLeader` job or a schedule. A job is reported if it would not run even if its node
  * became the leader. A schedule is reported if one of its runs is late, lost or waiting for a retry.
+ *
+ * Every instance lists a run that has failed or was skipped, unless a pause skipped it. Only the leader lists a
+ * conflict with another service, an unavailable state, or a wait for the previous run. Followers list that wait
+ * too while a former leader holds the run lease. If the leader lacks a schedule or its new expression, the
+ * instances that have it list the fault. A hung job is listed where it runs, and an abandoned call is not a fault.
  */
 export interface JobFault {
   /**
    * - `failed`: a job threw without `retry`, or a schedule has lost a run.
    * - `retrying`: a job threw and will be retried, or a scheduled run is late or waits for a retry.
    * - `hung`: a job did not end after its signal was aborted.
+   *
+   * While there is a leader, a run is reported as late after 1.25 times the failover allowance, which is
+   * `handoverMs` plus four election timeouts. That makes about 31 s with `startJobs` or `fromEnv`.
    */
   readonly state: 'failed' | 'retrying' | 'hung';
   /** The cause and what to do about it. */

@@ -5,21 +5,20 @@ import { forbidUnhandledRejections } from '../support/promises.js';
 import { fail, hang } from '../support/schedules/schedule-cluster.js';
 import { type Instance, type Kind, Service } from '../support/schedules/service.js';
 import { slowTest, sweep, sweepOr } from '../support/sweeps.js';
-import { fragmentOf, recipesOf } from './documents.js';
+import { readDocument, recipesOf } from './documents.js';
 
 forbidUnhandledRejections();
 
 const { code } = recipesOf('src/docs/operating-schedules.md')('checkPool');
 const timeoutMs = Number(/timeoutMs: (\w+)/.exec(code)?.[1]?.replaceAll('_', ''));
-const provider = fragmentOf('src/docs/frameworks.md', 'class PoolCheck').replaceAll(
-  /@\w+\(\w*\)|export /g,
-  '',
-);
+const provider = readDocument('examples/nestjs/pool-check.ts')
+  .text.replaceAll(/^import .*\n/gm, '')
+  .replaceAll(/@\w+\(\w*\)|export /g, '');
 
 /** Each is the body of a function that returns the check. */
 const RECIPES = {
   plain: `${code.slice(code.indexOf('let failures'), code.indexOf('await jobs.whileLeader'))} return checkPool;`,
-  NestJS: `${transformSync(provider, { loader: 'ts' }).code} const it = new PoolCheck({ pool }, jobs); return it.check.bind(it);`,
+  NestJS: `${transformSync(provider, { loader: 'ts' }).code} const it = Object.assign(new PoolCheck(), { db: { pool }, raft: jobs }); return it.check.bind(it);`,
 };
 
 describe.each(sweep(Object.entries(RECIPES)))('the %s check', (_, recipe) => {

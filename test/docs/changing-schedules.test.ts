@@ -1,13 +1,27 @@
-// Runs the recipe "Change a schedule at run time" on three nodes, on virtual time.
+// Runs the recipe for a schedule per user on three nodes, on virtual time.
 import { controlSchedule, schedule } from 'raftbeat/schedule';
 import { expect, test, vi } from 'vitest';
 import { delay, ScheduleCluster } from '../support/schedules/schedule-cluster.js';
 import { ScheduleRecord } from '../support/schedules/stored-state.js';
-import { recipesOf } from './documents.js';
+import { slowTest } from '../support/sweeps.js';
+import { readDocument } from './documents.js';
+import { Workspace } from './workspace.js';
 
-const { code } = recipesOf('src/docs/operating-schedules.md')('function apply(');
+const code = readDocument('examples/recipes/schedule-per-user.mjs').text;
 const functions = code.slice(code.indexOf('const active'), code.indexOf('apply(new Map'));
 const load = new Function('{ raft, schedule, controlSchedule, console }', `${functions} return apply;`);
+
+slowTest('the whole program type-checks, runs its job and shuts down', async () => {
+  await using workspace = await Workspace.create();
+  workspace.write('main.mjs', code);
+  const tsc = workspace.typeCheck({ checkJs: true, noImplicitAny: false });
+  expect(await tsc.ends(), tsc.output).toBe(0);
+  const run = workspace.run(['main.mjs']);
+  await run.says(/report for alice/);
+  run.signal('SIGTERM');
+  expect([0, null], run.output).toContain(await run.ends());
+  expect(run.stderr).not.toContain('Error');
+});
 
 test('a paused schedule does not run when the followers remove it before the leader', async () => {
   const cluster = new ScheduleCluster(['a', 'b', 'c']);

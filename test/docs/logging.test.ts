@@ -1,11 +1,21 @@
 import { expect, test } from 'vitest';
-import { recipesOf } from './documents.js';
+import { slowTest } from '../support/sweeps.js';
+import { readDocument } from './documents.js';
 import { Workspace } from './workspace.js';
 
-test("the manual's adapter passes messages to LogTape as text, and not as templates", async () => {
+const code = readDocument('examples/recipes/logtape.mjs').text;
+
+slowTest('the recipe for LogTape type-checks', async () => {
   await using workspace = await Workspace.create();
-  const snippet = recipesOf('src/docs/monitoring.md')("'billing', logger", "'{billing}', logger");
-  const run = workspace.run([workspace.add(snippet)]);
+  workspace.write('main.mjs', code);
+  const tsc = workspace.typeCheck({ checkJs: true, noImplicitAny: false });
+  expect(await tsc.ends(), tsc.output).toBe(0);
+});
+
+test("the recipe's adapter passes messages to LogTape as text, and not as templates", async () => {
+  await using workspace = await Workspace.create();
+  workspace.write('main.mjs', code.replace("'billing', logger", "'{billing}', logger"));
+  const run = workspace.run(['main.mjs']);
   expect(await run.ends(), run.output).toBe(0);
   expect(run.stdout).toContain('{billing} is now the leader');
 });

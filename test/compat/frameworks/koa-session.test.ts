@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { fragmentOf, readDocument } from '../../docs/documents.js';
+import { readDocument } from '../../docs/documents.js';
 import { freeAddress } from '../../support/ports.js';
 import { Project } from './project.js';
 
@@ -15,6 +15,7 @@ beforeAll(async () => {
     'session7@npm:koa-session@7',
   ];
   await project.install('croner', ...aliases);
+  project.copyExample('recipes/koa-session.mjs', 'mount.mjs');
 });
 afterAll(() => project.remove());
 
@@ -54,8 +55,10 @@ describe.each([
     return { run, signIn, jobs: `${url}jobs` };
   }
 
-  test("the manual's mount checks and renews the session, without an error", async () => {
-    const { run, signIn, jobs } = await serve(fragmentOf(PAGE, 'ctx.session'));
+  test("the recipe's mount checks and renews the session, without an error", async () => {
+    const { run, signIn, jobs } = await serve(
+      "import { mountDashboard } from './mount.mjs'; mountDashboard(app, raft);",
+    );
     const [staff, admin] = [await signIn('staff'), await signIn('admin')];
     const page = await fetch(jobs, { headers: staff });
     expect(page.headers.get('content-type')).toContain('text/html');
@@ -79,7 +82,7 @@ describe.each([
     expect(run.stderr).not.toContain('Error');
   });
 
-  test("the table's mount raises the error that the manual names", async () => {
+  test("the table's mount raises the error that the recipe names", async () => {
     const [, mount] = /\| Koa \| `(.*?)`/.exec(readDocument(PAGE).text) ?? [];
     const { run, signIn, jobs } = await serve(
       `const handler = dashboard(raft, { authorize: () => true });
