@@ -1,0 +1,100 @@
+import * as currentJobs from 'raftbeat/jobs';
+import * as currentReplicas from 'raftbeat/replicas';
+import { expect, onTestFinished, test } from 'vitest';
+import { STEADY_TIMEOUT_MS } from '../../support/patience.js';
+import { PatientClock } from '../../support/patient-clock.js';
+import { Previous } from '../../support/previous-release.js';
+import { attemptsOn } from '../../support/schedules/schedule-cluster.js';
+import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
+import { connect } from '../records/open.js';
+
+const MONDAY = Date.parse('2027-01-04T09:00:00Z');
+const NEXT_MONDAY = MONDAY + 7 * 86_400_000;
+
+/** Skips the days between runs. */
+class SteppedClock extends PatientClock {
+  #offsetMs = 0;
+
+  override wallNow(): number {
+    return super.wallNow() + this.#offsetMs;
+  }
+
+  stepTo(ms: number): void {
+    this.#offsetMs = ms - super.wallNow();
+  }
+}
+
+test.runIf(await hasPostgres())(
+  'on PostgreSQL, three instances make one run at startup, and a rollback to 0.8.0 repeats no run',
+  async () => {
+    const postgres = await startPostgres();
+    onTestFinished(() => postgres.end());
+    using previous = new Previous('0.8.0');
+    const current = { ...currentJobs, ...currentReplicas };
+    const released = {
+      ...(await previous.import<typeof currentJobs>('./jobs')),
+      ...(await previous.import<typeof currentReplicas>('./replicas')),
+    };
+    const clock = new SteppedClock(MONDAY - 3_600_000);
+    const runs: number[] = [];
+    const problems: string[] = [];
+    const instances = new Set<currentJobs.Jobs>();
+
+    async function start(version: typeof current, options: Omit<currentJobs.ScheduleOptions, 'name'>) {
+      const records = connect(postgres.url, version);
+      const jobs = await version.startJobs({
+        record: records.open('billing'),
+        label: crypto.randomUUID(),
+        leaderTimeoutMs: STEADY_TIMEOUT_MS,
+        stopOnSignals: false,
+        clock,
+      });
+      onTestFinished(() => clock.during(jobs.stop()).finally(records.close));
+      for (const event of ['warning', 'error'] as const)
+        jobs.on(event, ({ code, message }) => problems.push(`${code}: ${message}`));
+      jobs.schedule({ name: 'report', ...options }, ({ scheduledAt }) => runs.push(scheduledAt.getTime()));
+      instances.add(jobs);
+      return jobs;
+    }
+    const startThree = (...args: Parameters<typeof start>) =>
+      clock.during(Promise.all([1, 2, 3].map(() => start(...args))));
+    async function stop(jobs: currentJobs.Jobs): Promise<void> {
+      instances.delete(jobs);
+      await clock.during(jobs.stop());
+    }
+    const successesOn = (jobs: currentJobs.Jobs) =>
+      attemptsOn(jobs).flatMap(({ result, scheduledAtMs }) => (result === 'succeeded' ? scheduledAtMs : []));
+    /** Waits until every instance has read `count` results, and a leader has had time to start a further run. */
+    async function expectRuns(count: number): Promise<void> {
+      await clock.until(() => [...instances].some((jobs) => jobs.isLeader()));
+      const until = clock.now() + 1_000;
+      await clock.until(
+        () => clock.now() > until && [...instances].every((jobs) => successesOn(jobs).length >= count),
+      );
+      expect(runs).toHaveLength(count);
+      for (const jobs of instances) expect(successesOn(jobs)).toEqual(runs);
+    }
+    const records = connect(postgres.url);
+    onTestFinished(async () => void (await records.close()));
+    const stored = async () =>
+      JSON.parse((await records.open('billing-schedules').read(new AbortController())) ?? '').schedules
+        .report;
+
+    const upgraded = await startThree(current, { cron: '0 9 * * Monday', firstRun: 'at-startup' });
+    await expectRuns(1);
+    await stop(upgraded.find((jobs) => jobs.isLeader())!);
+    await expectRuns(1);
+    clock.stepTo(MONDAY);
+    await expectRuns(2);
+    const beforeRollback = await stored();
+
+    await startThree(released, { cron: '0 9 * * Mon' });
+    for (const jobs of upgraded) await stop(jobs);
+    await expectRuns(2);
+    expect(await stored()).toEqual(beforeRollback);
+    clock.stepTo(NEXT_MONDAY);
+    await expectRuns(3);
+    expect(runs).toEqual([expect.toSatisfy((ms) => ms < MONDAY), MONDAY, NEXT_MONDAY]);
+    expect(problems.filter((text) => /^(SCHEDULE|JOB|STORE|UNKNOWN)/.test(text))).toEqual([]);
+  },
+);
