@@ -1,30 +1,42 @@
 import type { SharedRecord } from '../replicas/record.js';
 
-/** Options of {@link schedule}. */
+/**
+ * Options of {@link schedule}.
+ *
+ * Most invalid values are a `BAD_OPTION` error, and so is a misspelling of `timeZone` or `maxAttempts`. Other
+ * unknown options, and an invalid `firstRun` or `maxAbandoned`, get an `UNKNOWN_OPTION` warning that says what
+ * the schedule does instead. For an invalid `runLeaseMs`, `retryDelaysMs` or `history`, `schedule` warns and
+ * `jobs.schedule` throws.
+ */
 export interface ScheduleOptions {
   /**
    * Identifies the schedule across nodes and deploys; 1 to 256 characters. A new name starts with no history.
    */
   readonly name: string;
   /**
-   * A cron expression, an alias such as `@daily`, or an interval such as `@every 90m`. The expression has five
-   * fields, or six fields if the first field is the seconds.
+   * A cron expression, an alias such as `@daily` or `@weekdays`, or an interval such as `@every 1h30m`.
    *
-   * An interval takes the units `d`, `h`, `m` and `s`. It is due at its multiples since 1970, so a restart does
-   * not move it.
+   * An expression has five fields, or six if the first is the seconds. It may use `?`, `L`, steps, and short or
+   * full names, but no year. Sunday is 0 or 7. Either day field is enough, unless the weekday starts with `+`. A
+   * step is not an interval: `0/59` in the minutes means minutes 0 and 59 of every hour.
+   *
+   * An interval takes the units `d`, `h`, `m` and `s`, and must total whole seconds. It is due at its multiples
+   * since 1970, so a restart does not move it.
    */
   readonly cron: string;
   /** The IANA time zone of `cron`. It does not affect an interval. @default 'UTC' */
   readonly timeZone?: string | undefined;
   /**
-   * The shared record in which to keep the schedule's state. Required if there is no default. Up to
-   * 500 schedules of one service may share a record. Do not use the record that holds a replica's lease, or a
-   * record that another service uses.
+   * The shared record in which to keep the schedule's state. Required without a registry or `startJobs`, as with
+   * groups or the `raftbeat witness` command. Up to 500 schedules of one service may share a record object, and
+   * thereby its queries and connections. Do not use the record that holds a replica's lease, or a record that
+   * another service uses.
    *
    * Every instance reads the record once per election timeout, but at most once a second. A record above 100 kB
    * is read less often, down to once a minute, which delays `runNow`.
    *
-   * @default the registry; with `startJobs`, the record `<name>-schedules` beside the lease
+   * @default the registry, under `raftbeat/schedules/`; with `startJobs`, the record `<name>-schedules` beside
+   * the lease
    */
   readonly record?: SharedRecord | undefined;
   /**
@@ -72,30 +84,43 @@ export interface ScheduleOptions {
    */
   readonly firstRun?: 'when-due' | 'at-startup' | undefined;
   /**
-   * After this many ms an attempt's signal is aborted, and the attempt counts as failed. The schedule still
-   * waits for the job to end, unless `maxAbandoned` is set.
+   * After this many ms an attempt's signal is aborted, and the attempt counts as failed. This instance still
+   * waits for the job to end, unless `maxAbandoned` is set. Without a limit, a hung job is reported only when the
+   * next run is overdue.
+   *
+   * A job that keeps working after a timeout or a change of leader can overlap with a retry on another instance.
+   * The history then keeps both results. A success of either prevents further retries, so the next run can start
+   * while the other attempt is still working.
+   *
    * @default no limit
    */
   readonly timeoutMs?: number | undefined;
   /**
-   * Lets the schedule go on without a call that has not ended at `timeoutMs`. While this many abandoned calls
-   * are pending on this instance, the next such call blocks the schedule until one of them ends. `Infinity` is
-   * allowed.
+   * Lets the schedule go on without a call that has not ended at `timeoutMs`, even if a handover aborted it
+   * earlier. While this many of the schedule's abandoned calls are pending on this instance, the next such call
+   * blocks it until one ends. Give a frequent job `Infinity` if it holds no connection. A stopped instance
+   * abandons nothing.
    *
-   * An abandoned call keeps running, so a job that is merely slow overlaps its retry. It also keeps its database
-   * connection, so keep the limit well below the size of the pool.
+   * An abandoned call counts as neither hung nor running. Its result is ignored, and `stop()` does not wait for
+   * it. It keeps working, so a job that is merely slow overlaps its retry. It also keeps its database connection,
+   * which delays `pool.end()`, so keep the limit well below the size of the pool.
    *
    * @default 0
    */
   readonly maxAbandoned?: number | undefined;
   /**
-   * Lets an attempt finish where it started, even if leadership moves. Another instance takes the run over only
-   * after this process has been silent for this many ms, such as 60,000. Requires `record`.
+   * Lets an attempt finish where it started, even if leadership moves. Another instance takes over only after
+   * this process has been silent for this many ms. Use at least two election timeouts. Requires `record`.
    *
-   * `stop()` then waits for the attempt and its stored result, so also set `timeoutMs`.
+   * `stop()` waits for the attempt, so also set `timeoutMs`. It then tries to store the result for up to
+   * `runLeaseMs`.
+   *
+   * A crash blocks the schedule for this long, so give a frequent one 10,000 and its own record. All calls to
+   * that record time out after a sixth of this value, between 1 and 10 s, so that one hung call cannot use up the
+   * lease.
    *
    * @default 60,000 with `startJobs`. Otherwise an attempt is aborted when leadership ends, and the next leader
-   *   retries the run
+   * retries the run
    */
   readonly runLeaseMs?: number | undefined;
   /** Abort this signal to stop the schedule on this node. */
@@ -115,7 +140,8 @@ export interface ScheduleContext {
    * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. To stop early and be retried,
    * the job must throw. A job that returns has succeeded.
    *
-   * With `runLeaseMs`, only `timeoutMs`, a lost run lease and `stop({ crashed: true })` abort it.
+   * With `runLeaseMs`, only `timeoutMs`, a lost run lease and `stop({ crashed: true })` abort it. Each of
+   * them also ends the wait in `stop()`.
    */
   readonly signal: AbortSignal;
   /**

@@ -1,58 +1,6 @@
 // Checks the manual's advice about schedules on three instances, on virtual time.
-import { controlSchedule } from 'raftbeat/schedule';
 import { describe, expect, test } from 'vitest';
-import { hang } from '../support/schedules/schedule-cluster.js';
-import { elected, type Instance, Service } from '../support/schedules/service.js';
-import { recipesOf } from './documents.js';
-
-describe.each(['nodes', 'replicas'] as const)('on %s, a first run at startup', (kind) => {
-  const { code } = recipesOf('src/docs/scheduling.md')('firstSync');
-  const declaration = code.slice(code.indexOf('async function'), code.indexOf('await jobs.whileLeader'));
-  const load = new Function('jobs', 'controlSchedule', 'sleep', `${declaration} return firstSync;`);
-
-  function start(instance: Instance, job?: () => unknown) {
-    const sleep = (ms: number, _: null, { signal }: { signal: AbortSignal }) => instance.work(ms, signal);
-    void instance.add({ name: 'sync', cron: '@every 6h' }, job);
-    void instance.raft.whileLeader(load(instance.raft, controlSchedule, sleep), { retry: true });
-  }
-
-  test('does not run a paused schedule after a handover or a restart', async () => {
-    const service = new Service(kind);
-    for (const instance of service.instances) start(instance);
-    await service.runTo(10);
-    const ips = service.instances.map(({ ip }) => ip);
-    await service.finish(controlSchedule(service.leader.raft, 'sync').pause());
-    await service.stop(service.leader);
-    await service.runTo(20);
-    for (const instance of service.instances) await service.stop(instance);
-    for (const ip of ips) start(Object.assign(service.launch(ip), { replyMs: () => 2_000 }));
-    await service.runTo(60);
-    expect(service.leader.status.pausedAtMs).toBeDefined();
-    expect(service.starts).toHaveLength(1);
-  });
-
-  test('starts once, and again after a change of leader', async () => {
-    const service = new Service(kind);
-    for (const instance of service.instances) start(instance);
-    await service.runTo(10);
-    expect(service.starts).toHaveLength(1);
-    await service.stop(service.leader);
-    await service.runTo(20);
-    expect(service.starts).toHaveLength(2);
-    expect(service.codes).toEqual([]);
-  });
-
-  test('does not fail while an earlier request is waiting', async () => {
-    const service = new Service(kind);
-    for (const instance of service.instances) start(instance, hang);
-    await service.runTo(10);
-    await service.finish(controlSchedule(service.leader.raft, 'sync').runNow());
-    service.kill(service.leader);
-    await service.runTo(20);
-    expect(service.leader.raft.isLeader()).toBe(true);
-    expect(service.codes).not.toContain('JOB_FAILED');
-  });
-});
+import { elected, Service } from '../support/schedules/service.js';
 
 test('a time that differs between the instances runs a job twice', async () => {
   // Virtual time starts at 22:13:20.

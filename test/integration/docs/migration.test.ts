@@ -1,10 +1,9 @@
 // Runs the recipes that migration.md lists, in the situations that they are meant for.
 import { beforeAll, describe, test } from 'vitest';
-import { recipesOf } from '../../docs/documents.js';
+import { readDocument, recipesOf } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
-const recipe = recipesOf('src/docs/migration.md');
 const jobs = recipesOf('src/docs/jobs.md');
 const replicas = recipesOf('src/docs/replicas.md');
 
@@ -53,7 +52,8 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
   test('work at startup is done once, while the old release is the leader', async ({ expect }) => {
     await using workspace = await Workspace.create();
     await workspace.run([workspace.add(replicas('isWeb'), 'old.mjs')], env).says(/sending the report/);
-    const file = workspace.add(recipe('billing-startup'));
+    const file = 'main.mjs';
+    workspace.write(file, readDocument('examples/recipes/work-at-startup.mjs').text);
     const runs = [workspace.run([file], env), workspace.run([file], env)];
     await Promise.all(runs.map((run) => run.says(/ready for requests/)));
     expect(runs.filter(({ stdout }) => stdout.includes('importing'))).toHaveLength(1);

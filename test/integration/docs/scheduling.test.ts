@@ -1,13 +1,14 @@
 // Runs the programs of the two pages on schedules in the situations that they are meant for.
 import pg from 'pg';
 import { describe, onTestFinished, test } from 'vitest';
-import { recipesOf, setupOf } from '../../docs/documents.js';
+import { readDocument, recipesOf } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { until } from '../../support/runs.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
 const recipe = recipesOf('src/docs/scheduling.md');
 const operating = recipesOf('src/docs/operating-schedules.md');
+const dueRows = { ...recipe('startJobs'), code: readDocument('examples/recipes/due-rows.mjs').text };
 
 describe.runIf(await hasPostgres())('with PostgreSQL', () => {
   async function emptyDatabase() {
@@ -83,20 +84,19 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
     const row = JSON.stringify({ id: 'bob', cron: '30 2,14 * * *', time_zone: 'Europe/Berlin' });
     const call = `pool.query = (_, [next]) => console.log('next', next.toISOString());
       await send(${row}, new Date('2027-10-31T02:30+02:00'));`;
-    const file = workspace.add(recipe('const record', `${call} $&`));
+    const file = workspace.add({ ...dueRows, code: dueRows.code.replace('const record', `${call} $&`) });
     const [, next] = await workspace.run([file], await emptyDatabase()).says(/^next (.+)\n/m);
     expect(next).toBe('2027-10-31T13:30:00.000Z');
   });
 
   test('a due row is sent once, beside a row that fails and one that is not due', async ({ expect }) => {
     await using workspace = await Workspace.create();
-    const snippet = recipe('FROM subscriptions');
     const env = await emptyDatabase();
     const pool = new pg.Pool({ connectionString: env.DATABASE_URL });
     onTestFinished(() => pool.end());
-    await pool.query(`${setupOf(snippet)}
+    await pool.query(`${readDocument('examples/recipes/due-rows.sql').text}
       INSERT INTO subscriptions VALUES ('bob', 'often', 'UTC', now()), ('carol', '* * * * *', 'UTC', NULL)`);
-    const run = workspace.run([workspace.add(snippet)], env);
+    const run = workspace.run([workspace.add(dueRows)], env);
     await run.says(/JOB_FAILED.*bob: /);
 
     await pool.query("UPDATE subscriptions SET cron = '@yearly' WHERE id = 'bob'");
@@ -106,6 +106,15 @@ describe.runIf(await hasPostgres())('with PostgreSQL', () => {
       SELECT to_char(due AT TIME ZONE time_zone, 'Dy HH24:MI') AS next FROM subscriptions
       WHERE id = 'alice' AND due > now()`);
     expect(rows).toEqual([{ next: 'Mon 08:00' }]);
+  });
+
+  test('the run at startup does not wait for the interval', async ({ expect }) => {
+    await using workspace = await Workspace.create();
+    // `add` would shorten the interval.
+    workspace.write('main.mjs', recipe('firstRun').code);
+    const run = workspace.run(['main.mjs'], await emptyDatabase());
+    await run.says(/running the job/);
+    expect(run.stderr).not.toContain('UNKNOWN_OPTION');
   });
 
   test('three instances of the idempotent job start together', async ({ expect }) => {
