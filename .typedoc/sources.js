@@ -12,6 +12,7 @@ const LANGUAGES = {
   '.json': 'json',
   '.mjs': 'js',
   '.service': 'ini',
+  '.sql': 'sql',
   '.ts': 'ts',
   '.yaml': 'yaml',
 };

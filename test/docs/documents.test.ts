@@ -43,6 +43,12 @@ test("the README's table lists every page of the manual", () => {
     expect(table).toContain(`](${path})`);
 });
 
+test('the list of examples links to every recipe', () => {
+  const { text } = readDocument('examples/README.md');
+  const recipes = readdirSync(join(ROOT, 'examples/recipes'));
+  expect(recipes.filter((name) => !text.includes(`](recipes/${name})`))).toEqual([]);
+});
+
 test('the sections that messages refer to exist', () => {
   const sources = readdirSync(join(ROOT, 'src'), { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.ts'))
