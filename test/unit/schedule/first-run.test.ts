@@ -102,7 +102,7 @@ describe.each(KINDS)("firstRun: 'at-startup' on %s", (kind) => {
     const actions = [
       reload,
       () => service.finish(service.leader.control.deleteState()),
-      () => service.finish(service.leader.raft.resign()),
+      () => service.finish<unknown>(service.leader.raft.resign()),
     ];
     reload();
     await service.world.advance(seed - 1);
