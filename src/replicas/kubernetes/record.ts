@@ -25,6 +25,9 @@ const DNS_LABEL = /^[a-z\d](?:[a-z\d-]*[a-z\d])?$/;
  * Returns a `SharedRecord` that stores its value in a `coordination.k8s.io/v1` Lease, which is created on
  * first use. The pod's service account needs the verbs `get`, `update` and `create` on it.
  *
+ * A rotated token or CA certificate is picked up automatically, and an intermediate CA works too. After a 429
+ * or 5xx response, the record opens a new connection.
+ *
  * @param name the Lease's name. Use a separate name for each election, and for each service's schedules
  * @throws RaftError `BAD_OPTION` for an invalid argument, or if the process is not running in a pod
  *
@@ -58,7 +61,7 @@ export function inKubernetes(name: string, options: KubernetesOptions = {}): Sha
   if (!host)
     throw new RaftError(
       'BAD_OPTION',
-      'inKubernetes works only in a pod, but KUBERNETES_SERVICE_HOST is not set. For development, use new MemoryRecord() from raftbeat/testing',
+      'inKubernetes works only in a pod, but KUBERNETES_SERVICE_HOST is not set. For development, use inMemory() from raftbeat/replicas',
     );
   const account = new ServiceAccount(directory);
   const namespace = given ?? account.read('namespace');

@@ -337,7 +337,10 @@ describe('inKubernetes', () => {
   test('throws outside a pod', () => {
     vi.stubEnv('KUBERNETES_SERVICE_HOST', undefined);
     expect(() => inKubernetes('billing', { directory })).toThrow(
-      expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringContaining('only in a pod') }),
+      expect.objectContaining({
+        code: 'BAD_OPTION',
+        message: expect.stringMatching(/only in a pod.*inMemory\(\)/),
+      }),
     );
   });
 });
