@@ -10,7 +10,7 @@ export interface Member {
   readonly ip: string;
   /**
    * Election priority, an integer from 0 to 1000. Higher priorities campaign first; a node with priority 0
-   * can vote, but never leads.
+   * can vote, but never leads. A returning `RaftNode` does not take over from a leader with a lower priority.
    * @default 1
    */
   readonly priority?: number;

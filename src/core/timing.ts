@@ -15,7 +15,8 @@ export interface Timing {
    */
   readonly leaderTimeoutMs: number;
   /**
-   * The maximum jitter added before retrying an election, in milliseconds. At least 0.
+   * The maximum jitter added before retrying an election, in milliseconds. At least 0. The jitter grows if
+   * elections keep failing.
    * @default leaderTimeoutMs / 5
    */
   readonly randomMs: number;
@@ -23,7 +24,7 @@ export interface Timing {
    * The delay between successive followers' campaigns, in milliseconds. At least 0; allow a few round trips
    * to avoid split votes.
    *
-   * @default requestTimeoutMs
+   * @default requestTimeoutMs, or 0.3 election timeouts with the `service` preset
    */
   readonly staggerMs: number;
   /**

@@ -26,10 +26,12 @@ export interface FollowOptions extends WaitOptions {
 /**
  * Keeps the membership in sync with `discovery` until the node stops or `signal` is aborted. Requires the
  * registry. The leader adds new peers, promotes them after they have caught up, and removes members according
- * to `removeAfterMs`. It makes one change at a time. Start new nodes with `members: []`.
+ * to `removeAfterMs`. It makes one change at a time. Start new nodes with `members: []`. They get
+ * priority 1. A leader never removes itself.
  *
  * A failed change is retried after each lookup. If it still fails after 30 s, the node emits a
- * `DISCOVERY_STALLED` warning. It also does so if voters that seem to be gone for good are still members.
+ * `DISCOVERY_STALLED` warning. It also does so if a voter has been down for five minutes, or sooner if two
+ * are down or another is promoted meanwhile.
  *
  * @throws RaftError `BAD_OPTION`; `NOT_RUNNING` if the discovery is closed while this node is the leader
  */

@@ -24,6 +24,8 @@ export interface ReplicaOptions<LoggerKind extends 'fields' = 'fields'>
   /**
    * With 0, this replica follows the leader and can control schedules, but never leads. Use it for processes
    * that must not run jobs. The only other value is 1, because replicas have no ranking.
+   *
+   * With 0, do not await `elect()`, which waits until the replica stops.
    * @default 1
    */
   readonly priority?: number | undefined;

@@ -28,6 +28,9 @@ const NOT_SHARED: RaftWarning = {
  * database URL is missing. A restart forgets the state of the schedules. The lease and its schedules must both
  * use `inMemory()`, or neither.
  *
+ * Leases still expire: an event loop that is blocked for about an election timeout restarts `whileLeader`
+ * jobs, and a block that outlasts the run lease aborts a run.
+ *
  * @throws RaftError `BAD_OPTION`
  *
  * @example

@@ -21,6 +21,9 @@ export interface MysqlOptions {
    * The age at which each connection is replaced, in ms, from 1000 to 2^31 - 1. Raise it if the account limits its
    * logins per hour. If the server's address moves, two leaders can last this long.
    *
+   * The lease and the schedules each have a connection, whose replacement opens before it closes. By default,
+   * an instance therefore logs in 144 times an hour, which counts toward `MAX_CONNECTIONS_PER_HOUR`.
+   *
    * @default 50_000
    */
   readonly connectionLifetimeMs?: number | undefined;
@@ -34,7 +37,8 @@ const recordsByName = new Map<string, { target: Target; record: SharedRecord }[]
  * keep the process alive only during a call. Equal arguments return the same record.
  *
  * @param urlOrOptions the primary server, as `mysql://user:password@host:3306/database` or as the connection
- *   options of `mysql2`. Options that change queries or results are ignored
+ *   options of `mysql2`. Options that change queries or results, such as `typeCast` and `charset`, are
+ *   ignored. A login may take 30 s, or `connectTimeout` if that is longer
  * @param name the row's key, 1 to 255 bytes. Use a separate name for each election, and for each service's
  *   schedules
  * @throws RaftError `BAD_OPTION`

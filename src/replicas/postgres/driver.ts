@@ -5,8 +5,17 @@ import { setImmediate } from 'node:timers/promises';
 import { RaftError } from '../../core/errors.js';
 
 /**
- * A `Pool` from the `pg` package, version 8.0.3 or later. Only its shape is declared, so that raftbeat does
- * not depend on `pg`.
+ * A `Pool` from `pg` 8.0.3 or later. `pg-native` works too, except in pipeline mode.
+ *
+ * raftbeat's own connections use the pool's current settings, its `onConnect` and `verify` hooks, and its
+ * `connect` and `remove` listeners. A `maxLifetimeSeconds` below 50 makes them reconnect sooner. If the pool
+ * begins a transaction in `connect()`, its `release()` must send `COMMIT` within a second.
+ *
+ * Failed logins can delay the process's exit. `pool.end()` waits for logins to an unreachable server, so set
+ * `connectionTimeoutMillis`. If a password function throws, `pg` leaves the socket open until the server's
+ * `authentication_timeout`. With `pg-native`, a login cannot be canceled.
+ *
+ * Only the pool's shape is declared, so that raftbeat does not depend on `pg`.
  */
 export interface PostgresPool {
   /** Runs one statement with parameters. */

@@ -10,6 +10,10 @@ export interface PostgresOptions {
    * The schema of the table, spelled as in `pg_namespace`, without quotes. Changing it makes the replica use
    * another row, so stop every replica first.
    *
+   * The schema must exist, and its name is case-sensitive. Always pass it if you set the search path in an
+   * `acquire` listener or an overridden `connect()`, because the lease's connection runs neither. After a
+   * `RECORD_MISPLACED` warning, pass the schema that it names to keep using that row.
+   *
    * @default the schema in which the search path first finds the table
    */
   readonly schema?: string | undefined;

@@ -19,7 +19,7 @@ export type PresetName = 'lan' | 'service' | 'wan' | 'nacos';
 export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends Partial<Timing> {
   /**
    * The node id: `host:port`, or any other name that the transport can resolve. It must be unique and stable
-   * across restarts.
+   * across restarts. Case, a trailing dot and IPv6 brackets are ignored.
    */
   readonly ip: string;
   /**
@@ -47,6 +47,9 @@ export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends 
    * Shuts down gracefully before a signal ends the process: `true` for SIGTERM and SIGINT, or a list of
    * signals. If your program also handles the signal, its handler must await `stop()` and then end the
    * process. Not available in worker threads.
+   *
+   * If the shutdown fails, `error` is emitted before the process ends. A signal that arrives while your crash
+   * handler is waiting ends the process with that signal instead of your exit code.
    * @default false
    */
   readonly stopOnSignals?: boolean | readonly string[];
@@ -54,6 +57,10 @@ export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends 
    * How long a planned handover (`stop`, `resign`, `stopOnSignals`) waits for running jobs, in ms, from 0 to
    * 2^31 - 1. A job that takes longer can overlap with the next leader's job. Keep the value below your
    * platform's kill timeout (10 s for `docker stop`).
+   *
+   * The jobs' signals are aborted before this wait, and 0 disables it. Even then, `stop()` waits up to one
+   * heartbeat interval to record that a scheduled run was interrupted. A run with a run lease is not aborted,
+   * and `stop()` waits for it beyond this limit.
    * @default 5000
    */
   readonly handoverMs?: number;

@@ -1,11 +1,15 @@
-// Runs the programs under "Scripts" in postgres.md, and a script that ignores that advice.
+// Runs the recipe that "Scripts" in postgres.md links to, and a script that ignores that advice.
+import { readFileSync } from 'node:fs';
+import { transformSync } from 'esbuild';
 import { describe, expect, test } from 'vitest';
-import { fragmentOf } from '../../docs/documents.js';
+import { ROOT } from '../../docs/documents.js';
 import { Workspace } from '../../docs/workspace.js';
 import { hasPostgres, startPostgres } from '../../support/servers/postgres.js';
 
-const app = fragmentOf('src/docs/postgres.md', '// app.js');
-const script = fragmentOf('src/docs/postgres.md', 'migrate.js');
+const recipe = (name: string): string =>
+  transformSync(readFileSync(`${ROOT}examples/recipes/script/${name}`, 'utf8'), { loader: 'ts' }).code;
+const app = recipe('app.ts');
+const script = recipe('migrate.ts');
 
 describe.skipIf(!(await hasPostgres()))("a script that imports the service's module", () => {
   test('exits without leading if it follows the manual', async ({ onTestFinished }) => {
