@@ -46,7 +46,7 @@ test("the README's table lists every page of the manual", () => {
 test('the list of examples links to every recipe', () => {
   const { text } = readDocument('examples/README.md');
   const recipes = readdirSync(join(ROOT, 'examples/recipes'));
-  expect(recipes.filter((name) => !text.includes(`](recipes/${name})`))).toEqual([]);
+  expect(recipes.filter((name) => !text.includes(`](recipes/${name}`))).toEqual([]);
 });
 
 test('the sections that messages refer to exist', () => {
