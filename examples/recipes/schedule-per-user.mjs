@@ -1,5 +1,5 @@
 // Gives each user a schedule with its own history and controls. Have every instance load the expressions
-// regularly, and call `apply`. One schedule that finds the due rows (see scheduling.md) has none of these limits:
+// regularly, and call `apply`. One schedule that finds the due rows (see due-rows.mjs) has none of these limits:
 //
 // - The instances disagree until all have applied an edit, so reload often. With a reload every 30 s, a follower
 //   occasionally reports a changed or removed schedule as overdue or lost.

@@ -110,7 +110,8 @@ export interface ScheduleOptions {
   readonly maxAbandoned?: number | undefined;
   /**
    * Lets an attempt finish where it started, even if leadership moves. Another instance takes over only after
-   * this process has been silent for this many ms. Use at least two election timeouts. Requires `record`.
+   * this process has been silent for this many ms. Use at least two election timeouts. Requires `record`,
+   * because a stopped node cannot write to the registry.
    *
    * `stop()` waits for the attempt, so also set `timeoutMs`. It then tries to store the result for up to
    * `runLeaseMs`.
@@ -130,8 +131,8 @@ export interface ScheduleOptions {
 /** The argument of a scheduled job. */
 export interface ScheduleContext {
   /**
-   * When the run was due, or was requested by `runNow` or `firstRun`. It is the same for every attempt, so use it as the
-   * idempotency key.
+   * When the run was due, or was requested by `runNow` or `firstRun`. It is the same for every attempt, so
+   * use it as the idempotency key.
    */
   readonly scheduledAt: Date;
   /** The number of this attempt. It starts at 1, and includes attempts on other nodes. */
