@@ -20,7 +20,8 @@ const PANELS: readonly Panel[] = [
   {
     title: 'Failover after an uncaught error',
     unit: 'median, ms',
-    read: ({ crashes }) => median(crashes),
+    // A default replica's handover varies too much for a few trials, so `replica-handover` measures it.
+    read: ({ name, crashes }) => (name === 'raftbeat, replica, defaults' ? Number.NaN : median(crashes)),
   },
   { title: 'Overlap after a pause', unit: 'maximum, ms', read: overlapOf },
 ];
