@@ -11,7 +11,7 @@ forbidUnhandledRejections();
 
 const { code } = recipesOf('src/docs/operating-schedules.md')('checkPool');
 const timeoutMs = Number(/timeoutMs: (\w+)/.exec(code)?.[1]?.replaceAll('_', ''));
-const provider = readDocument('examples/nestjs/pool-check.ts')
+const provider = readDocument('examples/recipes/nest-pool-check.ts')
   .text.replaceAll(/^import .*\n/gm, '')
   .replaceAll(/@\w+\(\w*\)|export /g, '');
 

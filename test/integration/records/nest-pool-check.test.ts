@@ -6,7 +6,7 @@ import { Workspace } from '../../docs/workspace.js';
 import { findMariadb, startMysql } from '../../support/servers/mysql.js';
 
 const product = await findMariadb();
-const check = readDocument('examples/nestjs/pool-check.ts').text;
+const check = readDocument('examples/recipes/nest-pool-check.ts').text;
 
 const PROGRAM = `
 import 'reflect-metadata';
