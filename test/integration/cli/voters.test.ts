@@ -17,7 +17,7 @@ const eventually = <T>(read: () => T) => expect.poll(read, { timeout: 50_000, in
 async function start(
   options: RaftNodeOptions,
   Node = RaftNode,
-  Transport = HttpTransport,
+  Transport: new () => HttpTransport | WebSocketTransport = HttpTransport,
 ): Promise<RaftNode> {
   const node = new Node({ leaderTimeoutMs, clock: runningClock(), transport: new Transport(), ...options });
   cleanups.push(() => node.stop());

@@ -73,6 +73,7 @@ const SCHEDULE = optionsOf<ScheduleOptions>()(
   'retryDelaysMs',
   'history',
   'catchUp',
+  'firstRun',
   'timeoutMs',
   'maxAbandoned',
   'runLeaseMs',
