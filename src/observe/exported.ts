@@ -9,7 +9,7 @@ interface Labels {
   readonly reported: Set<string>;
 }
 
-/** Keyed by a registry or a meter, because several calls can export to one OpenTelemetry meter. */
+/** Keyed by an OpenTelemetry meter, to which several calls can export. A Prometheus registry takes only one. */
 const destinations = new WeakMap<object, Labels>();
 
 /** The instances of one call to an exporter. */
@@ -17,7 +17,7 @@ export class Exported {
   readonly #watched: Watched | readonly Watched[];
   readonly #labels: Labels;
 
-  constructor(watched: Watched | readonly Watched[], destination: object) {
+  constructor(watched: Watched | readonly Watched[], destination: object = {}) {
     this.#watched = watched;
     this.#labels = destinations.get(destination) ?? { byExport: new Map(), reported: new Set() };
     destinations.set(destination, this.#labels);

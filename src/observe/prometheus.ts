@@ -35,11 +35,10 @@ export function exportToPrometheus(
   watched: Watched | readonly Watched[],
   registry: PrometheusRegistry,
 ): () => void {
-  const exported = new Exported(watched, registry);
+  const exported = new Exported(watched);
   const all = oncePerTurn(() => exported.read());
   const names = INSTRUMENTS.map((instrument) => register(instrument, registry, all));
   return () => {
-    exported.end();
     for (const name of names) registry.removeSingleMetric(name);
   };
 }

@@ -108,3 +108,13 @@ test('a warning listener that throws does not fail the scrape', async () => {
   expect(await collect()).toContain('raftbeat_running{ip="a"} 0');
   expect(warn).toHaveBeenCalledOnce();
 });
+
+test('an export to a registry that has been cleared is not a duplicate', async () => {
+  const registry = new Registry();
+  for (const instance of [replica('a'), replica('a')]) {
+    exportToPrometheus(instance, registry);
+    await registry.metrics();
+    registry.clear();
+  }
+  expect(warn).not.toHaveBeenCalled();
+});
