@@ -169,7 +169,11 @@ export class Calendar {
     } catch (cause) {
       const problem = `cron: cannot parse ${shortText(this.cron)}: ${reasonOf(cause)}`;
       const advice = adviceFor(this.#plain);
-      throw new RaftError('BAD_OPTION', advice === null ? problem : `${problem}. ${advice}`, { cause });
+      throw new RaftError(
+        'BAD_OPTION',
+        advice === null ? problem : `${problem.replace(/\.$/, '')}. ${advice}`,
+        { cause },
+      );
     }
   }
 }

@@ -16,6 +16,7 @@ const failWith = (message: string) => () => Promise.reject(new Error(message));
 test.each([
   [COLORED, PLAIN],
   ['\x1b[38;2;255;0;0ma\x1b[m\x1b[K \x1b[38:5:196mb', 'a b'],
+  ['\x1b[31mfailed\x1b(B\x1b[m', 'failed'],
   ['rate(errors[31m]) is invalid', 'rate(errors[31m]) is invalid'],
   ['postgres:\x1b[2m//app:hunter2@db', 'postgres://***@db'],
   ['\x1b[31mx\x1b[39m'.repeat(200), 'x'.repeat(200)],

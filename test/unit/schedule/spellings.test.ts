@@ -91,7 +91,7 @@ test.each([
   ['0 9 * * March', /cannot parse/],
   ['* /5 * * * Monday', /cannot parse/],
   ['0 12 ? * March *', /cannot parse/],
-  ['@reboot', /firstRun: 'at-startup'/],
+  ['@reboot', /[^.]\. To run .* firstRun: 'at-startup'/],
 ])('%s is rejected', (cron, message) => {
   expect(() => new Calendar(cron, 'UTC')).toThrow(message);
 });
