@@ -7,13 +7,15 @@
  * - Start a role only in the processes that register its jobs. Any other process could lead it, and run nothing.
  * - Store the highest fencing token per role. With one stored token, the highest would lock the other roles out.
  * - A job that changes its role has two leaders during that deploy. Remove a `whileLeader` job in one deploy, and
- *   add it in the next. Pause a schedule before you move it, and do not let it keep its old `record`.
+ *   add it in the next. Do not let a schedule keep its old `record`. Register it in both roles, and switch at a
+ *   fixed time, as under "Rename a schedule" in src/docs/operating-schedules.md. If you pause it first instead,
+ *   the runs that are due until the deploy are lost.
  * - Use few roles. In each process, a role opens up to two connections besides the pool, and its schedules may
  *   open two more. PostgreSQL allows 100 by default.
  * - Roles do not spread load. One process can lead them all.
  * - Give each role its own dashboard path, as in `app.use('/jobs/mailer', dashboard(mailer, { token }))`.
- * - Export the metrics with `exportToPrometheus(roles, register)`. Copy the `NoLeader` alert for each role, and add
- *   a matcher such as `ip=~"mailer@.*"` to its selectors.
+ * - Export the metrics with `exportToPrometheus(roles, register)`. Replace the `NoLeader` alert with one copy per
+ *   role, and add a matcher such as `ip=~"mailer@.*"` to each copy's selectors.
  * - The NestJS module knows only its own elector, so start and stop any other role yourself.
  *
  * On nodes, use a group for each job instead (see src/docs/groups.md). A group's schedules need a `record`.

@@ -78,7 +78,8 @@ export interface ScheduleOptions {
    * missed run that is caught up therefore serves as that run, and a reload does not repeat it.
    *
    * A deploy usually causes one or two such runs, and one can come hours later, when a newer instance first leads.
-   * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`.
+   * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`. The rest of
+   * the deploy can interrupt the run, so give a slow job `runLeaseMs` or several attempts.
    *
    * @default 'when-due'
    */
