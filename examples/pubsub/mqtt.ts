@@ -7,7 +7,11 @@ import { PubSubTransport } from 'raftbeat/pubsub';
 const { BUS_URL: url = 'mqtt://127.0.0.1' } = process.env;
 const topic = 'billing-raft';
 
-const client = await mqtt.connectAsync(url, { queueQoSZero: false }); // no offline queue
+const client = await mqtt.connectAsync(url, {
+  queueQoSZero: false, // no offline queue
+  reconnectOnConnackError: true, // or one refused login ends all reconnects
+  keepalive: 5, // seconds; detects a dead connection
+});
 client.on('error', console.error);
 const transport = new PubSubTransport({
   publish: (text) => client.publishAsync(topic, text),

@@ -4,7 +4,8 @@ import { type Channel, type ChannelModel, connect } from 'amqplib';
 import { fromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
-const { BUS_URL: url = 'amqp://127.0.0.1' } = process.env;
+const url = new URL(process.env['BUS_URL'] ?? 'amqp://127.0.0.1');
+url.searchParams.set('heartbeat', '5'); // seconds; detects a dead connection
 const topic = 'billing-raft';
 
 let channel: Channel | undefined;
@@ -14,11 +15,13 @@ const transport = new PubSubTransport({
     // This runs again after each reconnect. Each node has its own queue, so it receives every message.
     async function setup(model: ChannelModel): Promise<void> {
       channel = (await model.createChannel()).on('error', console.error);
+      // amqplib recovers only a lost connection, so close the connection of a failed channel.
+      channel.on('error', () => setImmediate(() => model.close().catch(console.error)));
       const { queue } = await channel.assertQueue('', { exclusive: true });
       await channel.bindQueue(queue, 'amq.direct', topic);
       await channel.consume(queue, (message) => message && onMessage(message.content), { noAck: true });
     }
-    const connection = await connect(url, {
+    const connection = await connect(url.href, {
       noDelay: true,
       recovery: { setup, maxDelay: 1_000, initialMaxRetries: 0 },
     });

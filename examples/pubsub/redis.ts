@@ -7,8 +7,10 @@ import { createClient } from 'redis';
 const { BUS_URL: url = 'redis://127.0.0.1' } = process.env;
 const topic = 'billing-raft';
 
-// An offline queue would deliver stale messages after an outage.
-const client = await createClient({ url, disableOfflineQueue: true }).on('error', console.error).connect();
+// An offline queue would deliver stale messages after an outage. Without pings, the subscriber never writes, and
+// can miss that a proxy has dropped its connection.
+const options = { url, disableOfflineQueue: true, pingInterval: 1_000 };
+const client = await createClient(options).on('error', console.error).connect();
 const subscriber = await client.duplicate().on('error', console.error).connect();
 const transport = new PubSubTransport({
   publish: (text) => client.publish(topic, text),
