@@ -108,7 +108,7 @@ export class RaftCore {
     this.isBootstrap = options.bootstrap === true && options.rejoin !== 'strict';
     this.beatEveryMs = options.group === undefined ? this.timing.heartbeatMs : Infinity;
     this.timeouts = new ElectionTimeouts(this.peers, this.timing, options.random, options.group);
-    const stored = initialState(this.peers, options.stored && readStored(options.stored));
+    const stored = initialState(this.peers, readStored(options.stored));
     const durable = stored?.voteFor ? { ...stored, voteFor: this.peers.spelled(stored.voteFor) } : stored;
     this.state = newCoreState(Math.floor(options.random() * 2 ** 31), durable ?? undefined);
     restoreTerm(this.self, this.state.durable);

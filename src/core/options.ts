@@ -115,7 +115,8 @@ export function reportMisplacedTiming(options: RaftCoreOptions, timing: Timing):
  *
  * @throws RaftError `BAD_OPTION` without a term. Assuming 0 would let the node vote twice in one term
  */
-export function readStored(stored: StoredState): StoredState {
+export function readStored(stored: RaftCoreOptions['stored']): RaftCoreOptions['stored'] {
+  if (stored === undefined || stored === null) return stored;
   const { term, voteFor, promisedMs, learner, ...rest } = stored;
   const state = {
     ...rest,

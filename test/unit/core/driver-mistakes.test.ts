@@ -104,11 +104,14 @@ test('a heartbeat without a term has term 0', () => {
   expect(announced).toEqual([`${C} 0`, `${B} 5`]);
 });
 
-test.each(['{"term":5}', Promise.resolve({ term: 5 }), {}])('a stored state of %o is rejected', (stored) => {
-  expect(() => start({ stored })).toThrow(
-    expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^stored: .*parsed/) }),
-  );
-});
+test.each(['{"term":5}', Promise.resolve({ term: 5 }), {}, ''])(
+  'a stored state of %o is rejected',
+  (stored) => {
+    expect(() => start({ stored })).toThrow(
+      expect.objectContaining({ code: 'BAD_OPTION', message: expect.stringMatching(/^stored: .*parsed/) }),
+    );
+  },
+);
 
 test.each([null, '', '0'])('a stored term of %o is read as 0', (term) => {
   expect(start({ stored: { term } }).core.peers.self.term).toBe(0);
