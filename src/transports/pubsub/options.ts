@@ -26,6 +26,9 @@ export interface PubSubTransportOptions {
    * The size of the largest message that the bus carries, in bytes of UTF-8. It must be at least 4,000, and
    * the same on all nodes. Nodes split their data to fit, and never publish a larger message.
    *
+   * A node's state is not split, and `checkVoters` fails if it does not fit. It takes about 100 bytes for each
+   * failing job, and up to 400 for each member.
+   *
    * @default no limit
    */
   readonly maxMessageBytes?: number | undefined;
