@@ -10,9 +10,9 @@ import { Inject, Injectable } from '@nestjs/common';
 import type { Elector } from 'raftbeat';
 import { ELECTOR, type LeaderContext, WhileLeader } from 'raftbeat/nestjs';
 
-/** Replace this class with your own provider. */
-export abstract class Db {
-  abstract readonly pool: { query(sql: string): Promise<unknown> };
+/** Replace this declaration with an import of your own provider. */
+declare class Db {
+  readonly pool: { query(sql: string): Promise<unknown> };
 }
 
 @Injectable()

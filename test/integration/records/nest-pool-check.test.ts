@@ -18,6 +18,7 @@ import { LeaderInterval, RaftbeatModule } from 'raftbeat/nestjs';
 import { Replica } from 'raftbeat/replicas';
 
 const url = process.env.DATABASE_URL;
+class Db {}
 ${check}
 const db = { provide: Db, useValue: { pool: createPool(url) } };
 class Reports {
