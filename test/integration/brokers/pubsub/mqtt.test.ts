@@ -1,9 +1,12 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import mqtt from 'mqtt';
 import { test } from 'vitest';
 import { cleanups } from '../../../support/cleanups.js';
 import { isInstalled } from '../../../support/debian.js';
 import { MOSQUITTO, Server } from '../../../support/servers/server.js';
-import { expectToSurvive } from './suite.js';
+import { makeDirectory } from '../../../support/temp-directory.js';
+import { expectToRecover, expectToSurvive } from './suite.js';
 
 test.runIf(await isInstalled('mosquitto'))(
   'the mqtt.js example survives stray messages and a broker restart',
@@ -19,6 +22,35 @@ test.runIf(await isInstalled('mosquitto'))(
         const client = await mqtt.connectAsync(url);
         await client.publishAsync(topic, text, { qos: 1 });
         await client.endAsync();
+      },
+    });
+  },
+);
+
+test.runIf(await isInstalled('mosquitto'))(
+  'the mqtt.js example reconnects after a refused login',
+  async () => {
+    const [directory, remove] = await makeDirectory();
+    const config = join(directory, 'mosquitto.conf');
+    let allowsLogin = true;
+    const server = await Server.start({
+      ...MOSQUITTO,
+      args(port) {
+        writeFileSync(config, `listener ${port} 127.0.0.1\nallow_anonymous ${allowsLogin}\n`);
+        return ['-c', config];
+      },
+    });
+    cleanups.push(remove, () => server.end());
+    await expectToRecover('mqtt.ts', {
+      url: `mqtt://${server.address}`,
+      symptom: /Not authorized/,
+      begin() {
+        allowsLogin = false;
+        return server.restart();
+      },
+      end() {
+        allowsLogin = true;
+        return server.restart();
       },
     });
   },

@@ -1,7 +1,8 @@
 import { connect } from 'amqplib';
 import { test } from 'vitest';
 import { hasRabbitMq, startRabbitMq } from '../../../support/servers/rabbitmq.js';
-import { expectToSurvive } from './suite.js';
+import { proxyTo } from '../../../support/transports/proxy.js';
+import { expectToRecover, expectToSurvive } from './suite.js';
 
 test.runIf(await hasRabbitMq())(
   'the amqplib example survives stray messages and a broker restart',
@@ -22,3 +23,19 @@ test.runIf(await hasRabbitMq())(
     });
   },
 );
+
+test.runIf(await hasRabbitMq())('the amqplib example replaces a channel that has failed', async () => {
+  const proxy = await proxyTo((await startRabbitMq()).address);
+  await expectToRecover('rabbitmq.ts', {
+    url: `amqp://${proxy.ip}`,
+    symptom: /no exchange 'amq\.absent'/,
+    begin() {
+      // An unknown exchange makes the broker close the channel, but not the connection.
+      proxy.passed = (data) =>
+        data.write(data.toString('latin1').replaceAll('amq.direct', 'amq.absent'), 'latin1');
+    },
+    end() {
+      proxy.passed = () => {};
+    },
+  });
+});

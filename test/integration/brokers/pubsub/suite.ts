@@ -11,30 +11,26 @@ export interface Broker {
   publish(topic: string, text: string): Promise<void>;
 }
 
+export interface Outage {
+  readonly url: string;
+  /** What each process prints once the outage has reached it. */
+  readonly symptom: RegExp;
+  begin(): unknown;
+  end(): unknown;
+}
+
 const MEMBERS = ['a', 'b', 'c'];
 
 /** Runs three processes of an example in `examples/pubsub` through stray messages and outages of its broker. */
 export async function expectToSurvive(example: string, broker: Broker): Promise<void> {
-  const [directory, remove] = await makeDirectory();
-  const runs = MEMBERS.map((ip) =>
-    runExample(`pubsub/${example}`, [], {
-      BUS_URL: broker.url,
-      RAFTBEAT_MEMBERS: MEMBERS.join(),
-      RAFTBEAT_ADDRESS: ip,
-      RAFTBEAT_DATA_DIR: directory,
-      RAFTBEAT_TIMEOUT_MS: '1000',
-    }),
-  );
-  cleanups.push(remove, ...runs.map((run) => () => run[Symbol.asyncDispose]()));
-  const allSay = (what: RegExp) => Promise.all(runs.map((run) => run.says(what)));
-  await leaderAfter(0, runs);
+  const runs = await startCluster(example, broker.url);
 
   for (const text of ['hello', '', 'null', '{"order":1}']) await broker.publish('billing-raft', text);
-  await allSay(/ignored a message/);
+  await allSay(runs, /ignored a message/);
 
   await broker.crash();
-  await allSay(/could not publish a message: \S|has settled/);
-  await allSay(/NO_LEADER/);
+  await allSay(runs, /could not publish a message: \S|has settled/);
+  await allSay(runs, /NO_LEADER/);
   const lastTerm = Math.max(...runs.map((run) => leaderOf(run).term));
   await broker.recover();
   const { ip, term } = await leaderAfter(lastTerm, runs);
@@ -46,6 +42,39 @@ export async function expectToSurvive(example: string, broker: Broker): Promise<
 
   await broker.crash();
   await Promise.all(others.map(expectToStop));
+}
+
+/** Checks that three processes of an example lose their leader in an outage, and all follow one after it. */
+export async function expectToRecover(example: string, outage: Outage): Promise<void> {
+  const runs = await startCluster(example, outage.url);
+  await outage.begin();
+  await allSay(runs, outage.symptom);
+  await allSay(runs, /NO_LEADER/);
+  const lastTerm = Math.max(...runs.map((run) => leaderOf(run).term));
+  await outage.end();
+  await leaderAfter(lastTerm, runs);
+  await Promise.all(runs.map(expectToStop));
+}
+
+/** Starts a process for each member, and waits for their first leader. */
+async function startCluster(example: string, url: string): Promise<readonly Run[]> {
+  const [directory, remove] = await makeDirectory();
+  const runs = MEMBERS.map((ip) =>
+    runExample(`pubsub/${example}`, [], {
+      BUS_URL: url,
+      RAFTBEAT_MEMBERS: MEMBERS.join(),
+      RAFTBEAT_ADDRESS: ip,
+      RAFTBEAT_DATA_DIR: directory,
+      RAFTBEAT_TIMEOUT_MS: '1000',
+    }),
+  );
+  cleanups.push(remove, ...runs.map((run) => () => run[Symbol.asyncDispose]()));
+  await leaderAfter(0, runs);
+  return runs;
+}
+
+async function allSay(runs: readonly Run[], what: RegExp): Promise<void> {
+  await Promise.all(runs.map((run) => run.says(what)));
 }
 
 function leaderOf({ stdout }: Run): { readonly ip: string; readonly term: number } {
