@@ -79,7 +79,8 @@ export interface ScheduleOptions {
    *
    * A deploy usually causes one or two such runs, and one can come hours later, when a newer instance first leads.
    * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`. The rest of
-   * the deploy can interrupt the run, so give a slow job `runLeaseMs` or several attempts.
+   * the deploy can interrupt the run, so give a slow job `runLeaseMs` or several attempts. Clock skew can add
+   * or drop one.
    *
    * @default 'when-due'
    */
