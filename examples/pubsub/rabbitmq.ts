@@ -15,14 +15,18 @@ const transport = new PubSubTransport({
     // This runs again after each reconnect. Each node has its own queue, so it receives every message.
     async function setup(model: ChannelModel): Promise<void> {
       channel = (await model.createChannel()).on('error', console.error);
-      // amqplib recovers only a lost connection, so close the connection of a failed channel.
-      channel.on('error', () => setImmediate(() => model.close().catch(console.error)));
+      // amqplib recovers only a lost connection, so close the connection of a failed channel or consumer.
+      const reconnect = () => setImmediate(() => model.close().catch(console.error));
+      channel.on('error', reconnect);
       const { queue } = await channel.assertQueue('', { exclusive: true });
       await channel.bindQueue(queue, 'amq.direct', topic);
-      await channel.consume(queue, (message) => message && onMessage(message.content), { noAck: true });
+      await channel.consume(queue, (message) => (message ? onMessage(message.content) : reconnect()), {
+        noAck: true,
+      });
     }
     const connection = await connect(url.href, {
       noDelay: true,
+      timeout: 5_000, // for a handshake that is never answered
       recovery: { setup, maxDelay: 1_000, initialMaxRetries: 0 },
     });
     connection.on('error', console.error);

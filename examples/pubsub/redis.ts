@@ -7,9 +7,13 @@ import { createClient } from 'redis';
 const { BUS_URL: url = 'redis://127.0.0.1' } = process.env;
 const topic = 'billing-raft';
 
-// An offline queue would deliver stale messages after an outage. Without pings, the subscriber never writes, and
-// can miss that a proxy has dropped its connection.
-const options = { url, disableOfflineQueue: true, pingInterval: 1_000 };
+// If a firewall silently drops an open connection's packets, node-redis waits for TCP to give up.
+const options = {
+  url,
+  disableOfflineQueue: true, // a queue would deliver stale messages after an outage
+  pingInterval: 1_000, // or the subscriber can miss that a proxy has dropped its connection
+  socket: { socketTimeout: 5_000, reconnectStrategy: 500 }, // for a handshake that is never answered
+};
 const client = await createClient(options).on('error', console.error).connect();
 const subscriber = await client.duplicate().on('error', console.error).connect();
 const transport = new PubSubTransport({
