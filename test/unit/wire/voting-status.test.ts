@@ -28,6 +28,7 @@ test('the fields that a state reply omits get neutral values', () => {
     members: null,
     health: null,
     jobFaults: [],
+    unreached: [],
   });
 });
 
