@@ -25,6 +25,7 @@ export interface RuntimeOptions<LoggerKind extends 'fields' = 'fields'> extends 
   /**
    * All members, including this node. Use the same list on every node: different lists can cause split brain.
    * With a registry, the list only initializes a new cluster, and a node that joins later passes `[]`.
+   * On NATS, Redis and `node:cluster`, spell each id exactly as that node's `ip` does.
    * @default this node alone
    */
   readonly members?: readonly (string | Member)[];
