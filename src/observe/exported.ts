@@ -49,6 +49,7 @@ function warnOfDuplicate(instance: Watched, ip: string): void {
   const code = 'SUSPICIOUS_VALUE';
   const message = `metrics are exported more than once as ${JSON.stringify(ip)}, so their values merge, which can hide a failed job. Give each replica or startJobs call its own label, or each node its own id, and export it once`;
   // An application's own metrics source has no `warning` event.
-  if (OPERATIONS.isOn(instance)) OPERATIONS.of(instance).warn({ code, message });
+  const operations = OPERATIONS.of(instance);
+  if (typeof operations?.warn === 'function') operations.warn({ code, message });
   else process.emitWarning(message, { type: 'RaftWarning', code });
 }

@@ -118,3 +118,13 @@ test('an export to a registry that has been cleared is not a duplicate', async (
   }
   expect(warn).not.toHaveBeenCalled();
 });
+
+test('a duplicate test double that answers every property does not fail the scrape', async () => {
+  const emitWarning = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => emitWarning.mockRestore());
+  const double = new Proxy(telling(LEADER), { get: () => () => LEADER });
+  const { add, collect } = prometheus();
+  add([double, double]);
+  expect(await collect()).toContain('raftbeat_running');
+  expect(emitWarning).toHaveBeenCalledOnce();
+});
