@@ -25,7 +25,7 @@ const ALLOWED = [
   /^LICENSE$/,
   /^CHANGELOG\.md$/,
   /^src\/docs\/[\w-]+\.(?:md|png|svg)$/,
-  /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|[cm]js|json|yaml|service)$/,
+  /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|[cm]js|json|sql|yaml|service)$/,
   /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.js|\.d\.ts)$/,
   /^dist\/cjs\/(?:[\w-]+\/)*[\w-]+(?:\.cjs|\.d\.cts)$/,
 ];
