@@ -135,7 +135,7 @@ export type { Forwarded, MembersWrite, Write } from './core/registry/writes.js';
 export type { Rules } from './core/rules.js';
 export { type LateCalls, type MemberChanges, RaftController, type Watch } from './node/controller.js';
 export type { NacosRegistry } from './node/nacos/registry.js';
-export type { Submit } from './runtime/mailbox.js';
+export type { Submit } from './runtime/driving/mailbox.js';
 
 // ---- Wire types
 

@@ -19,8 +19,8 @@ import type {
   WritesRequest,
 } from '../core/registry/messages.js';
 import type { MembersWrite, Write } from '../core/registry/writes.js';
-import type { Submit } from '../runtime/mailbox.js';
-import { SeenHeartbeats } from '../runtime/seen-heartbeats.js';
+import type { Submit } from '../runtime/driving/mailbox.js';
+import { SeenHeartbeats } from '../runtime/driving/seen-heartbeats.js';
 import type { Receive } from '../runtime/transport.js';
 import { decodeBeat, decodeRequest, decodeType, decodeVote } from '../wire/decode.js';
 import { errorReply } from '../wire/error-reply.js';

@@ -1,7 +1,7 @@
 import { runInput } from '../core/input.js';
 import { commit, sendData } from '../core/leader.js';
 import type { Clock } from '../runtime/clock.js';
-import type { Input, Mailbox } from '../runtime/mailbox.js';
+import type { Input, Mailbox } from '../runtime/driving/mailbox.js';
 import { isSuccessorBehind, type SuccessorChoice } from '../runtime/successor-choice.js';
 import type { PendingCalls } from './registry/pending-calls.js';
 

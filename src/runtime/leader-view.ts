@@ -1,11 +1,11 @@
 import type { RaftError } from '../core/errors.js';
 import { LeaderLostEvent, MakeLeaderEvent, type RaftEvents, StateChangeEvent } from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
-import { DeadlineTimer } from './deadline-timer.js';
+import { DeadlineTimer } from './driving/deadline-timer.js';
+import type { Mailbox } from './driving/mailbox.js';
+import { SaveBacklog } from './driving/save-backlog.js';
 import type { JobRunner, JobRunnerOptions } from './jobs/job-runner.js';
-import type { Mailbox } from './mailbox.js';
 import { explainLoss, LOSS_REASONS } from './reporting/loss-reason.js';
-import { SaveBacklog } from './save-backlog.js';
 
 /** A running core. Each method call checks the lease against the current time. */
 export interface LeaseSource extends Pick<Mailbox, 'core' | 'isSaving' | 'deliver'> {

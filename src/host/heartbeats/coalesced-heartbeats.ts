@@ -1,7 +1,7 @@
 import { RaftError, textOf } from '../../core/errors.js';
 import { noteFailure } from '../../core/leader.js';
 import type { Beats } from '../../core/messages.js';
-import { SeenHeartbeats } from '../../runtime/seen-heartbeats.js';
+import { SeenHeartbeats } from '../../runtime/driving/seen-heartbeats.js';
 import { checkEcho } from '../../wire/error-reply.js';
 import { decodeBeatsReply } from '../../wire/groups.js';
 import { messageCapacity } from '../../wire/limits.js';

@@ -4,7 +4,7 @@ import type { RaftRequest } from '../../core/messages.js';
 import { type NacosDatums, NO_RESPONSE } from '../../core/nacos/datums.js';
 import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.js';
 import type { NacosWrittenOutput } from '../../core/outputs.js';
-import type { Submit } from '../../runtime/mailbox.js';
+import type { Submit } from '../../runtime/driving/mailbox.js';
 import { decodeDoneReply, decodePublish } from '../../wire/nacos.js';
 
 const MAX_QUEUED = 1_000;

@@ -3,7 +3,7 @@ import { RaftError } from '../../core/errors.js';
 import type { AnswerOutput } from '../../core/outputs.js';
 import type { ReadReply, WriteReply } from '../../core/registry/messages.js';
 import { type MembersWrite, outcomeUnknown, type Write } from '../../core/registry/writes.js';
-import type { Submit } from '../../runtime/mailbox.js';
+import type { Submit } from '../../runtime/driving/mailbox.js';
 
 /** The limit on pending reads and writes. */
 const MAX_CALLS = 10_000;

@@ -1,10 +1,10 @@
 import type { Member } from '../../core/membership.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { otherSender, wrongSenderError } from '../../core/reply-sender.js';
+import { RpcClient } from '../driving/rpc-client.js';
 import { notRunning } from '../errors.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
 import { detached } from '../process/async-context.js';
-import { RpcClient } from '../rpc-client.js';
 import type { Receive, Transport } from '../transport.js';
 
 export type GateOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'timing'>;

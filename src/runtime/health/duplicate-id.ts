@@ -1,9 +1,9 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameNodeId } from '../../core/node-id.js';
+import { RpcClient } from '../driving/rpc-client.js';
 import { notRunning } from '../errors.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
-import { RpcClient } from '../rpc-client.js';
 
 type DetectorOptions = Pick<ResolvedRuntimeOptions, 'ip' | 'transport' | 'clock' | 'random'>;
 

@@ -5,7 +5,7 @@ import { resolveTiming } from '../../../src/core/timing.js';
 import type { GroupDriver, RunningHost } from '../../../src/host/group-driver.js';
 import type { HostDriver } from '../../../src/host/host-driver.js';
 import { Outbox } from '../../../src/host/outbox.js';
-import type { RpcClient } from '../../../src/runtime/rpc-client.js';
+import type { RpcClient } from '../../../src/runtime/driving/rpc-client.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { settle } from '../../support/promises.js';
 import { slowTest } from '../../support/sweeps.js';

@@ -1,6 +1,6 @@
 import { RaftCore, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
-import { SeenHeartbeats } from '../../../src/runtime/seen-heartbeats.js';
+import { SeenHeartbeats } from '../../../src/runtime/driving/seen-heartbeats.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { leaderOf } from '../../support/core/helpers.js';
 import { elected } from '../../support/schedules/service.js';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { inputOf } from '../../../src/runtime/dispatcher.js';
+import { inputOf } from '../../../src/runtime/driving/dispatcher.js';
 import { A, B, C, H, L } from '../../support/constants.js';
 import { leaderOf } from '../../support/core/helpers.js';
 import { LOSE } from '../../support/virtual/network.js';

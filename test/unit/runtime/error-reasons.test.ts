@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
+import { RpcClient } from '../../../src/runtime/driving/rpc-client.js';
 import { reasonOf } from '../../../src/runtime/reason.js';
-import { RpcClient } from '../../../src/runtime/rpc-client.js';
 
 const circular = new Error('loop');
 circular.cause = circular;

@@ -1,8 +1,8 @@
 import { RaftError, type RequestOptions, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
 import { systemClock } from '../../../src/runtime/clock.js';
+import { RpcClient } from '../../../src/runtime/driving/rpc-client.js';
 import { RpcStats } from '../../../src/runtime/reporting/rpc-stats.js';
-import { RpcClient } from '../../../src/runtime/rpc-client.js';
 import { settle } from '../../support/promises.js';
 import { World } from '../../support/virtual/time.js';
 

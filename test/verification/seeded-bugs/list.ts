@@ -17,8 +17,8 @@ import { Snapshot } from '../../../src/core/registry/snapshot.js';
 import { Writes } from '../../../src/core/registry/writes.js';
 import { CoalescedHeartbeats } from '../../../src/host/heartbeats/coalesced-heartbeats.js';
 import { RemoteFollower } from '../../../src/host/heartbeats/remote-follower.js';
+import { Mailbox } from '../../../src/runtime/driving/mailbox.js';
 import { RunningJobs } from '../../../src/runtime/jobs/running-jobs.js';
-import { Mailbox } from '../../../src/runtime/mailbox.js';
 import { type Finder, model, scenario, simulator } from './find.js';
 import { type Plant, wrong } from './wrong.js';
 

@@ -1,7 +1,7 @@
 import { RaftError, type Transport } from 'raftbeat';
 import { expect, test } from 'vitest';
+import { RpcClient } from '../../../../src/runtime/driving/rpc-client.js';
 import { RpcStats } from '../../../../src/runtime/reporting/rpc-stats.js';
-import { RpcClient } from '../../../../src/runtime/rpc-client.js';
 import { VirtualProcess } from '../../../support/virtual/time.js';
 
 test('RpcStats excludes vote requests from the measured round-trip time', () => {

@@ -1,6 +1,6 @@
 import { RaftError, type RaftNode } from 'raftbeat';
 import { describe, expect, test, vi } from 'vitest';
-import { RpcClient } from '../../../../src/runtime/rpc-client.js';
+import { RpcClient } from '../../../../src/runtime/driving/rpc-client.js';
 import { A, B, C, L } from '../../../support/constants.js';
 import { HostCluster } from '../../../support/virtual/host-cluster.js';
 import { LOSE, type Treatment } from '../../../support/virtual/network.js';

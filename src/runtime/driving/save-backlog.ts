@@ -1,5 +1,5 @@
-import type { PeerSnapshot } from '../core/peer.js';
-import type { Clock } from './clock.js';
+import type { PeerSnapshot } from '../../core/peer.js';
+import type { Clock } from '../clock.js';
 import type { Mailbox } from './mailbox.js';
 
 /**

@@ -1,13 +1,13 @@
-import type { RaftError } from '../core/errors.js';
-import type { BeatReply, RaftRequest } from '../core/messages.js';
-import type { FetchPeerOutput, SendOutput } from '../core/outputs.js';
-import { decodeDatumsReply, decodeKeysReply } from '../wire/data.js';
-import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../wire/decode.js';
-import { checkEcho } from '../wire/error-reply.js';
-import { decodeDoneReply, decodeNacosDatumsReply } from '../wire/nacos.js';
-import { createDebug } from '../workarounds/esbuild/debug.js';
-import { toRaftError } from './errors.js';
-import type { MessageChecker } from './health/message-checker.js';
+import type { RaftError } from '../../core/errors.js';
+import type { BeatReply, RaftRequest } from '../../core/messages.js';
+import type { FetchPeerOutput, SendOutput } from '../../core/outputs.js';
+import { decodeDatumsReply, decodeKeysReply } from '../../wire/data.js';
+import { decodeBeatReply, decodePeerReply, decodeVoteReply } from '../../wire/decode.js';
+import { checkEcho } from '../../wire/error-reply.js';
+import { decodeDoneReply, decodeNacosDatumsReply } from '../../wire/nacos.js';
+import { createDebug } from '../../workarounds/esbuild/debug.js';
+import { toRaftError } from '../errors.js';
+import type { MessageChecker } from '../health/message-checker.js';
 import type { Input, Mailbox } from './mailbox.js';
 import type { RpcClient } from './rpc-client.js';
 
