@@ -5,6 +5,7 @@ import type { RaftNode } from '../node/node.js';
 import type { Logger } from '../runtime/reporting/logger.js';
 import { EnvNode } from './env-node.js';
 import { checkEnvOptions, type EnvOptions } from './options.js';
+import { readSecrets } from './parse.js';
 import { readSettings } from './settings.js';
 import { ignoredVariables } from './variables.js';
 import { chooseWait } from './wait.js';
@@ -29,7 +30,7 @@ export type { EnvOptions } from './options.js';
  * watcher may start it while the old process is finishing a job.
  *
  * @param options node options, which override the environment, and `http` for transport options. If you pass
- *   a `transport` instead, give it the secret yourself.
+ *   a `transport` instead, give it the secret yourself, as with {@link secretsFromEnv}.
  * @throws RaftError `BAD_OPTION` naming the variable or option
  *
  * @example
@@ -72,4 +73,26 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
     const notes = ignored.map(({ message }) => message).join('; ');
     throw new RaftError(error.code, `${error.message}. Note: ${notes}`, { cause: error.cause });
   }
+}
+
+/**
+ * Reads the cluster's secrets for the `secret` option of a transport on a message bus. It uses the first of
+ * `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and `RAFTBEAT_SECRET_FILE` that is set.
+ *
+ * @returns undefined if none is set. The transport then warns, and runs without a secret
+ * @throws RaftError `BAD_OPTION` naming the variable, if a secret is too short or its file cannot be read
+ *
+ * @example
+ * ```ts
+ * import { connect } from '@nats-io/transport-node';
+ * import { fromEnv, secretsFromEnv } from 'raftbeat/env';
+ * import { NatsTransport } from 'raftbeat/nats';
+ *
+ * const connection = await connect({ maxReconnectAttempts: -1, pingInterval: 5_000 });
+ * const raft = fromEnv({ transport: new NatsTransport({ connection, secret: secretsFromEnv() }) });
+ * await raft.start();
+ * ```
+ */
+export function secretsFromEnv(): readonly string[] | undefined {
+  return readSecrets(process.env);
 }

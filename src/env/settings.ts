@@ -59,7 +59,7 @@ export function readSettings(env: Environment, envOptions: EnvOptions): Settings
     stopOnSignals: given.stopOnSignals ?? true,
   };
   const warnings = [
-    ...(given.transport ? ownTransportWarnings(env) : (created?.warnings ?? [])),
+    ...(given.transport ? ownTransportWarnings(env, given.transport) : (created?.warnings ?? [])),
     ...(given.store ? [] : dataDirectoryWarnings(directory)),
     ...(given.members ? [] : memberListWarnings(env)),
     ...(members === undefined ? [SINGLE_NODE] : []),

@@ -1,7 +1,9 @@
 // Creates the HTTP transport from the environment and the `http` option.
 
 import { RaftError } from '../core/errors.js';
+import { BUS_LINK } from '../runtime/health/bus-link.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
+import type { Transport } from '../runtime/transport.js';
 import { HttpTransport } from '../transports/http/http.js';
 import { ignoredBindWarnings } from '../transports/http/mistakes.js';
 import type { HttpTlsOptions, HttpTransportOptions } from '../transports/http/options.js';
@@ -79,13 +81,24 @@ function requireAuthentication(
 }
 
 /**
- * Warns if `RAFTBEAT_SECRETS` is set and the application created its own transport. `fromEnv` does not pass
- * the secrets to such a transport, so a secret rotation would probably not reach it.
+ * Warns about secret variables that may not reach a transport that the application created. `fromEnv` never
+ * applies them, because a node that began to sign after an upgrade would be cut off from its peers.
  */
-export function ownTransportWarnings(env: Environment): readonly RaftWarning[] {
+export function ownTransportWarnings(env: Environment, transport: Transport): readonly RaftWarning[] {
+  const bus = BUS_LINK.find(transport);
+  if (bus !== undefined) return bus.hasSecret ? [] : unusedSecretWarnings(env);
   if (!secretVariables(env).includes('RAFTBEAT_SECRETS')) return [];
   const message =
     'fromEnv does not pass RAFTBEAT_SECRETS to a transport that the application created, which keeps the secret that it was given. ' +
     'For HTTP, replace the transport option with the http option, without its secret';
   return [{ code: 'UNKNOWN_OPTION', message }];
+}
+
+function unusedSecretWarnings(env: Environment): readonly RaftWarning[] {
+  const [name] = secretVariables(env);
+  if (name === undefined) return [];
+  const message =
+    `${name} is set, but the transport has no secret, so anyone who can publish on the bus can act as a cluster member. ` +
+    "Pass secret: secretsFromEnv() to the transport, starting with unsigned: 'send' in a running cluster";
+  return [{ code: 'NO_AUTHENTICATION', message }];
 }

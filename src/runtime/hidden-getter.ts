@@ -32,6 +32,11 @@ export class HiddenGetter<Value> {
     return this.of(target) !== undefined;
   }
 
+  /** Like `of`, for an object that may be the application's own. A proxy of it sees no unknown key being read. */
+  find(target: unknown): Value | undefined {
+    return Object.hasOwn(Object(target), this.#symbol) ? this.of(target) : undefined;
+  }
+
   of(target: unknown): Value {
     const owner = Object(target);
     // Freezing makes the property read-only, so reading it through a recursive proxy would throw.

@@ -2,7 +2,8 @@
 
 import { checkOption } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
+import { type Bus, type BusListener, BusTransport } from './shared/bus.js';
+import type { BusMessage } from './shared/bus-message.js';
 
 /** Options for {@link BroadcastTransport}. */
 export interface BroadcastTransportOptions {

@@ -1,13 +1,21 @@
 /** @module raftbeat/nats */
 
 import { checkOption, RaftError } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { tryParseJson } from '../wire/parse-json.js';
-import { soleRecipient, subscribeWithTimeout, wellFormed } from './shared/broker.js';
-import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
+import { BrokerBus } from './broker/broker-bus.js';
+import type { BusSecretOptions } from './broker/options.js';
+import { checkOtherOptions } from './broker/settings.js';
+import {
+  type Broker,
+  type BrokerListener,
+  soleRecipient,
+  subscribeWithTimeout,
+  wellFormed,
+} from './shared/broker.js';
+import { BusTransport } from './shared/bus.js';
+import type { BusMessage } from './shared/bus-message.js';
 
 /** Options for {@link NatsTransport}. */
-export interface NatsTransportOptions {
+export interface NatsTransportOptions extends BusSecretOptions {
   /**
    * A NATS connection, for example from `@nats-io/transport-node`. The transport never closes it.
    *
@@ -18,7 +26,8 @@ export interface NatsTransportOptions {
 
   /**
    * The subject prefix. Must be the same on every node and unique to the cluster: clusters that
-   * share a prefix and node ids interfere with each other.
+   * share a prefix and node ids interfere with each other, unless their secrets differ. No JetStream
+   * stream should cover it, because the stream would store every heartbeat.
    *
    * @default 'raftbeat'
    */
@@ -48,26 +57,29 @@ export interface NatsTransportMessage {
 
 /**
  * A transport over NATS. Node ids need not be addresses. Each heartbeat is published once for the
- * whole cluster, and a request to a peer that is not subscribed fails immediately.
+ * whole cluster, and a request to a peer that is not subscribed fails immediately, or within a second
+ * if there is a `secret`.
  *
- * Anyone who can publish to these subjects can act as a cluster member, so restrict them with NATS
- * accounts.
+ * Without a `secret`, anyone who can publish to these subjects can act as a cluster member.
  */
 export class NatsTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
-  constructor({ connection, subject = 'raftbeat', ...unknown }: NatsTransportOptions) {
-    checkUnknownOptions('NatsTransport', unknown);
+  constructor(options: NatsTransportOptions) {
+    const { connection, subject = 'raftbeat', ...rest } = options;
+    checkOtherOptions('NatsTransport', rest);
     checkOption('connection', typeof connection?.publish === 'function', 'a NATS connection');
     const isSubject = typeof subject === 'string' && /^[^\s.*>]+(\.[^\s.*>]+)*$/.test(subject);
     checkOption('subject', isSubject, 'a subject without wildcards', subject);
-    super(new NatsBus(connection, subject));
+    super(new BrokerBus(new NatsBroker(connection, subject), options, subject));
   }
 }
 
-class NatsBus implements Bus {
+class NatsBroker implements Broker {
+  readonly echoes = 'broadcasts';
   readonly #connection: NatsTransportConnection;
   readonly #subject: string;
   #local = '';
+  #hasWarnedOfReply = false;
   #onUndeliverable: (ip: string) => void = () => {};
   #subscriptions: readonly { unsubscribe(): void }[] = [];
 
@@ -80,10 +92,10 @@ class NatsBus implements Bus {
     return this.#connection.info?.max_payload;
   }
 
-  async open(local: string, { onMessage, onUndeliverable, failed }: BusListener): Promise<void> {
+  async open(local: string, listener: BrokerListener): Promise<void> {
     this.#local = tokenOf(local);
-    this.#onUndeliverable = onUndeliverable;
-    const deliver = (message: NatsTransportMessage): void => onMessage(tryParseJson(message.string()));
+    this.#onUndeliverable = listener.onUndeliverable;
+    const deliver = (message: NatsTransportMessage): void => void listener.onText(message.string());
     const errors: Error[] = [];
     const listenTo = (subject: string, listen: typeof deliver): { unsubscribe(): void } =>
       this.#connection.subscribe(`${this.#subject}.${subject}`, {
@@ -93,17 +105,16 @@ class NatsBus implements Bus {
       this.#subscriptions = [
         listenTo('all', deliver),
         listenTo(`to.${this.#local}`, deliver),
-        listenTo(`unheard.${this.#local}.*`, ({ subject }) => this.#onNoResponders(subject)),
+        listenTo(`unheard.${this.#local}.*`, (reply) => this.#onReply(reply, listener)),
       ];
       await this.#connection.flush();
       if (errors[0] !== undefined) throw errors[0];
     };
     await subscribeWithTimeout(subscribe, () => this.close());
-    void this.#watch(failed);
+    void this.#watch(listener.failed);
   }
 
-  send(message: BusMessage): void {
-    const text = JSON.stringify(message);
+  publish(text: string, message: BusMessage): void {
     const sole = soleRecipient(message);
     if (Buffer.byteLength(text) > (this.#connection.info?.max_payload ?? Infinity))
       throw new RaftError('TOO_LARGE', "message exceeds the NATS server's max_payload");
@@ -122,7 +133,7 @@ class NatsBus implements Bus {
   }
 
   /** Reports server errors about our subjects, and permanent loss of the connection. */
-  async #watch(failed: BusListener['failed']): Promise<void> {
+  async #watch(failed: BrokerListener['failed']): Promise<void> {
     const subscriptions = this.#subscriptions;
     const fail = (what: string, cause?: Error): void => {
       if (this.#subscriptions === subscriptions) failed(new RaftError('UNREACHABLE', what, { cause }));
@@ -144,9 +155,18 @@ class NatsBus implements Bus {
     this.#connection.publish(`${this.#subject}.to.${token}`, text, { reply });
   }
 
-  #onNoResponders(subject: string): void {
-    const ip = ipOf(subject.slice(subject.lastIndexOf('.') + 1));
-    if (ip !== null) this.#onUndeliverable(ip);
+  /** Only an empty reply means "no responders". A JetStream stream replies with an acknowledgement. */
+  #onReply(reply: NatsTransportMessage, listener: BrokerListener): void {
+    if (reply.string() === '') {
+      const ip = ipOf(reply.subject.slice(reply.subject.lastIndexOf('.') + 1));
+      if (ip !== null) listener.onNoSubscriber(ip);
+    } else if (!this.#hasWarnedOfReply) {
+      this.#hasWarnedOfReply = true;
+      listener.warn({
+        code: 'SUSPICIOUS_VALUE',
+        message: `something other than raftbeat answers on "${this.#subject}.>", probably a JetStream stream, which then stores every heartbeat. Narrow the stream's subjects, or give all nodes another subject`,
+      });
+    }
   }
 }
 

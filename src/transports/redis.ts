@@ -1,62 +1,47 @@
 /** @module raftbeat/redis */
 
-import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOption, RaftError } from '../core/errors.js';
-import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { reasonOf } from '../runtime/reason.js';
-import { tryParseJson } from '../wire/parse-json.js';
-import { soleRecipient, subscribeWithTimeout, wellFormed, withTimeout } from './shared/broker.js';
-import { type Bus, type BusListener, type BusMessage, BusTransport } from './shared/bus.js';
+import { BrokerBus } from './broker/broker-bus.js';
+import type { BusSecretOptions } from './broker/options.js';
+import { checkOtherOptions } from './broker/settings.js';
+import type { RedisTransportClient, RedisTransportSubscriber } from './redis/clients.js';
+import { RedisLink } from './redis/link.js';
+import {
+  type Broker,
+  type BrokerListener,
+  soleRecipient,
+  subscribeWithTimeout,
+  wellFormed,
+} from './shared/broker.js';
+import { BusTransport } from './shared/bus.js';
+import type { BusMessage } from './shared/bus-message.js';
 
-/**
- * How often a node publishes a probe message to itself, in ms. The subscriber reconnects after
- * `MAX_LOST_ECHOES` probes in a row are lost.
- */
-const ECHO_MS = 500;
-const MAX_LOST_ECHOES = 3;
-/** How long startup waits for the first probe, in ms. */
-const FIRST_ECHO_MS = 3_000;
+export type { RedisTransportClient, RedisTransportSubscriber };
 
 /** Options for {@link RedisTransport}. */
-export interface RedisTransportOptions {
+export interface RedisTransportOptions extends BusSecretOptions {
   /**
    * The `ioredis` client used for publishing, connected to a single server or a Redis Cluster. It
    * can be shared, and the transport never closes it. Set its `socketTimeout` so that it detects
    * half-open connections. A Redis replica is rejected, because its messages would not reach other servers.
+   * If a failover demotes the server later, the node warns with `CUT_OFF`, and you must reconnect this client.
    */
   readonly client: RedisTransportClient;
 
   /**
    * A dedicated client for subscribing, such as `client.duplicate()`. The transport never closes
-   * it, but forces a reconnect if the client stops receiving messages.
+   * it, but forces a reconnect if the client stops receiving messages, or a failover leaves it on a replica.
    */
   readonly subscriber: RedisTransportSubscriber;
 
   /**
    * The channel prefix. Must be the same on every node and unique to the cluster: clusters that
-   * share a prefix and node ids interfere with each other.
+   * share a prefix and node ids interfere with each other, unless their secrets differ.
    *
    * @default 'raftbeat'
    */
   readonly channel?: string;
-}
-
-/** The subset of an `ioredis` client needed for publishing. */
-export interface RedisTransportClient {
-  readonly status: string;
-  publish(channel: string, message: string): Promise<number>;
-  call?(command: string): Promise<unknown>;
-}
-
-/** The subset of an `ioredis` client needed for subscribing. */
-export interface RedisTransportSubscriber {
-  readonly status?: string;
-  disconnect?(reconnect?: boolean): void;
-  subscribe(...channels: string[]): Promise<unknown>;
-  unsubscribe(...channels: string[]): Promise<unknown>;
-  on(event: 'message', listener: (channel: string, message: string) => void): unknown;
-  off(event: 'message', listener: (channel: string, message: string) => void): unknown;
 }
 
 /**
@@ -64,28 +49,29 @@ export interface RedisTransportSubscriber {
  * for the whole cluster. On a single server, a request to a peer that is not subscribed fails
  * immediately. Nothing is stored in Redis, so it needs no persistence.
  *
- * Anyone who can publish to these channels can act as a cluster member, so restrict them with Redis
- * ACLs.
+ * Without a `secret`, anyone who can publish to these channels can act as a cluster member.
  *
  * @example
  * ```ts
  * import { Redis } from 'ioredis';
+ * import { secretsFromEnv } from 'raftbeat/env';
  * import { RedisTransport } from 'raftbeat/redis';
  *
  * const client = new Redis('redis://localhost');
  * const subscriber = client.duplicate();
- * const transport = new RedisTransport({ client, subscriber, channel: 'billing' });
+ * const transport = new RedisTransport({ client, subscriber, channel: 'billing', secret: secretsFromEnv() });
  * ```
  */
 export class RedisTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
-  constructor({ client, subscriber, channel = 'raftbeat', ...unknown }: RedisTransportOptions) {
-    checkUnknownOptions('RedisTransport', unknown);
+  constructor(options: RedisTransportOptions) {
+    const { client, subscriber, channel = 'raftbeat', ...rest } = options;
+    checkOtherOptions('RedisTransport', rest);
     checkOption('client', typeof client?.publish === 'function', 'an ioredis client');
     const isOther = typeof subscriber?.subscribe === 'function' && (subscriber as unknown) !== client;
     checkOption('subscriber', isOther, 'a separate ioredis client, such as client.duplicate()');
     checkOption('channel', typeof channel === 'string' && channel !== '', 'a non-empty string', channel);
-    super(new RedisBus(client, subscriber, channel));
+    super(new BrokerBus(new RedisBroker(client, subscriber, channel), options, channel));
   }
 }
 
@@ -101,39 +87,15 @@ function rejectNodeRedis(option: string, client: { readonly status?: string }): 
   );
 }
 
-/**
- * Creates the error for a probe message that never reached the subscriber.
- *
- * @param cause why publishing failed, if it did
- */
-function noEcho(cause: unknown): RaftError {
-  if (cause !== undefined)
-    return new RaftError('BAD_OPTION', `client cannot publish: ${reasonOf(cause)}`, { cause });
-  return new RaftError(
-    'BAD_OPTION',
-    'subscriber did not receive the test message that client published; connect both to the same server',
-  );
-}
-
-class RedisBus implements Bus {
+class RedisBroker implements Broker {
+  readonly echoes = 'probes';
   readonly #client: RedisTransportClient;
   readonly #subscriber: RedisTransportSubscriber;
   readonly #channel: string;
-  /** The probe that this node publishes to itself to verify its subscription. */
-  readonly #echo = randomUUID();
   #channels: readonly string[] = [];
   #onUndeliverable: (ip: string) => void = () => {};
   #listen: (channel: string, message: string) => void = () => {};
-  #isEchoed = false;
-  /** The number of consecutive probes that were published but not received. */
-  #lostEchoes = 0;
-  #echoes: NodeJS.Timeout | undefined;
-  #failed: BusListener['failed'] = () => {};
-  /**
-   * Whether the count that PUBLISH returns includes every subscriber. The count omits subscribers on Redis
-   * replicas and on other Redis Cluster nodes.
-   */
-  #countsAll = false;
+  #link: RedisLink | null = null;
 
   constructor(client: RedisTransportClient, subscriber: RedisTransportSubscriber, channel: string) {
     this.#client = client;
@@ -141,15 +103,16 @@ class RedisBus implements Bus {
     this.#channel = channel;
   }
 
-  async open(local: string, { onMessage, onUndeliverable, failed }: BusListener): Promise<void> {
+  async open(local: string, listener: BrokerListener): Promise<void> {
     rejectNodeRedis('client', this.#client);
     rejectNodeRedis('subscriber', this.#subscriber);
-    this.#onUndeliverable = onUndeliverable;
-    this.#failed = failed;
+    this.#onUndeliverable = listener.onUndeliverable;
+    const link = new RedisLink(this.#client, this.#subscriber, this.#channelOf(local), listener);
+    this.#link = link;
     this.#channels = [this.#channelOf(local), `${this.#channel}:all`];
     this.#listen = (channel, message) => {
-      if (message === this.#echo) this.#isEchoed = true;
-      else if (this.#channels.includes(channel)) onMessage(tryParseJson(message));
+      if (message === link.probe) link.onEcho();
+      else if (this.#channels.includes(channel)) listener.onText(message);
     };
     this.#subscriber.on('message', this.#listen);
     await subscribeWithTimeout(
@@ -158,22 +121,21 @@ class RedisBus implements Bus {
         // would drop the subscription.
         while (this.#subscriber.status === 'connect') await delay(10, undefined, { signal: timeout });
         await this.#subscriber.subscribe(...this.#channels);
-        await this.#verifyDelivery();
+        await link.verify();
       },
       () => this.close(),
     );
-    this.#echoes = setInterval(() => void this.#checkSubscription(), ECHO_MS);
+    link.watch();
   }
 
-  send(message: BusMessage): void {
-    const text = JSON.stringify(message);
+  publish(text: string, message: BusMessage): void {
     const sole = soleRecipient(message);
     const published = this.#publish(sole === null ? `${this.#channel}:all` : this.#channelOf(sole), text);
     if (sole !== null) void published.then((isDelivered) => isDelivered || this.#onUndeliverable(sole));
   }
 
   async close(): Promise<void> {
-    clearInterval(this.#echoes);
+    this.#link?.stop();
     this.#subscriber.off('message', this.#listen);
     // Not awaited, so that an unresponsive broker cannot block shutdown.
     this.#subscriber.unsubscribe(...this.#channels).catch(() => {});
@@ -183,59 +145,6 @@ class RedisBus implements Bus {
     return `${this.#channel}:to:${wellFormed(ip)}`;
   }
 
-  /** Checks that published messages reach the subscribers. @throws RaftError `BAD_OPTION` if they do not */
-  async #verifyDelivery(): Promise<void> {
-    const server = JSON.stringify((await this.#client.call?.('HELLO').catch(() => null)) ?? null);
-    if (/"role"[,:]"replica"/.test(server))
-      throw new RaftError('BAD_OPTION', 'client must be connected to the Redis primary, not a replica');
-    const count = await withTimeout(FIRST_ECHO_MS, (timeout) => this.#publishUntilEchoed(timeout));
-    this.#countsAll = count > 0 && !/"mode"[,:]"cluster"/.test(server);
-  }
-
-  /**
-   * Publishes the probe repeatedly until the subscriber receives it. Returns the number of subscribers that
-   * the last PUBLISH reported.
-   */
-  async #publishUntilEchoed(timeout: AbortSignal): Promise<number> {
-    let count = 0;
-    let publishError: unknown;
-    for (this.#isEchoed = false; !this.#isEchoed; await delay(10)) {
-      if (timeout.aborted) throw noEcho(publishError);
-      try {
-        count = await this.#client.publish(this.#channels[0] ?? '', this.#echo);
-        publishError = undefined;
-      } catch (error) {
-        publishError = error;
-      }
-    }
-    return count;
-  }
-
-  /**
-   * Reconnects a subscriber that misses its probes. A subscriber only reads, so a half-open connection could
-   * go unnoticed for hours.
-   */
-  async #checkSubscription(): Promise<void> {
-    const { status = 'ready' } = this.#subscriber;
-    if (status === 'end' || this.#client.status === 'end') {
-      clearInterval(this.#echoes);
-      this.#failed(
-        new RaftError('UNREACHABLE', 'a Redis client is permanently closed; check its retryStrategy'),
-      );
-    }
-    if (this.#isEchoed || status !== 'ready') this.#lostEchoes = 0;
-    if (this.#lostEchoes === MAX_LOST_ECHOES) {
-      this.#lostEchoes = 0;
-      this.#subscriber.disconnect?.(true);
-    }
-    this.#isEchoed = false;
-    if (this.#client.status !== 'ready') return;
-    await this.#client.publish(this.#channels[0] ?? '', this.#echo).then(
-      () => this.#lostEchoes++,
-      () => {},
-    );
-  }
-
   /**
    * Publishes a message, and returns whether it may have been delivered. The client's offline queue is
    * bypassed, because it would deliver stale messages.
@@ -243,6 +152,6 @@ class RedisBus implements Bus {
   async #publish(channel: string, text: string): Promise<boolean> {
     if (this.#client.status !== 'ready') return false;
     const count = await this.#client.publish(channel, text).catch(() => null);
-    return count !== null && (count > 0 || !this.#countsAll);
+    return count !== null && (count > 0 || !this.#link?.countsAll);
   }
 }

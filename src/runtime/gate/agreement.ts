@@ -3,13 +3,15 @@ import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
 import { compareRevisions, NO_REVISION } from '../../core/revision.js';
 import { readView, type View } from '../../wire/state-view.js';
 import { decodeVotingStatus, type ReportedHealth, type VotingStatus } from '../../wire/voting-status.js';
+import { isSilence } from '../health/member-status.js';
 import type { ExcusedGroup } from './excused-groups.js';
 
 /** One member's reply, or the reason why there is none. A host has a `status` but no `view`. */
-export type Finding = { readonly url: string; readonly status?: VotingStatus } & (
-  | { readonly view: View }
-  | { readonly view: null; readonly problem: string }
-);
+export type Finding = {
+  readonly url: string;
+  readonly status?: VotingStatus;
+  readonly isSilent?: boolean;
+} & ({ readonly view: View } | { readonly view: null; readonly problem: string });
 
 /** Decodes the outcome of a `state` request. Never rejects. */
 export async function findingOf(url: string, request: Promise<unknown>): Promise<Finding> {
@@ -20,7 +22,8 @@ export async function findingOf(url: string, request: Promise<unknown>): Promise
     if (status.isHost) known = { ...known, status };
     return { ...known, status, view: readView(reply) };
   } catch (error) {
-    return { ...known, view: null, problem: error instanceof RaftError ? error.message : textOf(error) };
+    if (!(error instanceof RaftError)) return { ...known, view: null, problem: textOf(error) };
+    return { ...known, view: null, problem: error.message, isSilent: isSilence(error.code) };
   }
 }
 

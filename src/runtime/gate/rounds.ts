@@ -1,4 +1,5 @@
 import { isSameNodeId } from '../../core/node-id.js';
+import { BUS_LINK, type LinkDoubt } from '../health/bus-link.js';
 import { maskUrls } from '../short-error.js';
 import { type Finding, findingOf } from './agreement.js';
 import type { VotersCheck } from './check-voters.js';
@@ -40,13 +41,15 @@ export class Rounds {
   }
 
   async #run(): Promise<VotersCheck> {
-    const { problems } = await judgeVoters({
+    const { problems, findings } = await judgeVoters({
       queryAll: () => this.#queryAll(),
       delay: (ms) => this.#delay(ms),
       isStrict: true,
     });
     if (this.#client.isClosed) return stoppedResult(this.#options.ip);
-    return { ok: problems.length === 0, problems: problems.map(maskUrls) };
+    if (problems.length === 0) return { ok: true, problems };
+    const link = this.#doubt(findings)?.sentences ?? [];
+    return { ok: false, problems: [...link, ...problems].map(maskUrls) };
   }
 
   async #queryAll(): Promise<readonly Finding[]> {
@@ -57,7 +60,18 @@ export class Rounds {
     // A leader that is being removed is no longer listed as a voter.
     const asked = new Set(votersOf([own.status])).add(leader ?? ip);
     const peers = [...asked].filter((id) => !isSameNodeId(id, ip));
-    return [own, ...(await Promise.all(peers.map(query)))];
+    const findings = await Promise.all(peers.map(query));
+    const doubt = this.#doubt(findings);
+    const explain = (finding: Finding): Finding =>
+      doubt !== null && finding.isSilent
+        ? { ...finding, view: null, problem: doubt.describeSilence(finding.url) }
+        : finding;
+    return [own, ...findings.map(explain)];
+  }
+
+  #doubt(findings: readonly Finding[]): LinkDoubt | null {
+    const silent = findings.filter(({ isSilent }) => isSilent).map(({ url }) => url);
+    return BUS_LINK.find(this.#options.transport)?.doubt(silent) ?? null;
   }
 
   async #delay(ms: number): Promise<void> {

@@ -1,5 +1,6 @@
 import type { AwaitedVoter } from '../../core/joining/founding.js';
 import type { JobFault } from '../../wire/metrics-reply.js';
+import type { LinkDoubt } from './bus-link.js';
 import type { MemberStatus } from './member-status.js';
 import type { PendingHandover } from './waits.js';
 
@@ -40,6 +41,8 @@ export interface ClusterView {
   readonly interimLeader?: string | undefined;
   /** With a registry, whether a voter that lost its store is readmitted automatically. */
   readonly readmits?: boolean;
+  /** Set if this node's own link to a bus, or its secret, may be why peers are silent. */
+  readonly linkDoubt?: LinkDoubt | undefined;
 }
 
 export interface HealthInput extends ClusterView {

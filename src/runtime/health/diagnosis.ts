@@ -27,6 +27,7 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
       advice: ['Until the save ends, this node cannot vote or learn who the leader is'],
     };
   if (supersededBy !== undefined) return { cause: supersededText(self.ip, supersededBy), advice: [] };
+  if (view.linkDoubt?.isCutOff) return { cause: 'The other nodes may still have a leader', advice: [] };
   if (view.departingLeader === self.ip)
     return {
       cause: `${self.ip} is being removed, and is waiting for the other voters to catch up`,
@@ -62,14 +63,14 @@ export function diagnose(view: HealthInput, votes: Votes): Diagnosis {
   if (voters.every(({ priority }) => priority === 0) && voters.some(hasRegistryState))
     return {
       cause: 'No election can succeed: no voter has a priority above 0',
-      advice: [`To keep using the cluster, ${describeRecovery(view, votes)}`],
+      advice: adviseRecovery('To keep using the cluster,', view, votes),
     };
   // A removed node cannot count the available voters, because they all reject its requests.
   if (self.removal === 'committed')
     return { cause: `${self.ip} is not in its own member list`, advice: [SEE_MEMBER] };
   const noQuorum = `No quorum: ${available.length} of ${voters.length} voters can vote, and an election needs ${quorum}`;
   if (voters.length - nonVoting.filter(({ noVote }) => noVote === 'lostData').length < quorum)
-    return { cause: noQuorum, advice: [`No election can succeed: ${describeRecovery(view, votes)}`] };
+    return { cause: noQuorum, advice: adviseRecovery('No election can succeed:', view, votes) };
   if (available.length < quorum) return { cause: noQuorum, advice: adviseRestart(view, votes) };
   if (!available.some((voter) => canWin(voter, votes))) return diagnoseCandidates(view, votes);
   return {
@@ -109,7 +110,7 @@ function diagnoseCandidates(view: ClusterView, votes: Votes): Diagnosis {
     advice: [
       'Start a voter with a priority above 0',
       ...(readmits ? ['If it has lost its store, start it with an empty store and `members: []`'] : []),
-      `If there is none, ${describeRecovery(view, votes)}`,
+      ...adviseRecovery('If there is none,', view, votes),
     ],
   };
 }
@@ -160,5 +161,10 @@ function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
   if (mayBeNew) return [...start, describeFirstStart(view.isHost)];
   return start.length === 0
     ? []
-    : [...start, `If a quorum is permanently lost, ${describeRecovery(view, votes)}`];
+    : [...start, ...adviseRecovery('If a quorum is permanently lost,', view, votes)];
+}
+
+/** Recovery would destroy a working cluster that this node merely cannot hear. */
+function adviseRecovery(condition: string, view: ClusterView, votes: Votes): readonly string[] {
+  return view.linkDoubt === undefined ? [`${condition} ${describeRecovery(view, votes)}`] : [];
 }

@@ -55,6 +55,7 @@ export function healthOf(input: HealthInput): Health {
       headline,
       ...describeDelay([self, ...peers]),
       ...(hungStore === null ? [] : [hungStore]),
+      ...describeLink(input),
       ...sentences,
       ...leaderProblems,
       ...describeJobFaults(jobFaults),
@@ -65,6 +66,11 @@ export function healthOf(input: HealthInput): Health {
     eventLoopDelay: self.eventLoopDelay ?? null,
     jobFaults,
   };
+}
+
+/** A mere suspicion matters only without a leader. */
+function describeLink({ role, linkDoubt }: HealthInput): readonly string[] {
+  return linkDoubt !== undefined && (linkDoubt.isCutOff || role === 'leaderless') ? linkDoubt.sentences : [];
 }
 
 /** Describes the cases in which this node knows a leader, but the cluster is not working normally. */

@@ -33,7 +33,12 @@ export function hasNewerData({ revision }: Pick<MemberStatus, 'revision'>, other
 }
 
 export function isUnreachable({ problem }: MemberStatus): boolean {
-  return problem?.code === 'UNREACHABLE' || problem?.code === 'TIMEOUT';
+  return isSilence(problem?.code);
+}
+
+/** Whether a request that failed with `code` got no reply at all. */
+export function isSilence(code: string | undefined): boolean {
+  return code === 'UNREACHABLE' || code === 'TIMEOUT';
 }
 
 /** Whether something answers for the member, but the messages are malformed or reach another member. */

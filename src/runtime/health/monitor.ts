@@ -6,11 +6,12 @@ import { findMember, isSameNodeId } from '../../core/node-id.js';
 import type { Health } from '../../wire/metrics-reply.js';
 import { systemClock } from '../clock.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
+import { BUS_LINK, type BusLink, type LinkDoubt } from './bus-link.js';
 import type { ClusterView } from './cluster-view.js';
 import { DuplicateIdDetector } from './duplicate-id.js';
 import { EventLoopMonitor } from './event-loop.js';
 import { healthOf } from './health.js';
-import { idsOf, type MemberStatus } from './member-status.js';
+import { idsOf, isUnreachable, type MemberStatus } from './member-status.js';
 import { NoLeaderWatch } from './no-leader.js';
 import { PeerPoller } from './peer-poller.js';
 import { withPollResult } from './poll-result.js';
@@ -42,6 +43,7 @@ export class HealthMonitor {
   readonly #poller: PeerPoller;
   readonly #duplicateId: DuplicateIdDetector;
   readonly #unknownPeers: UnknownPeerDetector;
+  readonly #link: BusLink | undefined;
   #eventLoop: EventLoopMonitor | null = null;
   #isRunning = false;
   #startedAt: number | null = null;
@@ -50,6 +52,7 @@ export class HealthMonitor {
   constructor(options: MonitorOptions, owner: Monitored) {
     this.#options = options;
     this.#owner = owner;
+    this.#link = BUS_LINK.find(options.transport);
     this.#poller = new PeerPoller(options);
     this.#duplicateId = new DuplicateIdDetector(options, owner.error, owner.kind === 'host');
     this.#unknownPeers = new UnknownPeerDetector((message) => owner.warn({ code: 'STRANGER', message }));
@@ -76,6 +79,7 @@ export class HealthMonitor {
   start(promisedMs: number): void {
     const { clock, timing } = this.#options;
     this.#isRunning = true;
+    this.#link?.setElectionTimeout(timing.leaderTimeoutMs);
     this.#startedAt = clock.now();
     this.#startupWaitEnd =
       clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);
@@ -153,10 +157,13 @@ export class HealthMonitor {
   /** Computes health from the owner's view and the results of the checks. */
   assess(view: ClusterView): Health {
     const { clock, timing } = this.#options;
+    const peers = view.peers.map((peer) => this.#refine(peer, view.self));
+    const linkDoubt = this.#link?.doubt(idsOf(peers.filter(isUnreachable))) ?? undefined;
     return healthOf({
       ...view,
       self: { ...view.self, eventLoopDelay: this.#usesLeases ? (this.#eventLoop?.delay ?? null) : null },
-      peers: view.peers.map((peer) => this.#refine(peer, view.self)),
+      peers: linkDoubt === undefined ? peers : peers.map((peer) => withDoubt(peer, linkDoubt)),
+      linkDoubt,
       awaited: view.role === 'leaderless' ? this.#owner.awaited() : [],
       leaderTimeoutMs: timing.leaderTimeoutMs,
       startupWaitMs: this.startupWaitMs,
@@ -189,6 +196,12 @@ export class HealthMonitor {
   get #usesLeases(): boolean {
     return this.#owner.kind !== 'nacos' && this.#otherVoters.length > 0;
   }
+}
+
+/** Replaces the error of a silent peer, which may be a bare timeout, or older than the doubt. */
+function withDoubt(peer: MemberStatus, doubt: LinkDoubt): MemberStatus {
+  if (peer.problem === null || !isUnreachable(peer)) return peer;
+  return { ...peer, problem: { ...peer.problem, message: doubt.describeSilence(peer.ip) } };
 }
 
 function senderOf(request: RaftRequest): string | undefined {

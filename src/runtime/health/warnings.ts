@@ -5,8 +5,12 @@ export interface RaftWarning {
    * - `BAD_MESSAGE`: a message to or from a member arrived malformed or without a field, or the wrong member
    *   answered a request. Or large messages keep failing on a transport without `maxRequestBytes`.
    *   Or a `PubSubTransport` received a message that it cannot read.
+   * - `BAD_SIGNATURE`: a message on a bus was ignored because of another secret, a missing secret, clock skew
+   *   or late delivery. The warning appears at most once a minute.
    * - `CANNOT_SEND`: this follower receives heartbeats, but its own requests to the leader fail, so it may be
    *   unable to win an election. The message includes the cause.
+   * - `CUT_OFF`: this node's own messages no longer come back from its bus, or its Redis server has become a
+   *   replica. The warning appears once per outage, and at most once a minute.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
    *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.
@@ -34,6 +38,7 @@ export interface RaftWarning {
    *   it.
    * - `NACOS_RULES`: the cluster has only the guarantees of Nacos.
    * - `NO_AUTHENTICATION`: the transport listens beyond loopback without a secret or client certificates.
+   *   Or a bus accepts unsigned messages, although its options or the environment mention a secret.
    * - `NO_LEADER`: there has been no leader for five election timeouts, or a new cluster has waited for a
    *   node for about one. The message says why and what to do, and repeats with backoff.
    * - `NO_MEMBERS`: there is a transport but no member list, so this node is a cluster of its own.
@@ -83,7 +88,9 @@ export interface RaftWarning {
   readonly code:
     | 'AUTHORIZE_FAILED'
     | 'BAD_MESSAGE'
+    | 'BAD_SIGNATURE'
     | 'CANNOT_SEND'
+    | 'CUT_OFF'
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'

@@ -1,6 +1,7 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { RaftError } from '../../core/errors.js';
 import { SIGNATURE_USED, SIGNED_BEFORE_START } from '../../wire/phrases.js';
+import { TimeWindow } from '../shared/secret.js';
 
 /** Carries the signature of a request or reply. */
 export const AUTH_HEADER = 'x-raftbeat-auth';
@@ -43,8 +44,7 @@ export interface Verified {
 export class HttpAuth {
   readonly #secrets: readonly string[];
   readonly #signingSecret: string;
-  readonly #windowMs: number;
-  readonly #createdAt = performance.now();
+  readonly #window: TimeWindow;
   #currentDigests = new Set<string>();
   #previousDigests = new Set<string>();
   #rotatedAt = 0;
@@ -54,7 +54,7 @@ export class HttpAuth {
     const [first] = this.#secrets;
     if (first === undefined) throw new RaftError('BAD_OPTION', 'secret must not be an empty list');
     this.#signingSecret = first;
-    this.#windowMs = windowMs;
+    this.#window = new TimeWindow(windowMs);
   }
 
   sign(request: Signable): Signature {
@@ -85,18 +85,10 @@ export class HttpAuth {
    */
   admit(verified: Pick<Verified, 'digest' | 'timeMs'>): void {
     const now = Date.now();
-    const skewMs = Math.abs(now - verified.timeMs);
-    if (skewMs > this.#windowMs) {
-      throw new RaftError(
-        'UNAUTHORIZED',
-        `request timestamp differs from this node's clock by ${skewMs} ms (authWindowMs is ` +
-          `${this.#windowMs}); synchronize the clocks`,
-      );
-    }
-    // Reject a request that was signed before this `HttpAuth` was created. Allow 1 ms of slack, because both
-    // wall-clock times are truncated to whole milliseconds.
-    if (now - verified.timeMs > performance.now() - this.#createdAt + 1)
-      throw new RaftError('UNAUTHORIZED', SIGNED_BEFORE_START);
+    const ageMs = now - verified.timeMs;
+    const skew = this.#window.describeSkew(ageMs);
+    if (skew !== null) throw new RaftError('UNAUTHORIZED', `request ${skew}; synchronize the clocks`);
+    if (this.#window.predatesStart(ageMs)) throw new RaftError('UNAUTHORIZED', SIGNED_BEFORE_START);
     this.#rotateCache(now);
     const cacheKey = cacheKeyOf(verified.digest);
     if (this.#currentDigests.has(cacheKey) || this.#previousDigests.has(cacheKey)) {
@@ -135,8 +127,8 @@ export class HttpAuth {
    */
   #rotateCache(now: number): void {
     const ageMs = Math.abs(now - this.#rotatedAt);
-    if (ageMs <= 2 * this.#windowMs) return;
-    this.#previousDigests = ageMs <= 4 * this.#windowMs ? this.#currentDigests : new Set();
+    if (ageMs <= 2 * this.#window.ms) return;
+    this.#previousDigests = ageMs <= 4 * this.#window.ms ? this.#currentDigests : new Set();
     this.#currentDigests = new Set();
     this.#rotatedAt = now;
   }

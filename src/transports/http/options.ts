@@ -4,6 +4,7 @@ import type { SecureContextOptions } from 'node:tls';
 import { checkOption } from '../../core/errors.js';
 import { isSendableToken } from '../../observe/dashboard/token.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { AUTH_WINDOW_MS, checkSecretOptions, secretsOf } from '../shared/secret.js';
 import { HttpAuth } from './auth.js';
 
 export const BODY_LIMIT_BYTES = 1_048_576;
@@ -163,11 +164,11 @@ export interface UiSettings {
 }
 
 export function settingsOf(options: HttpTransportOptions): HttpSettings {
-  const { secret, authWindowMs = 30_000, bodyLimitBytes = BODY_LIMIT_BYTES, server } = options;
+  const { secret, authWindowMs = AUTH_WINDOW_MS, bodyLimitBytes = BODY_LIMIT_BYTES, server } = options;
   const { path = '/raft', address = (ip: string): string => ip, ui = secret === undefined } = options;
   return {
     path,
-    auth: secret === undefined ? null : new HttpAuth([secret].flat().map(withoutLineEnd), authWindowMs),
+    auth: secret === undefined ? null : new HttpAuth(secretsOf(secret), authWindowMs),
     bodyLimitBytes,
     address,
     tls: options.tls ?? (server instanceof TlsServer ? {} : null),
@@ -183,11 +184,6 @@ function uiSettingsOf({
   return { token, errors: (errors ?? controls) === true, controls: controls === true };
 }
 
-/** Strips trailing newlines, which secret files usually have. */
-export function withoutLineEnd(secret: string): string {
-  return secret.replace(/[\r\n]+$/, '');
-}
-
 /** Validates the transport options. @throws RaftError `BAD_OPTION` naming the option */
 export function validate(options: HttpTransportOptions): void {
   const { path, listen, bind, secret, server, tls, address, ...others } = options;
@@ -197,13 +193,7 @@ export function validate(options: HttpTransportOptions): void {
   checkUnknownOptions('bind', unknownOfBind);
   expect('path', path, isPath, "a path such as '/raft', without a trailing slash");
   expect('address', address, (it) => typeof it === 'function', 'a function');
-  expect(
-    'secret',
-    secret,
-    isSecret,
-    'a string of at least 16 characters, or a non-empty list of such strings',
-    false,
-  );
+  checkSecretOptions(secret, authWindowMs);
   expect('remoteOrders', remoteOrders, (it) => typeof it === 'boolean', 'a boolean');
   expect('ui', ui, isUi, 'a boolean or { token }, where the token has at least 16 characters', false);
   if (typeof ui === 'object' && ui.controls === true)
@@ -212,7 +202,6 @@ export function validate(options: HttpTransportOptions): void {
       isSendableToken(ui.token),
       'printable ASCII characters, because controls need it in a header',
     );
-  expect('authWindowMs', authWindowMs, isInteger(1), 'a positive integer');
   expect('bodyLimitBytes', bodyLimitBytes, isInteger(1), 'a positive integer');
   expect('bind.port', port, isInteger(1, 65_535), 'an integer from 1 to 65535');
   expect('bind.host', host, (it) => typeof it === 'string' && it !== '', 'a host name or IP address');
@@ -235,13 +224,6 @@ export function validate(options: HttpTransportOptions): void {
 
 function isPath(path: string): boolean {
   return typeof path === 'string' && /^(?:\/[\w.~-]+)+$/.test(path);
-}
-
-function isSecret(secret: string | readonly string[]): boolean {
-  const secrets = [secret].flat();
-  return (
-    secrets.length > 0 && secrets.every((it) => typeof it === 'string' && withoutLineEnd(it).length >= 16)
-  );
 }
 
 function isUi(ui: NonNullable<HttpTransportOptions['ui']>): boolean {

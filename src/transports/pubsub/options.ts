@@ -1,5 +1,7 @@
+import type { BusSecretOptions } from '../broker/options.js';
+
 /** Options for {@link PubSubTransport}. */
-export interface PubSubTransportOptions {
+export interface PubSubTransportOptions extends BusSecretOptions {
   /**
    * Publishes `text` to the cluster's topic. Return your client's promise, or its rejection is unhandled.
    *
@@ -13,7 +15,8 @@ export interface PubSubTransportOptions {
    * which fails with `UNREACHABLE` if this throws, rejects or takes more than 5 s.
    *
    * Pass the body of each message to `onMessage`, which never throws. An unreadable message causes a
-   * `BAD_MESSAGE` warning, at most once a minute. A node need not receive its own messages.
+   * `BAD_MESSAGE` warning, at most once a minute. A node need not receive its own messages, but it needs them
+   * to tell a broken link from dead peers, and to warn with `CUT_OFF`.
    *
    * When the transport stops, it waits for the last `publish`, and then unsubscribes. It gives each step
    * 500 ms, and ignores their errors.

@@ -1,10 +1,11 @@
 /** @module raftbeat/pubsub */
 
 import { checkOption } from '../../core/errors.js';
-import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { BrokerBus } from '../broker/broker-bus.js';
+import { checkOtherOptions } from '../broker/settings.js';
 import { BusTransport } from '../shared/bus.js';
 import type { PubSubTransportOptions } from './options.js';
-import { TopicBus } from './topic-bus.js';
+import { TopicBroker } from './topic-broker.js';
 
 export type { PubSubTransportOptions };
 
@@ -16,16 +17,18 @@ const MIN_MESSAGE_BYTES = 4_000;
  * not be addresses. It also runs in browsers.
  *
  * Give each cluster its own topic, whose messages reach every node and are neither retained nor replayed.
- * Anyone who can publish there can act as a cluster member. Your client must reconnect and subscribe again
- * by itself. Close it only after the node has stopped.
+ * Without a `secret`, anyone who can publish there can act as a cluster member. Your client must reconnect
+ * and subscribe again by itself. Close it only after the node has stopped.
  *
  * @example
  * ```ts
  * import { EventEmitter } from 'node:events';
+ * import { secretsFromEnv } from 'raftbeat/env';
  * import { PubSubTransport } from 'raftbeat/pubsub';
  *
  * const bus = new EventEmitter(); // stands in for your client
  * const transport = new PubSubTransport({
+ *   secret: secretsFromEnv(),
  *   publish: (text) => bus.emit('billing', text),
  *   subscribe(onMessage) {
  *     bus.on('billing', onMessage);
@@ -37,14 +40,14 @@ const MIN_MESSAGE_BYTES = 4_000;
 export class PubSubTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
   constructor(options: PubSubTransportOptions) {
-    const { publish, subscribe, maxMessageBytes, ...unknown } = options ?? {};
-    checkUnknownOptions('PubSubTransport', unknown);
+    const { publish, subscribe, maxMessageBytes, ...rest } = options ?? {};
+    checkOtherOptions('PubSubTransport', rest);
     checkOption('publish', typeof publish === 'function', 'a function that publishes a string');
     checkOption('subscribe', typeof subscribe === 'function', 'a function that subscribes to the topic');
     const isLimit =
       maxMessageBytes === undefined ||
       (Number.isInteger(maxMessageBytes) && maxMessageBytes >= MIN_MESSAGE_BYTES);
     checkOption('maxMessageBytes', isLimit, `an integer of at least ${MIN_MESSAGE_BYTES}`, maxMessageBytes);
-    super(new TopicBus(options));
+    super(new BrokerBus(new TopicBroker(options), options));
   }
 }

@@ -1,17 +1,45 @@
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { maskUrls } from '../../runtime/short-error.js';
-import type { BusMessage } from './bus.js';
+import type { BusListener } from './bus.js';
+import type { BusMessage, Envelope } from './bus-message.js';
 
 /** How long startup waits for the broker, in ms. */
 const SUBSCRIBE_TIMEOUT_MS = 5_000;
 const TICK_MS = 250;
 
+/** A client of a message broker, which carries text. `BrokerBus` turns it into a bus. */
+export interface Broker {
+  /** The maximum size of a text, in bytes. @default no limit */
+  readonly maxMessageBytes?: number | undefined;
+  /** What the broker returns to the sender. If that is `unknown`, the node finds out from its traffic. */
+  readonly echoes: 'unknown' | 'probes' | 'broadcasts';
+  /** Subscribes to broadcasts and to messages addressed to `local`. */
+  open(local: string, listener: BrokerListener): Promise<void>;
+  /** Publishes the text of `message`, with no delivery guarantee. @throws RaftError `TOO_LARGE` */
+  publish(text: string, message: BusMessage): void;
+  /** Unsubscribes. Resolves once all outgoing messages have been handed off. */
+  close(): Promise<void>;
+}
+
+/** Receives the events of a `Broker`. `warn` emits each code at most once a minute. */
+export interface BrokerListener extends Pick<BusListener, 'onUndeliverable' | 'failed' | 'warn'> {
+  /** Returns false if the text is not a raftbeat message. */
+  onText(text: string): boolean;
+  /** An unsigned reply says that `ip` is not subscribed. */
+  onNoSubscriber(ip: string): void;
+  /** A probe is due, whether or not it can be published. */
+  onProbe(): void;
+  onProbeEcho(): void;
+  /** Reports a fault of the link that echoes cannot show, as a sentence, or null when it has ended. */
+  setFault(text: string | null): void;
+}
+
 /**
  * Returns the recipient of a unicast message, or null if the message belongs on the broadcast
  * channel.
  */
-export function soleRecipient({ to }: BusMessage): string | null {
+export function soleRecipient({ to }: Envelope): string | null {
   return to?.length === 1 ? (to[0] ?? null) : null;
 }
 

@@ -1,12 +1,14 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
+import { BUS_LINK, type BusLink } from '../../runtime/health/bus-link.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
-import { type Frame, RpcChannel, stopped } from './rpc-channel.js';
+import { type BusMessage, isAddressedTo, isBusMessage } from './bus-message.js';
+import { RpcChannel, stopped } from './rpc-channel.js';
 
-/** How often to check the liveness of peers with pending requests, in ms. */
-const LIVENESS_CHECK_MS = 250;
+/** How often to check the liveness of peers with pending requests, and to tick the bus, in ms. */
+export const TICK_MS = 250;
 /** Requests to a peer fail after this many liveness checks without a message from the peer. */
 const MAX_SILENT_CHECKS = 2;
 /**
@@ -15,26 +17,13 @@ const MAX_SILENT_CHECKS = 2;
  */
 const MAX_SILENT_CHECKS_IF_ALIVE = 40;
 
-export interface BusMessage {
-  readonly from: string;
-  /**
-   * The sender's incarnation id. This random id changes at each start, so that peers can detect a restart.
-   */
-  readonly process: string;
-  /** The recipients, or null for all nodes. */
-  readonly to: readonly string[] | null;
-  /**
-   * An RPC frame or a control frame. In a control frame, `p` marks a ping, `h` marks a hello or pong, and
-   * `end` means that the sender is gone.
-   */
-  readonly frame: Frame & { readonly p?: 1; readonly h?: 1; readonly end?: 1 };
-}
-
 export interface BusListener {
   /** The bus must call this for every incoming message. The transport filters by recipient. */
   onMessage(message: unknown): void;
   /** The bus must call this when a message to `ip` was undeliverable, but never synchronously from `send`. */
   onUndeliverable(ip: string): void;
+  /** The bus may call this for an unverified sign that `ip` is gone. Its silence is then no longer excused. */
+  onPossiblyGone(ip: string): void;
   /** The bus must call this for a failure that needs an operator's attention. */
   failed(error: RaftError): void;
   /** The bus may call this for a problem that does not stop it. */
@@ -48,10 +37,14 @@ export interface BusListener {
 export interface Bus {
   /** The maximum message size, in bytes. @default no limit */
   readonly maxMessageBytes?: number | undefined;
+  /** @internal Set if the bus has a broker. */
+  readonly link?: BusLink;
   /** Subscribes to broadcasts and to messages addressed to `local`. */
   open(local: string, listener: BusListener): Promise<void>;
   /** Sends a copy of the message, with no delivery guarantee. @throws RaftError `TOO_LARGE` */
   send(message: BusMessage): void;
+  /** Called every `TICK_MS` while the transport runs. */
+  tick?(): void;
   /** Unsubscribes. Resolves once all outgoing messages have been handed off. */
   close(): Promise<void>;
 }
@@ -98,6 +91,8 @@ export class BusTransport implements Transport {
   constructor(bus: Bus, detectsDisconnect = false) {
     this.#bus = bus;
     this.#detectsDisconnect = detectsDisconnect;
+    const { link } = bus;
+    if (link !== undefined) BUS_LINK.define(this, () => link);
   }
 
   get maxRequestBytes(): number | undefined {
@@ -122,7 +117,7 @@ export class BusTransport implements Transport {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     const process = String(crypto.getRandomValues(new Uint32Array(2)));
-    const livenessTimer = setInterval(() => this.#checkLiveness(), LIVENESS_CHECK_MS);
+    const livenessTimer = setInterval(() => this.#checkLiveness(), TICK_MS);
     const running: Running = {
       local,
       process,
@@ -139,7 +134,8 @@ export class BusTransport implements Transport {
     this.#processes.add(process);
     const listener = {
       onMessage: (message: unknown) => this.#received(message),
-      onUndeliverable: (ip: string) => running.peers.get(nodeIdKey(ip))?.onUndeliverable(),
+      onUndeliverable: (ip: string) => running.peers.get(nodeIdKey(ip))?.rejectPending(this.#silenceOf(ip)),
+      onPossiblyGone: (ip: string) => running.alive.delete(nodeIdKey(ip)),
       failed: (error: RaftError) => this.#running === running && failed(error),
       warn: (warning: RaftWarning) => this.#running === running && warn(warning),
     };
@@ -216,10 +212,10 @@ export class BusTransport implements Transport {
   #received(message: unknown): void {
     const running = this.#running;
     if (running === null || !isBusMessage(message)) return;
-    const { from, process, to, frame } = message;
+    const { from, process, frame } = message;
     const isOwn = isSameNodeId(from, running.local);
     if (isOwn && !this.#processes.has(process)) this.#reportDuplicate(running);
-    if (isOwn || !(to === null || to.some((ip) => isSameNodeId(ip, running.local)))) return;
+    if (isOwn || !isAddressedTo(message, running.local)) return;
     trackSender(running, message);
     const peer = this.#peer(running, from);
     if (frame.end !== undefined) peer.ended(process);
@@ -252,13 +248,19 @@ export class BusTransport implements Transport {
    * could grow without bound, because sender ids are unauthenticated.
    */
   #checkLiveness(): void {
+    this.#bus.tick?.();
     if (this.#running === null) return;
     const { peers, names, alive } = this.#running;
     for (const [key, peer] of peers) {
       if (peer.isIdle) peers.delete(key);
-      else if (peer.checkLiveness(alive.has(key)))
+      else if (peer.checkLiveness(alive.has(key), () => this.#silenceOf(peer.ip)))
         this.#send(this.#running, [names.get(key) ?? peer.ip], { p: 1 });
     }
+  }
+
+  /** Returns the error for a peer that cannot be reached, although it has not announced its shutdown. */
+  #silenceOf(ip: string): RaftError {
+    return unreachable(ip, this.#bus.link?.doubt([ip])?.describeSilence(ip));
   }
 }
 
@@ -309,34 +311,17 @@ class BusPeer extends RpcChannel {
     if (this.#process === null || this.#process === process) this.end(unreachable(this.ip));
   }
 
-  onUndeliverable(): void {
-    this.rejectPending(unreachable(this.ip));
-  }
-
   /**
    * Rejects the pending requests if the peer has been silent for too long. Returns whether to ping the peer.
    */
-  checkLiveness(isAlive: boolean): boolean {
+  checkLiveness(isAlive: boolean, createError: () => RaftError): boolean {
     this.#silentChecks = this.isWaiting ? this.#silentChecks + 1 : 0;
     if (this.#silentChecks > (isAlive ? MAX_SILENT_CHECKS_IF_ALIVE : MAX_SILENT_CHECKS))
-      this.onUndeliverable();
+      this.rejectPending(createError());
     return this.isWaiting && this.#silentChecks % 2 === 0;
   }
 }
 
-export function isBusMessage(message: unknown): message is BusMessage {
-  if (typeof message !== 'object' || message === null) return false;
-  const { from, process, to, frame } = message as Partial<Record<keyof BusMessage, unknown>>;
-  const isFor = to === null || (Array.isArray(to) && to.every((ip) => typeof ip === 'string'));
-  return (
-    typeof from === 'string' &&
-    typeof process === 'string' &&
-    isFor &&
-    typeof frame === 'object' &&
-    frame !== null
-  );
-}
-
-function unreachable(ip: string): RaftError {
-  return new RaftError('UNREACHABLE', `${ip} is not running or has restarted`, { ip });
+function unreachable(ip: string, message = `${ip} is not running or has restarted`): RaftError {
+  return new RaftError('UNREACHABLE', message, { ip });
 }

@@ -5,7 +5,7 @@ import { expect, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import type { Receive } from '../../../src/runtime/transport.js';
 import { ClusterHub, ClusterTransport, type IpcPort } from '../../../src/transports/cluster.js';
-import type { BusMessage } from '../../../src/transports/shared/bus.js';
+import type { BusMessage } from '../../../src/transports/shared/bus-message.js';
 import { compiled } from '../../support/compiled.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { slowTest } from '../../support/sweeps.js';

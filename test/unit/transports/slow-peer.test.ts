@@ -11,7 +11,8 @@ import {
   RequestLimiter,
   THROTTLE_AT,
 } from '../../../src/transports/http/request-limiter.js';
-import { type BusListener, type BusMessage, BusTransport } from '../../../src/transports/shared/bus.js';
+import { type BusListener, BusTransport } from '../../../src/transports/shared/bus.js';
+import type { BusMessage } from '../../../src/transports/shared/bus-message.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import {
   answerPeer,

@@ -1,12 +1,10 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { parseJson } from '../../wire/parse-json.js';
-import { subscribeWithTimeout } from '../shared/broker.js';
-import { type Bus, type BusListener, type BusMessage, isBusMessage } from '../shared/bus.js';
+import { type Broker, type BrokerListener, subscribeWithTimeout } from '../shared/broker.js';
+import type { BusMessage } from '../shared/bus-message.js';
 import type { PubSubTransportOptions } from './options.js';
 import { Publisher } from './publisher.js';
 
-const WARNING_INTERVAL_MS = 60_000;
 /** How long each step of a shutdown waits for the client. */
 const CLOSE_STEP_MS = 500;
 
@@ -15,20 +13,20 @@ const UNREADABLE =
 
 /** The state of one start. */
 interface Session {
-  readonly listener: BusListener;
+  readonly listener: BrokerListener;
   readonly publisher: Publisher;
 }
 
 /**
- * A bus on one topic of the application's client. It publishes nothing but the JSON of a `BusMessage`, so it
- * can share the topic with a `BroadcastTransport` whose channel parses every message.
+ * One topic of the application's client. Only JSON is published there, so a `BroadcastTransport` whose channel
+ * parses every message can share the topic.
  */
-export class TopicBus implements Bus {
+export class TopicBroker implements Broker {
+  readonly echoes = 'unknown';
   readonly maxMessageBytes: number | undefined;
   readonly #options: PubSubTransportOptions;
   readonly #encoder = new TextEncoder();
   readonly #decoder = new TextDecoder('utf-8', { fatal: true });
-  readonly #warnedAt = new Map<RaftWarning['code'], number>();
   readonly #unsubscribes: (() => unknown)[] = [];
   #session: Session | null = null;
 
@@ -37,7 +35,7 @@ export class TopicBus implements Bus {
     this.maxMessageBytes = options.maxMessageBytes;
   }
 
-  async open(_local: string, listener: BusListener): Promise<void> {
+  async open(_local: string, listener: BrokerListener): Promise<void> {
     const publisher = new Publisher(
       (text) => this.#options.publish(text),
       (message) => this.#warn(session, { code: 'SEND_FAILED', message }),
@@ -50,10 +48,9 @@ export class TopicBus implements Bus {
     );
   }
 
-  send(message: BusMessage): void {
+  publish(text: string, message: BusMessage): void {
     const session = this.#session;
     if (session === null) return;
-    const text = JSON.stringify(message);
     const limit = this.maxMessageBytes;
     if (limit === undefined || this.#encoder.encode(text).length <= limit) {
       session.publisher.publish(text);
@@ -91,26 +88,21 @@ export class TopicBus implements Bus {
 
   #onMessage(session: Session, body: string | Uint8Array | ArrayBuffer): void {
     if (this.#session !== session) return;
-    const message = this.#parse(body);
-    if (isBusMessage(message)) session.listener.onMessage(message);
-    else this.#warn(session, { code: 'BAD_MESSAGE', message: UNREADABLE });
+    if (!session.listener.onText(this.#decode(body)))
+      this.#warn(session, { code: 'BAD_MESSAGE', message: UNREADABLE });
   }
 
-  #parse(body: string | Uint8Array | ArrayBuffer): unknown {
+  /** Returns an empty string if `body` is not text. */
+  #decode(body: string | Uint8Array | ArrayBuffer): string {
     try {
-      return parseJson(typeof body === 'string' ? body : this.#decoder.decode(body));
+      return typeof body === 'string' ? body : this.#decoder.decode(body);
     } catch {
-      // The error is not reported, because it quotes the message, which may be private.
-      return null;
+      return '';
     }
   }
 
   #warn(session: Session, warning: RaftWarning): void {
-    const now = performance.now();
-    const isRecent = now - (this.#warnedAt.get(warning.code) ?? -Infinity) < WARNING_INTERVAL_MS;
-    if (isRecent || this.#session !== session) return;
-    this.#warnedAt.set(warning.code, now);
-    session.listener.warn(warning);
+    if (this.#session === session) session.listener.warn(warning);
   }
 }
 

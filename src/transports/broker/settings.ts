@@ -1,0 +1,49 @@
+import { checkOption, RaftError } from '../../core/errors.js';
+import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
+import { builtInModule } from '../../workarounds/built-in-modules.js';
+import { AUTH_WINDOW_MS, checkSecretOptions, secretsOf } from '../shared/secret.js';
+import type { BusSecretOptions } from './options.js';
+
+/** The validated options of a bus that has a secret. */
+export interface SigningSettings {
+  readonly crypto: typeof import('node:crypto');
+  readonly secrets: readonly string[];
+  readonly windowMs: number;
+  readonly unsigned: BusSecretOptions['unsigned'];
+  /** The subject or channel, so that a message cannot be copied to another. Empty if it is unknown. */
+  readonly scope: string;
+}
+
+/** Reports the fields of `rest` that are not in `BusSecretOptions`. */
+export function checkOtherOptions(owner: string, rest: BusSecretOptions): void {
+  const { secret: _secret, authWindowMs: _authWindowMs, unsigned: _unsigned, ...unknown } = rest;
+  checkUnknownOptions(owner, unknown);
+}
+
+/** Returns null without a secret, whatever the other options are. @throws RaftError `BAD_OPTION` */
+export function signingSettingsOf(options: BusSecretOptions, scope: string): SigningSettings | null {
+  // The options may be an instance of the application's adapter class, whose methods can have these names.
+  const { secret, authWindowMs = AUTH_WINDOW_MS, unsigned } = { ...options };
+  if (secret === undefined) return null;
+  checkSecretOptions(secret, authWindowMs);
+  checkOption('unsigned', [undefined, 'send', 'accept'].includes(unsigned), "'send' or 'accept'", unsigned);
+  const crypto = builtInModule<SigningSettings['crypto']>('node:crypto');
+  if (crypto === undefined)
+    throw new RaftError(
+      'BAD_OPTION',
+      'secret: signing needs node:crypto from process.getBuiltinModule, which browsers and Node 21 to 22.2 lack',
+    );
+  return { crypto, secrets: secretsOf(secret), windowMs: authWindowMs, unsigned, scope };
+}
+
+/** Returns a warning's text if the options ask for authentication, but the node accepts unsigned messages. */
+export function describeOpenBus(options: BusSecretOptions, signing: SigningSettings | null): string | null {
+  const risk = 'so anyone who can publish on the bus can act as a cluster member';
+  if (signing === null)
+    return 'secret' in options || options.unsigned !== undefined
+      ? `the transport's secret is undefined, ${risk}. If you pass secretsFromEnv(), set RAFTBEAT_SECRET`
+      : null;
+  if (signing.unsigned === undefined) return null;
+  const next = signing.unsigned === 'send' ? "change it to 'accept'" : 'remove it';
+  return `the transport has unsigned: '${signing.unsigned}', ${risk}. Once every node has that option, ${next}`;
+}

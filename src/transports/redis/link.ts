@@ -1,0 +1,179 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
+import { RaftError } from '../../core/errors.js';
+import { reasonOf } from '../../runtime/reason.js';
+import { type BrokerListener, withTimeout } from '../shared/broker.js';
+import type { RedisTransportClient, RedisTransportSubscriber } from './clients.js';
+
+/**
+ * How often a node publishes a probe message to itself, in ms. The subscriber reconnects after
+ * `MAX_LOST_ECHOES` probes in a row are lost.
+ */
+const ECHO_MS = 500;
+const MAX_LOST_ECHOES = 3;
+/** How long startup waits for the first probe, in ms. */
+const FIRST_ECHO_MS = 3_000;
+const ROLE_CHECK_MS = 5_000;
+
+const DEMOTED =
+  "This node's link to the bus ends at a Redis replica, so its messages do not reach nodes on other servers. Reconnect its client to the primary";
+
+/** Checks that a node's two Redis connections work, from one start to the next stop. */
+export class RedisLink {
+  /** The message that this node publishes to itself. */
+  readonly probe: string = randomUUID();
+  readonly #client: RedisTransportClient;
+  readonly #subscriber: RedisTransportSubscriber;
+  readonly #channel: string;
+  readonly #listener: BrokerListener;
+  readonly #timers: NodeJS.Timeout[] = [];
+  #isEchoed = false;
+  /** The number of consecutive probes that were published but not received. */
+  #lostEchoes = 0;
+  /** The number of subscribers that PUBLISH reported for the latest probe, once it has replied. */
+  #probeCount: number | null = null;
+  /** Whether PUBLISH counts the subscriber: `never` if it did not at startup, and `lost` after a failover. */
+  #counting: 'yes' | 'lost' | 'never' = 'never';
+  #checksRole = false;
+
+  /** @param channel this node's own channel */
+  constructor(
+    client: RedisTransportClient,
+    subscriber: RedisTransportSubscriber,
+    channel: string,
+    listener: BrokerListener,
+  ) {
+    this.#client = client;
+    this.#subscriber = subscriber;
+    this.#channel = channel;
+    this.#listener = listener;
+  }
+
+  /**
+   * Whether the count that PUBLISH returns includes every subscriber. The count omits subscribers on Redis
+   * replicas and on other Redis Cluster nodes.
+   */
+  get countsAll(): boolean {
+    return this.#counting === 'yes';
+  }
+
+  /** Checks that published messages reach the subscribers. @throws RaftError `BAD_OPTION` if they do not */
+  async verify(): Promise<void> {
+    const server = await this.#hello();
+    if (server?.isReplica)
+      throw new RaftError('BAD_OPTION', 'client must be connected to the Redis primary, not a replica');
+    const count = await withTimeout(FIRST_ECHO_MS, (timeout) => this.#publishUntilEchoed(timeout));
+    if (count > 0 && !server?.isCluster) this.#counting = 'yes';
+    // A proxy may punish a repeated unknown command. In a Redis Cluster, replicas pass messages on.
+    this.#checksRole = server !== null && !server.isCluster;
+  }
+
+  watch(): void {
+    this.#timers.push(setInterval(() => void this.#checkSubscription(), ECHO_MS));
+    if (this.#checksRole) this.#timers.push(setInterval(() => void this.#checkRole(), ROLE_CHECK_MS));
+  }
+
+  stop(): void {
+    for (const timer of this.#timers) clearInterval(timer);
+  }
+
+  onEcho(): void {
+    this.#isEchoed = true;
+    this.#listener.onProbeEcho();
+  }
+
+  /** Returns null if the command fails. */
+  async #hello(): Promise<{ readonly isReplica: boolean; readonly isCluster: boolean } | null> {
+    const reply = await this.#client.call?.('HELLO').catch(() => null);
+    if (!reply) return null;
+    const text = JSON.stringify(reply);
+    return { isReplica: /"role"[,:]"replica"/.test(text), isCluster: /"mode"[,:]"cluster"/.test(text) };
+  }
+
+  /**
+   * Publishes the probe repeatedly until the subscriber receives it. Returns the number of subscribers that
+   * the last PUBLISH reported.
+   */
+  async #publishUntilEchoed(timeout: AbortSignal): Promise<number> {
+    let count = 0;
+    let publishError: unknown;
+    for (; !this.#isEchoed; await delay(10)) {
+      if (timeout.aborted) throw noEcho(publishError);
+      try {
+        count = await this.#client.publish(this.#channel, this.probe);
+        publishError = undefined;
+      } catch (error) {
+        publishError = error;
+      }
+    }
+    return count;
+  }
+
+  /** A demoted server still echoes the probes. It is no error, because nodes that all stay on it keep working. */
+  async #checkRole(): Promise<void> {
+    const server = this.#client.status === 'ready' ? await this.#hello() : null;
+    if (server !== null) this.#listener.setFault(server.isReplica ? DEMOTED : null);
+  }
+
+  /**
+   * Reconnects a subscriber that misses its probes. A subscriber only reads, so a half-open connection could
+   * go unnoticed for hours.
+   */
+  async #checkSubscription(): Promise<void> {
+    const { status = 'ready' } = this.#subscriber;
+    if (status === 'end' || this.#client.status === 'end') {
+      this.stop();
+      this.#listener.failed(
+        new RaftError('UNREACHABLE', 'a Redis client is permanently closed; check its retryStrategy'),
+      );
+      this.#listener.setFault("This node's link to the bus is down, because a Redis client is closed");
+      return;
+    }
+    if (this.#isEchoed || status !== 'ready') this.#lostEchoes = 0;
+    // After an outage, the replies to many probes arrive at once.
+    if (this.#lostEchoes >= MAX_LOST_ECHOES) {
+      this.#lostEchoes = 0;
+      this.#subscriber.disconnect?.(true);
+    }
+    if (this.#isEchoed && status === 'ready') this.#checkCount();
+    await this.#sendProbe();
+  }
+
+  /**
+   * A probe that arrives uncounted shows that a failover has left the subscriber on a replica. It is
+   * reconnected only once, because its address may now lead to a replica for good.
+   */
+  #checkCount(): void {
+    if (this.#counting === 'never' || this.#probeCount === null) return;
+    if (this.#probeCount === 0 && this.#counting === 'yes') this.#subscriber.disconnect?.(true);
+    this.#counting = this.#probeCount === 0 ? 'lost' : 'yes';
+  }
+
+  async #sendProbe(): Promise<void> {
+    this.#isEchoed = false;
+    this.#probeCount = null;
+    this.#listener.onProbe();
+    if (this.#client.status !== 'ready') return;
+    await this.#client.publish(this.#channel, this.probe).then(
+      (count) => {
+        this.#lostEchoes++;
+        this.#probeCount = count;
+      },
+      () => {},
+    );
+  }
+}
+
+/**
+ * Creates the error for a probe message that never reached the subscriber.
+ *
+ * @param cause why publishing failed, if it did
+ */
+function noEcho(cause: unknown): RaftError {
+  if (cause !== undefined)
+    return new RaftError('BAD_OPTION', `client cannot publish: ${reasonOf(cause)}`, { cause });
+  return new RaftError(
+    'BAD_OPTION',
+    'subscriber did not receive the test message that client published; connect both to the same server',
+  );
+}
