@@ -235,7 +235,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   mutation: {
     about:
-      'mutation testing of the core, the node, jobs, HTTP authentication, schedules, operator actions, replicas, fromEnv and NestJS',
+      'mutation testing of the core, the node, jobs, HTTP authentication, buses, schedules, operator actions, replicas, fromEnv and NestJS',
     minutes: 180,
     commands: ['node --import tsx test/verification/mutation/run.ts'],
   },

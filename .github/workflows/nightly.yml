@@ -36,7 +36,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [core, node, jobs, operations, auth, schedule, replicas, env, nestjs]
+        part: [core, node, jobs, operations, auth, bus, schedule, replicas, env, nestjs]
     runs-on: ubuntu-latest
     timeout-minutes: 180
     steps:

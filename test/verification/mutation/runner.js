@@ -23,6 +23,7 @@ const TESTS = {
   operations:
     /^unit\/(observe\/(dashboard-actions|page-reruns|unreadable-state)|transports\/schedules-command|wire\/time)\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
+  bus: /^unit\/(transports\/(bus-link|bus-secret|nats-replies|pubsub|redis-link)|env\/bus-secret)\.test\.ts$/,
   schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/unreadable-state)\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
   replicas:

@@ -1,0 +1,28 @@
+import { secretsFromEnv } from 'raftbeat/env';
+import { expect, test, vi } from 'vitest';
+import { SECRET_VARIABLES } from '../../../src/env/parse.js';
+import { readSettings } from '../../../src/env/settings.js';
+import { cleanups } from '../../support/cleanups.js';
+import { SECRET } from '../../support/transports/bus.js';
+import { Topic } from '../../support/transports/topic.js';
+
+const warningsOf = (env: Record<string, string>, options = {}) =>
+  readSettings(env, { ip: 'a', members: ['a'], transport: new Topic().transport(options) }).warnings;
+
+test.each(SECRET_VARIABLES)('fromEnv warns if %s is set and the bus has no secret', (name) => {
+  expect(warningsOf({ [name]: 'invalid' })).toEqual([
+    { code: 'NO_AUTHENTICATION', message: expect.stringContaining(`${name} is set`) },
+  ]);
+  expect(warningsOf({ [name]: 'invalid' }, { secret: SECRET })).toEqual([]);
+  expect(warningsOf({ [name]: '' })).toEqual([]);
+});
+
+test('secretsFromEnv returns a validated list, or undefined', () => {
+  cleanups.push(() => vi.unstubAllEnvs());
+  for (const name of SECRET_VARIABLES) vi.stubEnv(name, '');
+  expect(secretsFromEnv()).toBeUndefined();
+  vi.stubEnv('RAFTBEAT_SECRET', `${SECRET}\n`);
+  expect(secretsFromEnv()).toEqual([SECRET]);
+  vi.stubEnv('RAFTBEAT_SECRETS', '["short"]');
+  expect(secretsFromEnv).toThrow('RAFTBEAT_SECRETS[0]: expected');
+});
