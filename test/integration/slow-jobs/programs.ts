@@ -62,7 +62,7 @@ export const PROGRAMS: readonly Program[] = [
   { ...firstOf('src/docs/scheduling.md'), ...leased('postgres') },
   { ...firstOf('src/docs/replicas.md'), ...leased('postgres') },
   { ...firstOf('src/docs/operating-schedules.md'), ...leased('postgres') },
-  { name: 'README.md with startJobs', code: recipesOf('README.md')('startJobs').code, ...leased('postgres') },
+  { ...firstOf('README.md'), ...leased('postgres') },
   {
     name: 'src/docs/tutorial.md',
     code: read('examples/postgres/main.mjs'),
@@ -81,5 +81,9 @@ export const PROGRAMS: readonly Program[] = [
   },
   { ...example('nestjs/main.ts'), ...IN_REGISTRY, isRetried: false },
   { ...example('node-cron.ts'), ...IN_REGISTRY },
-  { ...firstOf('README.md'), ...IN_REGISTRY },
+  {
+    name: 'src/docs/scheduling.md without a database',
+    code: recipesOf('src/docs/scheduling.md')('registry: true').code,
+    ...IN_REGISTRY,
+  },
 ];
