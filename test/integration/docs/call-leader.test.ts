@@ -1,0 +1,67 @@
+// Runs the recipe that forwards calls to the leader, as three processes.
+import { readFileSync } from 'node:fs';
+import { assert, test } from 'vitest';
+import { ROOT } from '../../docs/documents.js';
+import { Workspace } from '../../docs/workspace.js';
+import { PATIENCE_MS } from '../../support/patience.js';
+
+const RECIPE = readFileSync(`${ROOT}examples/recipes/call-leader.ts`, 'utf8');
+const retryingFor = (ms: number): string => RECIPE.replace(/(?<=RETRY_FOR_MS = )[\d_]+/, String(ms));
+
+/** Starts the first `count` of three members. */
+function start(workspace: Workspace, code: string, count = 3) {
+  const file = workspace.add({ name: 'call-leader', code, language: 'ts', kind: 'cluster', page: '' });
+  const members = workspace.withFreePorts('127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003');
+  return Promise.all(
+    members.split(',', count).map(async (ip) => {
+      const [HOST, PORT] = ip.split(':');
+      const run = workspace.run([file], { RAFTBEAT_MEMBERS: members, RAFTBEAT_ADDRESS: ip, HOST, PORT });
+      await run.says(/listening on/);
+      return { ip, run };
+    }),
+  );
+}
+
+async function post(ip: string, path = '/close-books'): Promise<string> {
+  const response = await fetch(`http://${ip}${path}`, { method: 'POST' });
+  return `${response.status} ${await response.text()}`;
+}
+
+test.concurrent.for(['SIGKILL', 'SIGSTOP'] as const)(
+  'a call reaches the first leader, and its successor after %s',
+  async (signal, { expect }) => {
+    await using workspace = await Workspace.create();
+    const nodes = await start(workspace, retryingFor(PATIENCE_MS));
+    const first = await post(nodes[0]!.ip);
+    const leader = nodes.find(({ ip }) => first === `200 closed by ${ip}`);
+    assert(leader, first);
+
+    leader.run.signal(signal);
+    const survivors = nodes.filter((node) => node !== leader);
+    for (const reply of await Promise.all(survivors.map(({ ip }) => post(ip))))
+      expect(survivors.map(({ ip }) => `200 closed by ${ip}`)).toContain(reply);
+  },
+);
+
+test.concurrent("a call is retried after status 503, but not after the handler's error", async ({
+  expect,
+}) => {
+  await using workspace = await Workspace.create();
+  const failTwice = `
+    if (++calls === 1) return { status: 503, body: 'not the leader' };
+    if (calls === 2) throw new Error('the books do not balance');`;
+  const code = retryingFor(PATIENCE_MS)
+    .replace(/(?<=ATTEMPT_TIMEOUT_MS = )[\d_]+/, String(PATIENCE_MS))
+    .replace('return { status: 200', `${failTwice} $&`);
+  const [node] = await start(workspace, `let calls = 0;\n${code}`);
+  expect(await post(node!.ip)).toBe('500 the call failed');
+});
+
+test.concurrent('without a leader, a node does no work, and gives up on a call', async ({ expect }) => {
+  await using workspace = await Workspace.create();
+  const [node] = await start(workspace, retryingFor(300), 1);
+  assert(node);
+  expect(await post(node.ip, '/leader/close-books')).toBe('503 not the leader');
+  expect(await post(node.ip)).toBe('500 the call failed');
+  await node.run.says(/Error: there is no leader/);
+});
