@@ -82,7 +82,7 @@ export const PROGRAMS: readonly Program[] = [
   { ...example('nestjs/main.ts'), ...IN_REGISTRY, isRetried: false },
   { ...example('node-cron.ts'), ...IN_REGISTRY },
   {
-    name: 'src/docs/scheduling.md without a database',
+    name: 'src/docs/scheduling.md on nodes',
     code: recipesOf('src/docs/scheduling.md')('registry: true').code,
     ...IN_REGISTRY,
   },
