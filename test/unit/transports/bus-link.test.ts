@@ -7,12 +7,15 @@ import { BUS_LINK } from '../../../src/runtime/health/bus-link.js';
 import { cleanups } from '../../support/cleanups.js';
 import { advance, BusEndpoint, fakeBusTime, SECRET } from '../../support/transports/bus.js';
 import type { OnMessage } from '../../support/transports/topic.js';
+import { smallNumbers } from '../../support/virtual/node-cluster.js';
 
 const subscribers = new Map<string, OnMessage>();
+let random: () => number;
 let delivers: (from: string, to: string, text: string) => boolean;
 
 beforeEach(() => {
   fakeBusTime();
+  random = smallNumbers();
   subscribers.clear();
   delivers = () => true;
 });
@@ -77,6 +80,7 @@ describe('the link check', () => {
     delivers = () => false;
     await a.ask('b', 500);
     expect(stateOf(a)).toBe('suspect');
+    expect(BUS_LINK.of(a.transport).doubt([])?.sentences).toEqual([]);
     await advance(ms - 500);
     expect(a.codes).toEqual([]);
     await advance(250);
@@ -125,7 +129,14 @@ describe.each(['node', 'host'])('a %s on a bus', (kind) => {
   const BLAME = /is not running|raftbeat recover/;
 
   async function start(ip: string, secret?: string) {
-    const options = { ip, members, clock, leaderTimeoutMs: 4_000, transport: transportOf(ip, secret) };
+    const options = {
+      ip,
+      members,
+      clock,
+      random,
+      leaderTimeoutMs: 4_000,
+      transport: transportOf(ip, secret),
+    };
     const warnings: RaftWarning[] = [];
     const record = (warning: RaftWarning) => warnings.push(warning);
     const raft =
