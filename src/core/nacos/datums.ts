@@ -24,6 +24,7 @@ import type {
   NacosValue,
 } from './messages.js';
 import { MissingDatums } from './missing-datums.js';
+import { completeService } from './services.js';
 import { checkPublish, isTrue } from './values.js';
 
 /** Each publish adds this much to the term. */
@@ -167,7 +168,8 @@ export class NacosDatums {
 
   /**
    * Undoes the publish of the datum `failed`, unless another value has since replaced that datum. Unlike a
-   * publish, a rollback does not raise the term.
+   * publish, a rollback does not raise the term. A leader adds the namespace and clusters that a restored service
+   * omits, so that Nacos servers keep listing its instances.
    *
    * @param previous the datum before the publish, or null if the key was new
    */
@@ -185,7 +187,9 @@ export class NacosDatums {
       if (!this.#rolledBack.has(key)) this.#rolledBack.set(key, previous.timestamp);
       // Raise the timestamp, because a follower that holds the failed value only fetches a datum with a
       // higher timestamp.
-      const datum = isLeader ? { ...previous, timestamp: failed.timestamp + 1 } : previous;
+      const datum = isLeader
+        ? { key, value: completeService(key, previous.value, this), timestamp: failed.timestamp + 1 }
+        : previous;
       this.#put(datum, isPersistentKey(key));
       if (isLeader) this.#send({ type: 'nacosCommit', datum, source: this.#saveAndSnapshot(at) });
     });

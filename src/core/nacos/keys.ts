@@ -27,6 +27,16 @@ export function isInstanceListKey(key: string): boolean {
   return kindOf(key) === INSTANCE_LIST;
 }
 
+/** Returns a service's namespace and the key of its persistent instances, or null if `key` names no service. */
+export function parseServiceKey(
+  key: string,
+): { readonly namespace: string; readonly listKey: string } | null {
+  if (!isServiceMetaKey(key)) return null;
+  const service = briefKey(key).slice(SERVICE_META.brief.length);
+  const end = service.indexOf('##');
+  return end > 0 ? { namespace: service.slice(0, end), listKey: INSTANCE_LIST.full + service } : null;
+}
+
 /** Whether a commit of `key` is written to disk. Ephemeral instance lists are kept only in memory. */
 export function isPersistentKey(key: string): boolean {
   return !key.startsWith(`${INSTANCE_LIST.full}ephemeral.`);

@@ -24,6 +24,9 @@ export class NacosData {
    * which runs one write at a time. For up to 5 s after an election, the call can time out, because followers
    * reject a leader's writes until its first heartbeat.
    *
+   * A service gets its key's namespace, and must not name another. If it omits the cluster of a persistent
+   * instance that this node knows, that cluster is added with default settings.
+   *
    * @param key a Nacos key for service metadata or an instance list, without `,`, `%` or `+`, and of at most
    *   about 3,500 characters when URL-encoded
    * @param value a JSON object in the shape that Nacos expects for the key
@@ -32,7 +35,7 @@ export class NacosData {
    *   outcome is unknown
    */
   async publish(key: string, value: NacosValue): Promise<void> {
-    await this.#registry().publish({ key, value });
+    await this.#registry().publishOwn({ key, value });
   }
 
   /**

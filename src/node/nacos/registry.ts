@@ -3,6 +3,8 @@ import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { type NacosDatums, NO_RESPONSE } from '../../core/nacos/datums.js';
 import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.js';
+import { checkNamespace, completeService } from '../../core/nacos/services.js';
+import { checkPublish } from '../../core/nacos/values.js';
 import type { NacosWrittenOutput } from '../../core/outputs.js';
 import type { Submit } from '../../runtime/driving/mailbox.js';
 import { decodeDoneReply, decodePublish } from '../../wire/nacos.js';
@@ -56,6 +58,24 @@ export class NacosRegistry {
     const { key, value, forwarded = false } = decodePublish(given);
     const request = { type: 'nacosPublish', key, value, forwarded: true } as const;
     await this.#writeOrForward(() => this.#publish(key, value), request, forwarded);
+  }
+
+  /**
+   * Publishes a value of this node's application. Unlike a peer's write, it passes through `completeService`.
+   * That happens before it is forwarded, because the leader may be a Nacos server.
+   */
+  async publishOwn(given: NacosPublish): Promise<void> {
+    const { key, value } = decodePublish(given);
+    const request = { type: 'nacosPublish' as const, key, value, forwarded: true };
+    // Read the instances only when the write leaves the queue, because an earlier write may change them.
+    const change = (): Promise<string | null> => {
+      const { datums } = this;
+      checkPublish(key, value);
+      checkNamespace(key, value);
+      request.value = completeService(key, value, datums);
+      return this.#publish(key, request.value);
+    };
+    await this.#writeOrForward(change, request, false);
   }
 
   /**

@@ -1,5 +1,5 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import { once } from 'node:events';
+import { on, once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -82,6 +82,21 @@ export class MixedCluster implements AsyncDisposable {
     const response = await this.#ask(ip, 'datum', { method: 'POST', body });
     const text = await response.text();
     if (!response.ok) throw new Error(`${response.status} ${text}`);
+  }
+
+  /** Calls `raft.nacos.publish` on the raftbeat node `ip`. */
+  async callPublish(ip: string, key: string, value: unknown): Promise<void> {
+    const child = this.#running.get(ip) as ChildProcess;
+    child.send({ key, value });
+    for await (const [message] of on(child, 'message', { signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS) })) {
+      if (message === 'published') return;
+      if (typeof message === 'string') throw new Error(message);
+    }
+  }
+
+  /** Returns the addresses that the Nacos peer `ip` lists for the service `NAMESPACE##NAME`. */
+  async instances(ip: string, service: string): Promise<unknown> {
+    return (await this.#ask(ip, `instances?service=${encodeURIComponent(service)}`)).json();
   }
 
   /** Returns the value of each key on the node `ip`, with null for a missing key. */

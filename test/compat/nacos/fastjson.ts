@@ -1,6 +1,16 @@
 /** The fields that Nacos preserves in service metadata and in the entries of an instance list. */
 const KEPT = {
-  meta: ['name', 'groupName', 'namespaceId', 'token', 'metadata', 'protectThreshold', 'enabled', 'owners'],
+  meta: [
+    'name',
+    'groupName',
+    'namespaceId',
+    'token',
+    'metadata',
+    'protectThreshold',
+    'enabled',
+    'owners',
+    'clusterMap',
+  ],
   list: ['ip', 'port', 'weight', 'healthy', 'enabled', 'ephemeral', 'clusterName', 'serviceName', 'metadata'],
 } as const;
 

@@ -14,6 +14,7 @@ import { type Expectation, expect } from '../traces/original.js';
 import type { Outcome, Sent } from '../traces/outcome.js';
 import { loadState, type World } from '../traces/world.js';
 import { readAsFastjson } from './fastjson.js';
+import { Services } from './services.js';
 
 const [ip = '', members = '', file = ''] = process.argv.slice(2);
 const BASE = '/nacos/v1/ns/raft';
@@ -31,6 +32,9 @@ type Line = {
 };
 
 const world = load();
+const services = new Services();
+// In sorted order, the services come before their instance lists.
+for (const key of [...world.datums.keys()].sort()) notify(key);
 /** Serializes writes. Each write holds the lock while it waits for a quorum. */
 let lock: Promise<unknown> = Promise.resolve();
 let requests = 0;
@@ -69,6 +73,12 @@ function runStep(operation: Operation, transport: Step['transport'] = {}): Outco
 function store(key: string): void {
   const { timestamp, value } = world.datums.get(key) ?? { timestamp: 0, value: null };
   appendFileSync(file, `${JSON.stringify({ key, timestamp, value, term: world.peers.get(ip)?.term })}\n`);
+  notify(key);
+}
+
+function notify(key: string): void {
+  const value = world.datums.get(key)?.value;
+  if (value) services.onChange(key, value);
 }
 
 const isChange = ({ what }: Sent): boolean => what === 'commit' || what === 'delete';
@@ -173,6 +183,9 @@ async function answer(request: IncomingMessage): Promise<string> {
       return runAndReply({ op: 'getPeer' });
     case 'GET leader':
       return JSON.stringify({ leader: world.leader === null ? 'null' : formatPeer(world.leader) });
+    // This route stands in for the client API.
+    case 'GET instances':
+      return JSON.stringify(services.list(searchParams.get('service') ?? ''));
     case 'GET state':
       return `{"services":0,"peers":[${[...world.peers.values()].map(formatPeer)}]}`;
     case 'GET datum': {

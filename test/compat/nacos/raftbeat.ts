@@ -27,6 +27,12 @@ const raft = new RaftNode({
   nacosDatums: new NacosDatumFiles(join(folder, 'datums')),
 });
 raft.on('warning', (warning) => process.send?.({ warning }));
+process.on('message', ({ key, value }: { key: string; value: Record<string, unknown> }) => {
+  raft.nacos.publish(key, value).then(
+    () => process.send?.('published'),
+    (error) => process.send?.(String(error)),
+  );
+});
 endWithParent();
 await raft.start();
 process.send?.('ready');

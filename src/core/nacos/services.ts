@@ -1,0 +1,48 @@
+/**
+ * A Nacos server ignores a service's key, and goes by the value's `name` and `namespaceId`. It also stops listing
+ * the instances of every cluster that the value's `clusterMap` omits. Even a value that Nacos stored can omit
+ * some, because a server does not store the clusters that it creates for registrations.
+ */
+import { RaftError } from '../errors.js';
+import { parseServiceKey } from './keys.js';
+import type { NacosDatum, NacosValue } from './messages.js';
+
+const DEFAULT_NAMESPACE = 'public';
+const DEFAULT_CLUSTER = 'DEFAULT';
+
+/** @throws RaftError `BAD_REQUEST` if `key` names a service, and the value names another namespace */
+export function checkNamespace(key: string, value: NacosValue): void {
+  const expected = parseServiceKey(key)?.namespace;
+  const given = String(value['namespaceId'] ?? '');
+  if (expected === undefined || given === '' || given === expected) return;
+  throw new RaftError(
+    'BAD_REQUEST',
+    `value.namespaceId must match the key's namespace "${expected}", got "${given.slice(0, 100)}"`,
+  );
+}
+
+/**
+ * Returns a service's value with the key's namespace and the clusters of its persistent instances. The value of
+ * any other key is returned unchanged.
+ */
+export function completeService(
+  key: string,
+  value: NacosValue,
+  datums: { get(key: string): NacosDatum | null },
+): NacosValue {
+  const service = parseServiceKey(key);
+  if (service === null) return value;
+  const completed = { ...value };
+  if (service.namespace !== DEFAULT_NAMESPACE) completed['namespaceId'] ||= service.namespace;
+  const clusters = clusterNames(datums.get(service.listKey)).map((name) => [name, { name }]);
+  if (clusters.length > 0)
+    completed['clusterMap'] = { ...Object.fromEntries(clusters), ...Object(value['clusterMap']) };
+  return completed;
+}
+
+/** Returns the cluster of each instance. A list that came from another leader has not been validated. */
+function clusterNames(list: NacosDatum | null): readonly string[] {
+  const instances = list?.value['instanceList'];
+  if (!Array.isArray(instances)) return [];
+  return instances.filter(Boolean).map(({ clusterName }) => String(clusterName ?? '') || DEFAULT_CLUSTER);
+}
