@@ -28,7 +28,7 @@ import {
   newRegistry,
   type RaftCoreOptions,
   readStored,
-  reportMisplacedTiming,
+  reportMisplacedOptions,
 } from './options.js';
 import { refusal, snapshot } from './outgoing.js';
 import type { Output, StoredState } from './outputs.js';
@@ -101,7 +101,7 @@ export class RaftCore {
     this.peers = options.peers;
     this.self = options.peers.self;
     this.timing = resolveTiming(options.timing);
-    reportMisplacedTiming(options, this.timing);
+    reportMisplacedOptions(options, this.timing);
     this.revision = options.revision ?? NO_REVISION;
     this.registry = newRegistry(this, options);
     this.#releases = options.releaseOnDisconnect ?? false;

@@ -97,16 +97,21 @@ export function checkCoreOptions(options: RaftCoreOptions): void {
     "'raftbeat' when using registry or releaseOnDisconnect",
   );
   const matchesRules = peers.isNacos === (nacosDatums !== undefined);
-  checkOption('nacosDatums', matchesRules, "a function if rules is 'nacos', otherwise undefined");
+  checkOption(
+    'nacosDatums',
+    matchesRules,
+    "(host) => new NacosDatums(host) if the RaftPeerSet has rules: 'nacos', otherwise undefined",
+  );
 }
 
-/** Reports timing options that were passed at the top level, as a `RaftNode` takes them. */
-export function reportMisplacedTiming(options: RaftCoreOptions, timing: Timing): void {
-  for (const [name, used] of Object.entries(timing))
+/** Reports timing options and `rules` that were passed at the top level, as a `RaftNode` takes them. */
+export function reportMisplacedOptions(options: RaftCoreOptions, timing: Timing): void {
+  const check = (name: string, used: unknown, remedy: string): void => {
     if ((Reflect.get(options, name) ?? used) !== used)
-      options.peers.reportLater(
-        new RaftError('BAD_OPTION', `RaftCore ignores ${name}; pass timing: { ${name} }`),
-      );
+      options.peers.reportLater(new RaftError('BAD_OPTION', `RaftCore ignores ${name}; ${remedy}`));
+  };
+  for (const [name, used] of Object.entries(timing)) check(name, used, `pass timing: { ${name} }`);
+  check('rules', options.peers.isNacos ? 'nacos' : 'raftbeat', 'pass it to RaftPeerSet');
 }
 
 /**

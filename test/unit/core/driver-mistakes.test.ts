@@ -1,4 +1,4 @@
-import { RaftCore, RaftError, RaftPeerSet } from 'raftbeat';
+import { NacosDatums, RaftCore, RaftError, RaftPeerSet } from 'raftbeat';
 import { describe, expect, test } from 'vitest';
 import { A, B, C, L } from '../../support/core/cluster.js';
 import { candidate, leaderOf } from '../../support/core/helpers.js';
@@ -60,6 +60,35 @@ test('a timing option at the top level is reported once, unless the core uses th
   const { core, errors } = start({ leaderTimeoutMs: L, heartbeatMs: 7, randomMs: undefined });
   core.tick(1);
   expect(errors).toEqual(['BAD_OPTION: RaftCore ignores heartbeatMs; pass timing: { heartbeatMs }']);
+});
+
+test.each([
+  ['raftbeat', 'nacos', 1],
+  ['raftbeat', 'raftbeat', 0],
+  ['nacos', 'raftbeat', 1],
+  ['nacos', 'nacos', 0],
+  ['nacos', undefined, 0],
+] as const)(
+  'under the rules %s, a core with the option rules: %s reports %i errors',
+  (used, rules, count) => {
+    const peers = new RaftPeerSet({ local: A, members: [A, B, C], rules: used });
+    const core = new RaftCore({
+      ...{ peers, rules, random: () => 0 },
+      nacosDatums: used === 'nacos' ? (host) => new NacosDatums(host) : undefined,
+    });
+    const errors: string[] = [];
+    peers.on('error', ({ code, message }) => errors.push(`${code}: ${message}`));
+    core.tick(0);
+    expect(errors).toEqual(Array(count).fill('BAD_OPTION: RaftCore ignores rules; pass it to RaftPeerSet'));
+  },
+);
+
+test('a core with half of the Nacos options names both', () => {
+  const peers = new RaftPeerSet({ local: A, members: [A], rules: 'nacos' });
+  for (const options of [{ peers }, { rules: 'nacos', nacosDatums: () => null }])
+    expect(() => start(options)).toThrow(
+      "(host) => new NacosDatums(host) if the RaftPeerSet has rules: 'nacos'",
+    );
 });
 
 test('votes and acknowledgements count under an alias, but not under the id of another member', () => {
