@@ -48,7 +48,10 @@ function newBeat(core: Core): { readonly type: 'beat' } & Beat {
  */
 export function sendData(core: Core, isBeat: boolean): void {
   if (core.registry === null || !core.peers.isProtocolLeader) return;
-  for (const { to, data } of core.registry.messages(core.peers.others, isBeat, core.state.now)) {
+  // Connecting to a dead follower would slow every write, so leave its batches to a heartbeat that is due soon.
+  const mayDefer = !isBeat && core.state.heartbeatDue <= commitHeartbeatDue(core);
+  const followers = mayDefer ? core.registry.urgentFollowers() : core.peers.others;
+  for (const { to, data } of core.registry.messages(followers, isBeat, core.state.now)) {
     send(core, to, { ...newBeat(core), data });
   }
 }
@@ -153,10 +156,12 @@ export function commit(core: Core): void {
   if (core.registry?.commit(voters, core.self.ip) !== true) return;
   // A leader that removes itself has already drained its jobs, in `NodeDriver.changeMembers`.
   if (isRemoved(core)) retire(core);
-  core.state.heartbeatDue = Math.min(
-    core.state.heartbeatDue,
-    core.state.now + core.timing.heartbeatMs / COMMIT_BEAT_DIVISOR,
-  );
+  core.state.heartbeatDue = Math.min(core.state.heartbeatDue, commitHeartbeatDue(core));
+}
+
+/** Returns the time by which a heartbeat must follow a commit that happens now. */
+function commitHeartbeatDue(core: Core): number {
+  return core.state.now + core.timing.heartbeatMs / COMMIT_BEAT_DIVISOR;
 }
 
 /**

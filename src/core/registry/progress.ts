@@ -13,6 +13,8 @@ export interface Progress {
   busyUntil: number;
   /** Set while the follower is unreachable. Until this time, its messages carry only one batch. */
   backlogDue?: number | undefined;
+  /** How many messages in a row have failed with `UNREACHABLE`. */
+  unreachableCount?: number;
   /**
    * Whether the last reply did not count toward a quorum, because it came from a learner, a suspended member
    * or a replaced store.

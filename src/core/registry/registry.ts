@@ -239,6 +239,17 @@ export class Registry {
   }
 
   /**
+   * @internal Returns the followers whose batches cannot wait for a heartbeat. Followers that are down are left
+   *   out, unless a commit needs them.
+   */
+  urgentFollowers(): readonly string[] {
+    const { others, voters, self } = this.#peers;
+    const working = voters.filter(({ ip }) => ip === self.ip || this.#replication.isAcknowledging(ip));
+    if (working.length < this.#peers.majorityCount()) return others;
+    return others.filter((ip) => !this.#replication.isDown(ip));
+  }
+
+  /**
    * Whether the leader has data to send. This is true if there are unsent writes or commits. It is also true
    * if a follower needs data before it can follow this leader, become a voter or succeed an interim leader.
    */

@@ -76,6 +76,7 @@ export class Replication {
     progress.store = store;
     progress.isExcluded = isExcluded;
     progress.backlogDue = undefined;
+    progress.unreachableCount = 0;
     // The store check above must come first: with `sendBeatOnly`, a reply without data may be the only sign
     // that the follower lost its store.
     if (reply === undefined) return;
@@ -120,6 +121,17 @@ export class Replication {
     progress.isRejecting = isRejection(code);
     // A `TIMEOUT` needs no limit, because waiting for the reply already spaces out the retries.
     progress.backlogDue = code === 'UNREACHABLE' ? (progress.backlogDue ?? IDLE) : undefined;
+    progress.unreachableCount = code === 'UNREACHABLE' ? (progress.unreachableCount ?? 0) + 1 : 0;
+  }
+
+  /** Whether so many messages in a row have failed to reach `ip` that the next will probably fail too. */
+  isDown(ip: string): boolean {
+    return (this.#progress.get(ip)?.unreachableCount ?? 0) >= DOWN_AFTER_FAILURES;
+  }
+
+  /** Whether `ip` acknowledged its last message, with a reply that counts toward a quorum. */
+  isAcknowledging(ip: string): boolean {
+    return this.#progress.get(ip)?.sentAt !== undefined && !this.isExcluded(ip);
   }
 
   /** Returns the record of `ip`, or undefined if this leader has none yet. */
@@ -220,6 +232,9 @@ export class Replication {
 }
 
 const IDLE = -Infinity;
+
+/** A lower number would also delay the batches of a follower that merely loses some messages. */
+const DOWN_AFTER_FAILURES = 10;
 
 /** The size limit that yields a single batch, because `Datums.after` returns at least one. */
 const ONE_BATCH = 0;
