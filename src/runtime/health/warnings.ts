@@ -7,6 +7,8 @@ export interface RaftWarning {
    *   Or a `PubSubTransport` received a message that it cannot read.
    * - `CANNOT_SEND`: this follower receives heartbeats, but its own requests to the leader fail, so it may be
    *   unable to win an election. The message includes the cause.
+   * - `CERTIFICATE_EXPIRED`: the transport's `tls.cert` has expired. Open connections still work, but new
+   *   ones fail.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
    *   or it finds dead voters that must be removed.
    * - `EMPTY_STORE`: a durable store was empty at startup.
@@ -84,6 +86,7 @@ export interface RaftWarning {
     | 'AUTHORIZE_FAILED'
     | 'BAD_MESSAGE'
     | 'CANNOT_SEND'
+    | 'CERTIFICATE_EXPIRED'
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
     | 'EVENT_LOOP_DELAY'

@@ -119,6 +119,14 @@ export function send(res: ServerResponse, { status, type, body }: HttpReply, sig
   res.writeHead(status, headers).end(body);
 }
 
+/**
+ * Closes the connection after this response. `server.close()` closes only the connections that are idle at that
+ * moment, and a peer's heartbeats would keep any other connection open forever.
+ */
+export function closeAfter(res: ServerResponse): void {
+  if (!res.headersSent) res.setHeader('connection', 'close');
+}
+
 function ignore(): void {}
 
 function hasBody({ headers }: IncomingMessage): boolean {

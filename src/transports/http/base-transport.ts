@@ -7,6 +7,7 @@ import { declareOpen } from '../../runtime/open-endpoints.js';
 import { grantingSchedules } from '../../runtime/operations/command.js';
 import type { Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import {
+  closeAfter,
   jsonResponse,
   type RequestHandler,
   rejectUpgrade,
@@ -27,7 +28,7 @@ import {
   settingsOf,
   validate,
 } from './options.js';
-import { OwnCertificate } from './own-certificate.js';
+import { OwnCertificate, watchExpiry } from './own-certificate.js';
 import { type HttpListener, listenerFor } from './server.js';
 import { checkEndpoint } from './wire.js';
 
@@ -56,6 +57,7 @@ interface Running extends HttpParts {
   readonly undeclare: (() => void) | null;
   readonly listener: HttpListener | null;
   readonly certificate: OwnCertificate | null;
+  readonly expiryTimer: NodeJS.Timeout | undefined;
   readonly warn: (warning: RaftWarning) => void;
 }
 
@@ -97,8 +99,10 @@ export abstract class BaseHttpTransport implements Transport {
       // Nacos 1.3 marks this node as DOWN for its clients only because it cannot parse this textual code.
       const message = `not found; raftbeat is mounted at ${this.path}`;
       send(res, jsonResponse({ code: 'BAD_REQUEST', message }, 404));
-    } else if (this.#running === null) send(res, jsonResponse(NOT_RUNNING));
-    else void this.#running.inbound.serve(req, res, type);
+    } else if (this.#running === null) {
+      closeAfter(res);
+      send(res, jsonResponse(NOT_RUNNING));
+    } else void this.#running.inbound.serve(req, res, type);
   };
 
   /** @internal Accepts upgrades at `{path}/link`. */
@@ -157,13 +161,15 @@ export abstract class BaseHttpTransport implements Transport {
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.acceptLink;
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
     const { maxHeaderSize } = parts;
-    const mounted = { path: this.path, handler: this.handler, upgrade, onListening, maxHeaderSize };
+    const owns = (req: IncomingMessage): boolean => this.#typeOf(req) !== null;
+    const mounted = { path: this.path, owns, handler: this.handler, upgrade, onListening, maxHeaderSize };
     const running = {
       ...parts,
       warn,
       certificate: OwnCertificate.of(this.#options.tls),
       listener: listenerFor(this.#options, settings.address(local), mounted),
       undeclare: isUnauthenticated(this.#options) ? declareOpen(local) : null,
+      expiryTimer: watchExpiry(this.#options.tls, warn),
     };
     this.#running = running;
     const opened = this.#lifecycle.then(() => running.listener?.open());
@@ -174,6 +180,7 @@ export abstract class BaseHttpTransport implements Transport {
       if (this.#running === running) {
         this.#running = null;
         running.undeclare?.();
+        clearInterval(running.expiryTimer);
         running.client.close();
         await running.inbound.close();
       }
@@ -187,6 +194,7 @@ export abstract class BaseHttpTransport implements Transport {
     const running = this.#running;
     this.#running = null;
     running?.undeclare?.();
+    clearInterval(running?.expiryTimer);
     if (running !== null) this.#lifecycle = this.#lifecycle.then(() => shutDown(running));
     return this.#lifecycle;
   }

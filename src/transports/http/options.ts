@@ -23,6 +23,9 @@ export interface HttpTransportOptions {
    * server. Keep the server's `keepAliveTimeout` (5 s by default) above `heartbeatMs`, so that connections
    * stay open between heartbeats.
    *
+   * After `stop()`, requests under `path` reach your listeners with `Connection: close` set on the response, and
+   * peers' WebSockets are rejected, so that `server.close()` can finish.
+   *
    * @default the transport creates its own server
    */
   readonly server?: Server | TlsServer;
@@ -113,6 +116,8 @@ export interface HttpTransportOptions {
    * verifies its peers against `ca`, or Node's default CAs. `requestCert` enables mutual TLS for
    * every endpoint, including `GET`. With `server` or `listen: false`, these options apply only to
    * outgoing requests.
+   *
+   * The `CERTIFICATE_EXPIRED` warning covers a single `cert`, but not a `pfx`, a CA or your own server's certificate.
    *
    * @default plain HTTP, unless `server` is an HTTPS server
    */

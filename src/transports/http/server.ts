@@ -1,8 +1,13 @@
-import { createServer as createHttpServer, type RequestListener, type Server } from 'node:http';
+import {
+  createServer as createHttpServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+} from 'node:http';
 import { createServer as createHttpsServer, type Server as TlsServer } from 'node:https';
 import type { TlsOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.js';
-import { type RequestHandler, rejectUpgrade, type UpgradeHandler } from './base-handler.js';
+import { closeAfter, type RequestHandler, rejectUpgrade, type UpgradeHandler } from './base-handler.js';
 import { CLIENT_IDLE_MS } from './client.js';
 import { ConnectionTracker } from './connections.js';
 import type { HttpTransportOptions } from './options.js';
@@ -28,6 +33,8 @@ interface Mounted {
   /** The limit on URL plus headers, in bytes, if the transport creates the server. */
   readonly maxHeaderSize?: number | undefined;
   readonly path: string;
+  /** Whether a request is under `path`. */
+  readonly owns: (req: IncomingMessage) => boolean;
   readonly handler: RequestHandler;
   readonly upgrade: UpgradeHandler | undefined;
   /** Called when the server has an address. */
@@ -138,6 +145,8 @@ const sharedServers = new WeakMap<Server | TlsServer, SharedServer>();
 class SharedServer {
   readonly #server: Server | TlsServer;
   readonly #mounted = new Map<string, Mounted>();
+  /** The last transport that stopped at each path. Its peers keep calling, which must not keep the server open. */
+  readonly #stopped = new Map<string, Mounted>();
   /**
    * Receives the upgrade requests that no transport accepted. Rejects them, unless the application has its
    * own `upgrade` listener.
@@ -149,14 +158,14 @@ class SharedServer {
   /**
    * Wraps the server's `emit` to intercept requests and upgrades. An ordinary listener could not hide these
    * events from the application's own handler or `WebSocketServer`, which would respond as well. The wrapper
-   * is never removed, because other code may wrap `emit` later. While no transport is mounted, the wrapper
-   * passes every event through.
+   * is never removed, because other code may wrap `emit` later.
    */
   constructor(server: Server | TlsServer) {
     this.#server = server;
     const emit: (event: string, ...args: unknown[]) => boolean = server.emit.bind(server);
     server.emit = (event: string, ...args: unknown[]): boolean => {
       if (event === 'upgrade' && this.#takeUpgrade(args as Parameters<UpgradeHandler>)) return true;
+      if (event === 'request' && this.#dismissPeer(...(args as Parameters<RequestListener>))) return true;
       if (event !== 'request' || this.#mounted.size === 0) return emit(event, ...args);
       const [req, res] = args as Parameters<RequestListener>;
       // Chain the transports as middleware, ending with the application's listeners.
@@ -180,12 +189,35 @@ class SharedServer {
   }
 
   remove(mounted: Mounted): void {
-    if (this.#mounted.get(mounted.path) === mounted) this.#mounted.delete(mounted.path);
+    if (this.#mounted.get(mounted.path) !== mounted) return;
+    this.#mounted.delete(mounted.path);
+    this.#stopped.set(mounted.path, mounted);
     this.#listenForUpgrades();
   }
 
+  /**
+   * Makes a request for a stopped transport the last on its connection. The application answers that request,
+   * unless it has no listener. Returns whether the request has been answered.
+   */
+  #dismissPeer(...[req, res]: Parameters<RequestListener>): boolean {
+    const stopped = this.#stoppedOwner(req);
+    if (stopped === undefined) return false;
+    closeAfter(res);
+    if (this.#server.listenerCount('request') > 0) return false;
+    stopped.handler(req, res);
+    return true;
+  }
+
+  /** Returns the stopped transport that a request is for, unless a running transport serves its path. */
+  #stoppedOwner(req: IncomingMessage): Mounted | undefined {
+    const isOwner = ({ owns }: Mounted): boolean => owns(req);
+    const stopped = [...this.#stopped.values()].find(isOwner);
+    return stopped === undefined || [...this.#mounted.values()].some(isOwner) ? undefined : stopped;
+  }
+
+  /** A stopped transport rejects its upgrades, because a socket that the application ignores never closes. */
   #takeUpgrade(args: Parameters<UpgradeHandler>): boolean {
-    return [...this.#mounted.values()].some(({ upgrade }) => upgrade?.(...args));
+    return [...this.#mounted.values(), this.#stoppedOwner(args[0])].some((each) => each?.upgrade?.(...args));
   }
 
   /**

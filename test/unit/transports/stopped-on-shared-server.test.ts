@@ -1,0 +1,70 @@
+import { createServer, type RequestListener } from 'node:http';
+import { HttpTransport } from 'raftbeat/http';
+import { NacosTransport } from 'raftbeat/nacos';
+import { WebSocketTransport } from 'raftbeat/websocket';
+import { describe, expect, test, vi } from 'vitest';
+import {
+  answerPeer,
+  cleanups,
+  dial,
+  listening,
+  received,
+  send,
+  serve,
+} from '../../support/transports/http.js';
+
+const app: RequestListener = (_req, res) => void res.end('theirs');
+
+/** Asks for a keep-alive connection, and returns the server's decision. */
+async function connectionAfter(ip: string, path = '/raft/peer'): Promise<string | undefined> {
+  return (await send(ip, path, { headers: { connection: 'keep-alive' } })).headers.connection;
+}
+
+describe.each([
+  ['HttpTransport', HttpTransport],
+  ['WebSocketTransport', WebSocketTransport],
+  ['NacosTransport', NacosTransport],
+])('a stopped %s', (_, Transport) => {
+  test.each(['a shared server', 'a server without a listener', 'a mounted handler'])(
+    "keeps no peer's connection alive on %s, until it restarts",
+    async (setup) => {
+      const server = setup === 'a shared server' ? createServer(app) : createServer();
+      const isMounted = setup === 'a mounted handler';
+      const transport = new Transport({ path: '/raft', ...(isMounted ? { listen: false } : { server }) });
+      if (isMounted) server.on('request', transport.handler);
+      cleanups.push(() => transport.stop());
+      const ip = await listening(server);
+      await transport.start(ip, answerPeer);
+      await transport.stop();
+      expect(await connectionAfter(ip)).toBe('close');
+      await transport.start(ip, answerPeer);
+      expect(await connectionAfter(ip)).toBe('keep-alive');
+    },
+  );
+});
+
+test('the application and other transports keep their connections after a stop', async () => {
+  const server = createServer(app);
+  const ip = await listening(server);
+  await serve({ server, path: '/raft/inner' });
+  await (await serve({ server })).transport.stop();
+  for (const path of ['/', '/rafting', '/raft/inner/peer'])
+    expect(await connectionAfter(ip, path)).toBe('keep-alive');
+});
+
+test("a peer's upgrade after the stop is rejected, because the application might leave it open", async () => {
+  const onUpgrade = vi.fn((_req, socket) => socket.end('theirs'));
+  const server = createServer(app).on('upgrade', onUpgrade);
+  const ip = await listening(server);
+  const transport = new WebSocketTransport({ server });
+  await transport.start(ip, answerPeer);
+  await transport.stop();
+  const upgrade = (path: string): Promise<string> => {
+    const socket = dial(ip);
+    socket.write(`GET ${path} HTTP/1.1\r\nHost: b\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`);
+    return received(socket);
+  };
+  expect(await upgrade('/raft/link')).toContain('503 NOT_RUNNING');
+  expect(await upgrade('/chat')).toBe('theirs');
+  expect(onUpgrade).toHaveBeenCalledOnce();
+});
