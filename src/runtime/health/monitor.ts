@@ -59,6 +59,11 @@ export class HealthMonitor {
           for (const { ip } of this.#polledMembers) void this.#poller.poll(ip);
       },
       isFirstStartBlocked: () => owner.awaited().some(({ isRunning }) => !isRunning),
+      hasFailedCall: () => {
+        // A peer that rejects calls with `REJOINING` is reported as non-voting, not as missing.
+        const { missing, nonVoting } = owner.health();
+        return [...missing, ...nonVoting].some((ip) => !isSameNodeId(ip, options.ip));
+      },
       warn: () => {
         if (!this.#isRunning) return;
         owner.warn({ code: 'NO_LEADER', message: owner.health().text });

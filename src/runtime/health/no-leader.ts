@@ -22,6 +22,8 @@ export interface NoLeaderHooks {
    * the usual delay.
    */
   readonly isFirstStartBlocked?: () => boolean;
+  /** Whether a call to a peer has failed or been rejected, so that a warning can name the cause. */
+  readonly hasFailedCall?: () => boolean;
   readonly warn: () => void;
 }
 
@@ -96,13 +98,19 @@ export class NoLeaderWatch {
     if (this.#longestWait >= WARN_AFTER) this.#warn();
     else if (this.#hooks.isFirstStartBlocked?.())
       this.#cancelGrace = this.#clock.setTimer(() => {
-        if (this.#hooks.isFirstStartBlocked?.()) this.#warn();
+        if (this.#hooks.isFirstStartBlocked?.()) this.#warnEarly();
       }, FIRST_START_GRACE * this.#timeoutMs);
   }
 
-  #warn(): void {
+  /** An early warning replaces the regular warning only if it can name a cause. */
+  #warnEarly(): void {
+    this.#warn(this.#hooks.hasFailedCall?.() ? undefined : WARN_AFTER - this.#longestWait);
+  }
+
+  /** @param quietFor the election timeouts until the next warning. The default is a growing backoff */
+  #warn(quietFor?: number): void {
     this.#backoff = Math.min(BACKOFF_FACTOR * this.#backoff, MAX_BACKOFF_MS / this.#timeoutMs);
-    this.#quietUntil = this.#tick + this.#backoff;
+    this.#quietUntil = this.#tick + (quietFor ?? this.#backoff);
     this.#hooks.warn();
   }
 }

@@ -121,6 +121,22 @@ describe.each([
     expect(cluster.messages(A, 'NO_LEADER').join()).not.toContain('recover');
   });
 
+  test.each([
+    ['before', 1, 1],
+    ['after', 0.3 * L, 2],
+  ])('names the cause once if calls are first rejected %s the early warning', async (_, replyMs, count) => {
+    const cluster = deployment();
+    const reply = { code: 'UNAUTHORIZED', message: 'wrong secret' };
+    cluster.network.treat((_, to) => (to === A ? null : { does: 'answer', reply, replyMs }));
+    await cluster.start([A]);
+    await cluster.world.advance(4.9 * L);
+    expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(1);
+    await cluster.world.advance(0.2 * L);
+    expect(cluster.messages(A, 'NO_LEADER').at(-1)).toContain('wrong secret');
+    await cluster.world.advance(10 * L);
+    expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(count);
+  });
+
   test('does not warn if the nodes start within one election timeout', async () => {
     const cluster = deployment();
     for (const ip of THREE) {
