@@ -4,6 +4,7 @@ import type { LeaseEntry } from '../lease-entry.js';
 import type { ApiReply, LeaseAddress } from './api.js';
 
 const RBAC_DENIAL = /User "system:serviceaccount:([\w.-]+):([\w.-]+)" cannot /;
+const SCHEDULES_SUFFIX = '-schedules';
 
 export function isDenied({ status }: ApiReply): boolean {
   return status === 401 || status === 403;
@@ -48,11 +49,13 @@ function roleFor(
   account: Pick<LeaseAddress, 'namespace' | 'name'>,
 ): string {
   const role = `raftbeat-${name}`;
+  // `startJobs` opens its second Lease only after the first one works, so offer both at once.
+  const names = name.endsWith(SCHEDULES_SUFFIX) ? `'${name}'` : `'${name}', '${name}${SCHEDULES_SUFFIX}'`;
   return `apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata: { name: '${role}', namespace: '${namespace}' }
 rules:
-  - { apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: ['${name}'], verbs: [get, update, create] }
+  - { apiGroups: [coordination.k8s.io], resources: [leases], resourceNames: [${names}], verbs: [get, update, create] }
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

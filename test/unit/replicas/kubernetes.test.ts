@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { type ApiReply, LeaseApi } from '../../../src/replicas/kubernetes/api.js';
 import { type Lease, newLease, readValue, withValue } from '../../../src/replicas/kubernetes/lease.js';
 import { decodeEntry, encodeEntry, type LeaseEntry } from '../../../src/replicas/lease-entry.js';
+import { SCHEDULES_RECORD } from '../../../src/replicas/schedules-record.js';
 
 const call = { signal: new AbortController().signal };
 const reply = (status: number, body: object = {}, retryAfterMs = 0): ApiReply => ({
@@ -207,7 +208,7 @@ describe('inKubernetes', () => {
 
   test.each([
     [reply(401), 'STORE_FAILED', 'token is not valid'],
-    [DENIED, 'STORE_FAILED', "resourceNames: ['billing'], verbs: [get, update, create]"],
+    [DENIED, 'STORE_FAILED', "resourceNames: ['billing', 'billing-schedules'], verbs: [get, update, create]"],
     [DENIED, 'STORE_FAILED', "{ kind: ServiceAccount, name: 'web', namespace: 'shop' }"],
     [DENIED, 'STORE_FAILED', "kind: Role, name: 'raftbeat-billing' }"],
     [reply(403, { message: 'exceeded quota' }), 'STORE_FAILED', /exceeded quota$/],
@@ -343,4 +344,10 @@ describe('inKubernetes', () => {
       }),
     );
   });
+});
+
+test("the Role for the schedules' Lease names no further Lease", async () => {
+  fakeServer().get.mockResolvedValueOnce(DENIED);
+  const record = SCHEDULES_RECORD.of(inKubernetes('billing', { directory }));
+  await expect(record?.read(call)).rejects.toThrow("resourceNames: ['billing-schedules'],");
 });
