@@ -169,21 +169,26 @@ function isNoRecords(error: unknown): boolean {
 /**
  * Queries `name` in each of the system's search domains until a query returns records. In a pod, for example,
  * `billing` resolves to the service in the same namespace.
+ *
+ * After a failed query, only the name as given is still tried. A later search domain could name another cluster.
  */
 async function search<T>(
   name: string,
   query: (full: string) => Promise<readonly T[]>,
 ): Promise<readonly T[]> {
   let notFound: unknown;
+  let failure: unknown;
   for (const full of await candidatesOf(name)) {
+    if (failure !== undefined && full !== name) continue;
     try {
       const found = await query(full);
       if (found.length > 0) return found;
     } catch (error) {
-      if (!isNoRecords(error)) throw error;
-      notFound = error;
+      if (isNoRecords(error)) notFound = error;
+      else failure ??= error;
     }
   }
+  if (failure !== undefined) throw failure;
   if (notFound !== undefined) throw notFound;
   return [];
 }

@@ -1,0 +1,49 @@
+import { describe, expect, test, vi } from 'vitest';
+import { byAddress, bySrv, type DnsOptions } from '../../../src/discovery/find.js';
+
+vi.mock('node:fs/promises', () => ({ readFile: async () => 'search first broken later\noptions ndots:2\n' }));
+
+describe.each([
+  ['byAddress', (name: string, options: DnsOptions) => byAddress(name, 7001, options)],
+  ['bySrv', bySrv],
+])('if a search domain fails, %s', (_, by) => {
+  /** Looks up `name`. `answers` maps a full name to an error code, or to its number of records. */
+  function lookUp(name: string, answers: Record<string, string | number>) {
+    const asked: string[] = [];
+    const answer = async <T>(full: string, record: T): Promise<T[]> => {
+      const code = answers[full] ?? 'ENOTFOUND';
+      if (typeof code === 'number') return Array(code).fill(record);
+      throw Object.assign(new Error(`${code} ${full}`), { code });
+    };
+    const ask = <T>(full: string, record: T): Promise<T[]> => {
+      asked.push(full);
+      return answer(full, record);
+    };
+    const resolver = {
+      resolve4: (full: string) => ask(full, '127.0.0.9'),
+      resolve6: (full: string) => answer(full, '').then(() => []),
+      resolveSrv: (full: string) => ask(full, { name: 'a', port: 7001, priority: 0, weight: 0 }),
+    };
+    return { found: by(name, { resolver })(), asked };
+  }
+
+  test.each(['ESERVFAIL', 'EREFUSED', 'ETIMEOUT'])('tries only the name as given after %s', async (code) => {
+    const { found, asked } = lookUp('a.b', { 'a.b.broken': code, 'a.b.later': 2, 'a.b': 1 });
+    expect(await found).toHaveLength(1);
+    expect(asked).toEqual(['a.b.first', 'a.b.broken', 'a.b']);
+  });
+
+  test.each(['ENOTFOUND', 'EREFUSED', 0])(
+    'reports that failure if the name itself yields %s',
+    async (own) => {
+      const { found } = lookUp('a.b', { 'a.b.broken': 'ESERVFAIL', 'a.b.later': 2, 'a.b': own });
+      await expect(found).rejects.toThrow('ESERVFAIL a.b.broken');
+    },
+  );
+
+  test('does not repeat a name that it tried first', async () => {
+    const { found, asked } = lookUp('a.b.c', { 'a.b.c.broken': 'ESERVFAIL' });
+    await expect(found).rejects.toThrow('ESERVFAIL');
+    expect(asked).toEqual(['a.b.c', 'a.b.c.first', 'a.b.c.broken']);
+  });
+});
