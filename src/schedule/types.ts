@@ -75,9 +75,9 @@ export interface ScheduleOptions {
   /**
    * With `'at-startup'`, an instance makes one extra, manual run when it first leads. It makes none if any
    * instance has started an attempt, or the schedule has been paused, since it first registered this name. A
-   * missed run that is caught up therefore serves as that run, and a reload does not repeat it.
+   * missed run that is caught up therefore serves as that run, as does a pending retry, which keeps its delay.
    *
-   * A deploy usually causes one or two such runs, and one can come hours later, when a newer instance first leads.
+   * A deploy usually causes one or two such runs, and one can come hours later. A reload causes none.
    * The job must be safe to run at any time, because each of these runs has its own `scheduledAt`. The rest of
    * the deploy can interrupt the run, so give a slow job `runLeaseMs` or several attempts. Clock skew can add
    * or drop one.

@@ -84,6 +84,31 @@ describe.each(KINDS)("firstRun: 'at-startup' on %s", (kind) => {
     expect(service.starts).toHaveLength(1);
   });
 
+  test('makes no extra run while a failed run waits for its retry, or afterwards', async () => {
+    const options = { ...NIGHTLY, retryDelaysMs: [30_000] };
+    const service = (await elected(kind)).add(options, fail);
+    await settle(service);
+    await restart(service);
+    await settle(service.add(options));
+    expect(service.starts).toHaveLength(1);
+    await service.runTo(45);
+    expect(service.starts.map(({ attempt }) => attempt)).toEqual([1, 2]);
+  });
+
+  test('makes no second run on an instance whose clock was ahead when it registered', async () => {
+    const service = await elected(kind);
+    for (const instance of service.followers) {
+      instance.clock.stepWall(60_000);
+      void instance.add(NIGHTLY);
+      instance.clock.stepWall(-60_000);
+    }
+    await settle(service.add(NIGHTLY, undefined, [service.leader]));
+    await service.stop(service.leader);
+    await settle(service);
+    expect(service.leader).toBeDefined();
+    expect(service.starts).toHaveLength(1);
+  });
+
   test('retries a failing run like any other, and then gives up', async () => {
     const service = (await elected(kind)).add(NIGHTLY, fail);
     await service.runTo(30);
