@@ -9,6 +9,8 @@ export interface RaftWarning {
    *   or late delivery. The warning appears at most once a minute.
    * - `CANNOT_SEND`: this follower receives heartbeats, but its own requests to the leader fail, so it may be
    *   unable to win an election. The message includes the cause.
+   * - `CERTIFICATE_EXPIRED`: the transport's `tls.cert` has expired. Open connections still work, but new
+   *   ones fail.
    * - `CUT_OFF`: this node's own messages no longer come back from its bus, or its Redis server has become a
    *   replica. The warning appears once per outage, and at most once a minute.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
@@ -90,6 +92,7 @@ export interface RaftWarning {
     | 'BAD_MESSAGE'
     | 'BAD_SIGNATURE'
     | 'CANNOT_SEND'
+    | 'CERTIFICATE_EXPIRED'
     | 'CUT_OFF'
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'
