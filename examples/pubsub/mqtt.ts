@@ -11,6 +11,7 @@ const client = await mqtt.connectAsync(url, {
   queueQoSZero: false, // no offline queue
   reconnectOnConnackError: true, // or one refused login ends all reconnects
   keepalive: 5, // seconds; detects a dead connection
+  connectTimeout: 5_000, // for a handshake that is never answered
 });
 client.on('error', console.error);
 const transport = new PubSubTransport({

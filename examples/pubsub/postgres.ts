@@ -4,6 +4,7 @@ import pg from 'pg';
 import { fromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
+// Connect directly, or through session pooling. LISTEN does not work behind transaction pooling, as in PgBouncer.
 const { BUS_URL: url = 'postgres://127.0.0.1/postgres' } = process.env;
 const topic = 'billing-raft';
 

@@ -9,11 +9,18 @@ url.searchParams.set('heartbeat', '5'); // seconds; detects a dead connection
 const topic = 'billing-raft';
 
 let channel: Channel | undefined;
+let alarm: string | undefined;
 const transport = new PubSubTransport({
-  publish: (text) => channel?.publish('amq.direct', topic, Buffer.from(text)),
+  publish(text) {
+    // During a memory or disk alarm, RabbitMQ stops reading, and stale messages would pile up.
+    if (alarm) throw new Error(`RabbitMQ has blocked the connection: ${alarm}`);
+    channel?.publish('amq.direct', topic, Buffer.from(text));
+  },
   async subscribe(onMessage) {
     // This runs again after each reconnect. Each node has its own queue, so it receives every message.
     async function setup(model: ChannelModel): Promise<void> {
+      alarm = undefined;
+      model.on('blocked', (reason) => (alarm = reason)).on('unblocked', () => (alarm = undefined));
       channel = (await model.createChannel()).on('error', console.error);
       // amqplib recovers only a lost connection, so close the connection of a failed channel or consumer.
       const reconnect = () => setImmediate(() => model.close().catch(console.error));

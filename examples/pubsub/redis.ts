@@ -7,17 +7,22 @@ import { createClient } from 'redis';
 const { BUS_URL: url = 'redis://127.0.0.1' } = process.env;
 const topic = 'billing-raft';
 
-// If a firewall silently drops an open connection's packets, node-redis waits for TCP to give up.
 const options = {
   url,
   disableOfflineQueue: true, // a queue would deliver stale messages after an outage
   pingInterval: 1_000, // or the subscriber can miss that a proxy has dropped its connection
-  socket: { socketTimeout: 5_000, reconnectStrategy: 500 }, // for a handshake that is never answered
+  socket: { socketTimeout: 5_000, reconnectStrategy: 500 }, // for a silent connection or handshake
 };
 const client = await createClient(options).on('error', console.error).connect();
 const subscriber = await client.duplicate().on('error', console.error).connect();
+let waitingSince: number | undefined;
 const transport = new PubSubTransport({
-  publish: (text) => client.publish(topic, text),
+  publish(text) {
+    // Every write restarts socketTimeout, so stop writing to a connection that does not answer.
+    waitingSince ??= performance.now();
+    if (performance.now() - waitingSince > 2_000) throw new Error('Redis has not answered for 2 s');
+    return client.publish(topic, text).finally(() => (waitingSince = undefined));
+  },
   async subscribe(onMessage) {
     await subscriber.subscribe(topic, onMessage);
     return () => subscriber.unsubscribe(topic, onMessage);

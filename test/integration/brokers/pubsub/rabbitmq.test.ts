@@ -2,7 +2,7 @@ import { connect } from 'amqplib';
 import { test } from 'vitest';
 import { hasRabbitMq, startRabbitMq } from '../../../support/servers/rabbitmq.js';
 import { proxyTo } from '../../../support/transports/proxy.js';
-import { expectToRecover, expectToSurvive } from './suite.js';
+import { expectToRecover, expectToSurvive, expectToSurviveSilence } from './suite.js';
 
 test.runIf(await hasRabbitMq())(
   'the amqplib example survives stray messages and a broker restart',
@@ -37,5 +37,23 @@ test.runIf(await hasRabbitMq())('the amqplib example replaces a channel that has
     end() {
       proxy.passed = () => {};
     },
+  });
+});
+
+test.runIf(await hasRabbitMq())(
+  'the amqplib example reconnects after a silent connection and an unanswered handshake',
+  async (context) => {
+    const { address } = await startRabbitMq();
+    await expectToSurviveSilence('rabbitmq.ts', `amqp://${address}`, context);
+  },
+);
+
+test.runIf(await hasRabbitMq())('the amqplib example reports that a memory alarm blocks it', async () => {
+  const server = await startRabbitMq();
+  await expectToRecover('rabbitmq.ts', {
+    url: `amqp://${server.address}`,
+    symptom: /RabbitMQ has blocked the connection: low on memory/,
+    begin: () => server.control('set_vm_memory_high_watermark', '0'),
+    end: () => server.control('set_vm_memory_high_watermark', '0.4'),
   });
 });

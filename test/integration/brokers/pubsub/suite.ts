@@ -1,6 +1,7 @@
-import { expect } from 'vitest';
+import { expect, type TestContext } from 'vitest';
 import { cleanups } from '../../../support/cleanups.js';
 import { type Run, runExample, until } from '../../../support/runs.js';
+import { SilentProxy } from '../../../support/servers/silent-proxy.js';
 import { makeDirectory } from '../../../support/temp-directory.js';
 
 export interface Broker {
@@ -20,10 +21,12 @@ export interface Outage {
 }
 
 const MEMBERS = ['a', 'b', 'c'];
+/** The examples wait for up to 5 s. This leaves room for a loaded machine, but not for mqtt.js's default of 30 s. */
+const MAX_HANDSHAKE_WAIT_MS = 25_000;
 
 /** Runs three processes of an example in `examples/pubsub` through stray messages and outages of its broker. */
 export async function expectToSurvive(example: string, broker: Broker): Promise<void> {
-  const runs = await startCluster(example, broker.url);
+  const runs = await startCluster(example, () => broker.url);
 
   for (const text of ['hello', '', 'null', '{"order":1}']) await broker.publish('billing-raft', text);
   await allSay(runs, /ignored a message/);
@@ -46,7 +49,7 @@ export async function expectToSurvive(example: string, broker: Broker): Promise<
 
 /** Checks that three processes of an example lose their leader in an outage, and all follow one after it. */
 export async function expectToRecover(example: string, outage: Outage): Promise<void> {
-  const runs = await startCluster(example, outage.url);
+  const runs = await startCluster(example, () => outage.url);
   await outage.begin();
   await allSay(runs, outage.symptom);
   await allSay(runs, /NO_LEADER/);
@@ -56,19 +59,56 @@ export async function expectToRecover(example: string, outage: Outage): Promise<
   await Promise.all(runs.map(expectToStop));
 }
 
+/**
+ * Silences every connection of three processes of an example, and leaves the handshakes of their replacements
+ * unanswered. Checks that all then follow a new leader. It can run in a concurrent test.
+ */
+export async function expectToSurviveSilence(
+  example: string,
+  url: string,
+  context: TestContext,
+): Promise<void> {
+  const proxies = await Promise.all(MEMBERS.map(() => SilentProxy.start(url)));
+  for (const proxy of proxies) context.onTestFinished(() => proxy[Symbol.dispose]());
+  const runs = await startCluster(example, (at) => proxies[at]!.url, context.onTestFinished);
+
+  await Promise.all(
+    proxies.map((proxy, at) => {
+      const connections = proxy.silence();
+      return until(
+        () => proxy.handshakeWaitsMs.length >= connections,
+        () => `${connections} new connections from\n${runs[at]!.output}`,
+      );
+    }),
+  );
+  await allSay(runs, /NO_LEADER/);
+  const lastTerm = Math.max(...runs.map((run) => leaderOf(run).term));
+  for (const proxy of proxies) proxy.resume();
+  await leaderAfter(lastTerm, runs);
+
+  const waitsMs = proxies.flatMap((proxy) => proxy.handshakeWaitsMs);
+  context.expect(Math.max(...waitsMs)).toBeLessThan(MAX_HANDSHAKE_WAIT_MS);
+  await Promise.all(runs.map(expectToStop));
+}
+
 /** Starts a process for each member, and waits for their first leader. */
-async function startCluster(example: string, url: string): Promise<readonly Run[]> {
+async function startCluster(
+  example: string,
+  urlOf: (index: number) => string,
+  addCleanup: (cleanup: () => Promise<void>) => void = (cleanup) => cleanups.push(cleanup),
+): Promise<readonly Run[]> {
   const [directory, remove] = await makeDirectory();
-  const runs = MEMBERS.map((ip) =>
+  const runs = MEMBERS.map((ip, at) =>
     runExample(`pubsub/${example}`, [], {
-      BUS_URL: url,
+      BUS_URL: urlOf(at),
       RAFTBEAT_MEMBERS: MEMBERS.join(),
       RAFTBEAT_ADDRESS: ip,
       RAFTBEAT_DATA_DIR: directory,
       RAFTBEAT_TIMEOUT_MS: '1000',
     }),
   );
-  cleanups.push(remove, ...runs.map((run) => () => run[Symbol.asyncDispose]()));
+  addCleanup(remove);
+  for (const run of runs) addCleanup(() => run[Symbol.asyncDispose]());
   await leaderAfter(0, runs);
   return runs;
 }
