@@ -1,7 +1,7 @@
 // Leader election over MQTT, with mqtt.js 5. Start it three times, as a, b and c:
 // RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/mqtt.ts
 import mqtt from 'mqtt';
-import { fromEnv } from 'raftbeat/env';
+import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 const { BUS_URL: url = 'mqtt://127.0.0.1' } = process.env;
@@ -15,6 +15,7 @@ const client = await mqtt.connectAsync(url, {
 });
 client.on('error', console.error);
 const transport = new PubSubTransport({
+  secret: secretsFromEnv(), // set the same RAFTBEAT_SECRET on every node
   publish: (text) => client.publishAsync(topic, text),
   async subscribe(onMessage) {
     const listener = (from: string, body: Buffer) => from === topic && onMessage(body);

@@ -1,7 +1,7 @@
 // Leader election over PostgreSQL's LISTEN and NOTIFY, with pg 8. Start it three times, as a, b and c:
 // RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/postgres.ts
 import pg from 'pg';
-import { fromEnv } from 'raftbeat/env';
+import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 // Connect directly, or through session pooling. LISTEN does not work behind transaction pooling, as in PgBouncer.
@@ -11,6 +11,7 @@ const topic = 'billing-raft';
 const config = { connectionString: url, connectionTimeoutMillis: 2_000, query_timeout: 2_000 };
 const pool = new pg.Pool({ ...config, max: 1, idleTimeoutMillis: 0 }).on('error', console.error);
 const transport = new PubSubTransport({
+  secret: secretsFromEnv(), // set the same RAFTBEAT_SECRET on every node
   maxMessageBytes: 7_999, // the limit of NOTIFY
   publish: (text) => pool.query('select pg_notify($1, $2)', [topic, text]),
   async subscribe(onMessage) {

@@ -1,7 +1,7 @@
 // Leader election over RabbitMQ, with amqplib 2. Start it three times, as a, b and c:
 // RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/rabbitmq.ts
 import { type Channel, type ChannelModel, connect } from 'amqplib';
-import { fromEnv } from 'raftbeat/env';
+import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 const url = new URL(process.env['BUS_URL'] ?? 'amqp://127.0.0.1');
@@ -11,6 +11,7 @@ const topic = 'billing-raft';
 let channel: Channel | undefined;
 let alarm: string | undefined;
 const transport = new PubSubTransport({
+  secret: secretsFromEnv(), // set the same RAFTBEAT_SECRET on every node
   publish(text) {
     // During a memory or disk alarm, RabbitMQ stops reading, and stale messages would pile up.
     if (alarm) throw new Error(`RabbitMQ has blocked the connection: ${alarm}`);

@@ -1,6 +1,6 @@
 // Leader election over Redis pub/sub, with node-redis 5. Start it three times, as a, b and c:
 // RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/redis.ts
-import { fromEnv } from 'raftbeat/env';
+import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 import { createClient } from 'redis';
 
@@ -17,6 +17,7 @@ const client = await createClient(options).on('error', console.error).connect();
 const subscriber = await client.duplicate().on('error', console.error).connect();
 let waitingSince: number | undefined;
 const transport = new PubSubTransport({
+  secret: secretsFromEnv(), // set the same RAFTBEAT_SECRET on every node
   publish(text) {
     // Every write restarts socketTimeout, so stop writing to a connection that does not answer.
     waitingSince ??= performance.now();

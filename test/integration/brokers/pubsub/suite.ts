@@ -24,12 +24,18 @@ const MEMBERS = ['a', 'b', 'c'];
 /** The examples wait for up to 5 s. This leaves room for a loaded machine, but not for mqtt.js's default of 30 s. */
 const MAX_HANDSHAKE_WAIT_MS = 25_000;
 
-/** Runs three processes of an example in `examples/pubsub` through stray messages and outages of its broker. */
+/** Runs three processes of an example in `examples/pubsub` through stray or unsigned messages, and broker outages. */
 export async function expectToSurvive(example: string, broker: Broker): Promise<void> {
   const runs = await startCluster(example, () => broker.url);
 
   for (const text of ['hello', '', 'null', '{"order":1}']) await broker.publish('billing-raft', text);
   await allSay(runs, /ignored a message/);
+  for (const to of MEMBERS) {
+    const unsigned = { from: 'd', process: '1', to: [to], frame: { q: 1, m: { type: 'resign' } } };
+    await broker.publish('billing-raft', JSON.stringify(unsigned));
+  }
+  await allSay(runs, /BAD_SIGNATURE.*a message from "d" was ignored/);
+  for (const { output } of runs) expect(output).not.toContain('NO_AUTHENTICATION');
 
   await broker.crash();
   await allSay(runs, /could not publish a message: \S|has settled/);
@@ -104,6 +110,7 @@ async function startCluster(
       RAFTBEAT_MEMBERS: MEMBERS.join(),
       RAFTBEAT_ADDRESS: ip,
       RAFTBEAT_DATA_DIR: directory,
+      RAFTBEAT_SECRET: 'the secret of the examples',
       RAFTBEAT_TIMEOUT_MS: '1000',
     }),
   );
