@@ -57,6 +57,7 @@ const PARTS: Readonly<Record<string, Part>> = {
     needs: [ETCD],
     short: ['--seconds', '9'],
   },
+  signing: { programs: ['signing', 'signing/member'], needs: [['redis-server']], short: ['--rounds', '2'] },
   schedules: {
     programs: ['schedules', 'schedules/member'],
     needs: [['pg_lsclusters', 'postgresql']],
