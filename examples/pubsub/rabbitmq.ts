@@ -1,7 +1,7 @@
 // Leader election over RabbitMQ, with amqplib 2. Start it three times, as a, b and c:
 // RAFTBEAT_MEMBERS=a,b,c RAFTBEAT_ADDRESS=a npx tsx examples/pubsub/rabbitmq.ts
 import { type Channel, type ChannelModel, connect } from 'amqplib';
-import { fromEnv } from 'raftbeat/env';
+import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 const url = new URL(process.env['BUS_URL'] ?? 'amqp://127.0.0.1');
@@ -9,11 +9,19 @@ url.searchParams.set('heartbeat', '5'); // seconds; detects a dead connection
 const topic = 'billing-raft';
 
 let channel: Channel | undefined;
+let alarm: string | undefined;
 const transport = new PubSubTransport({
-  publish: (text) => channel?.publish('amq.direct', topic, Buffer.from(text)),
+  secret: secretsFromEnv(), // set the same RAFTBEAT_SECRET on every node
+  publish(text) {
+    // During a memory or disk alarm, RabbitMQ stops reading, and stale messages would pile up.
+    if (alarm) throw new Error(`RabbitMQ has blocked the connection: ${alarm}`);
+    channel?.publish('amq.direct', topic, Buffer.from(text));
+  },
   async subscribe(onMessage) {
     // This runs again after each reconnect. Each node has its own queue, so it receives every message.
     async function setup(model: ChannelModel): Promise<void> {
+      alarm = undefined;
+      model.on('blocked', (reason) => (alarm = reason)).on('unblocked', () => (alarm = undefined));
       channel = (await model.createChannel()).on('error', console.error);
       // amqplib recovers only a lost connection, so close the connection of a failed channel or consumer.
       const reconnect = () => setImmediate(() => model.close().catch(console.error));
