@@ -9,6 +9,8 @@ interface StoryJob {
   readonly retry: boolean;
   /** The instances on which the job fails, and how long each attempt takes to fail there, in ms. */
   readonly brokenOn: Map<Instance, number>;
+  /** The instances on which only the job's next step fails. */
+  readonly failsOnceOn: Set<Instance>;
   /** The election timeouts of work done since the last `run` began. */
   steps: number;
 }
@@ -27,6 +29,7 @@ const NAMES = 'abc';
  * | `schedule TIME` | Registers a schedule that is due at 40 s and every minute, and whose runs take that long |
  * | `break JOB WHO...` | Makes the job fail |
  * | `break-slowly JOB TIME WHO...` | Makes each attempt fail after that time |
+ * | `fail-once JOB WHO...` | Makes the job throw one error |
  * | `repair JOB WHO...` | Lets the job's next attempt work |
  * | `restart WHO...` | Replaces the process with one on which every job works |
  * | `resign` | Makes the leader resign |
@@ -76,6 +79,9 @@ export class Story {
         for (const one of this.#select(rest.slice(1)))
           this.#job(first).brokenOn.set(one, Number(rest[0]) * L);
         return;
+      case 'fail-once':
+        for (const one of this.#select(rest)) this.#job(first).failsOnceOn.add(one);
+        return;
       case 'repair':
         for (const one of this.#select(rest)) this.#job(first).brokenOn.delete(one);
         return;
@@ -88,6 +94,11 @@ export class Story {
       default:
         throw new Error(`unknown command: ${line}`);
     }
+  }
+
+  /** Whether the job would work on some instance. */
+  canRun(name: string): boolean {
+    return this.#service.instances.some((instance) => !this.#job(name).brokenOn.has(instance));
   }
 
   #job(name: string): StoryJob {
@@ -132,7 +143,7 @@ export class Story {
   }
 
   #addJob(name: string, retry: boolean): void {
-    const job = { name, retry, brokenOn: new Map(), steps: 0 };
+    const job: StoryJob = { name, retry, brokenOn: new Map(), failsOnceOn: new Set(), steps: 0 };
     this.#jobs.push(job);
     for (const instance of this.#service.instances) this.#register(instance, job);
   }
@@ -142,7 +153,7 @@ export class Story {
     const work = async ({ signal }: LeaderContext): Promise<void> => {
       await instance.work(L / 25);
       while (!signal.aborted) {
-        const failsAfterMs = job.brokenOn.get(instance);
+        const failsAfterMs = job.failsOnceOn.delete(instance) ? 0 : job.brokenOn.get(instance);
         // Each step gets a signal of its own, so that listeners do not pile up on the job's.
         if (failsAfterMs !== 0) await instance.work(failsAfterMs ?? L, AbortSignal.any([signal]));
         if (failsAfterMs !== undefined) {
