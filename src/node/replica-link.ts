@@ -1,21 +1,19 @@
-// What a `Replica` and the `RaftNode` that it wraps tell each other about failing jobs.
-import { HiddenGetter } from '../runtime/hidden-getter.js';
 import type { JobRunner } from '../runtime/jobs/job-runner.js';
 
-export type JobSummary = Pick<
-  JobRunner,
-  | 'hasFailingJob'
-  | 'hasLiveJob'
-  | 'isHandingOver'
-  | 'isSecondChoice'
-  | 'hasSeveralFailingJobs'
-  | 'hasFailingPeer'
->;
+/**
+ * What a `Replica` and the `RaftNode` that it wraps know about each other. It is a class so that the node can tell
+ * it from an argument that an application's subclass passes on.
+ */
+export class ReplicaLink {
+  /** The replica's name in the node's messages. */
+  readonly label: string;
+  /** Whether the previous leader asked this replica not to hand back. */
+  readonly wasHandoverOneWay: () => boolean;
+  /** Set by the node's constructor. */
+  jobs!: JobRunner;
 
-/** Defined by the node, and read by the replica. */
-export const JOB_SUMMARY: HiddenGetter<JobSummary> = new HiddenGetter('job summary');
-
-/** Defined on the node by the replica. See `RecordLease.wasHandoverOneWay`. */
-export const WAS_HANDOVER_ONE_WAY: HiddenGetter<boolean | undefined> = new HiddenGetter(
-  'was handover one-way',
-);
+  constructor({ label, wasHandoverOneWay }: Omit<ReplicaLink, 'jobs'>) {
+    this.label = label;
+    this.wasHandoverOneWay = wasHandoverOneWay;
+  }
+}
