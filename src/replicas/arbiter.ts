@@ -106,7 +106,7 @@ export class Arbiter {
       term,
       requestTerm: term,
       sentAt: request.sentAt,
-      jobFailed: !this.lease.isTurnRequested,
+      jobFailed: !this.lease.turns.isRequested,
     };
   }
 

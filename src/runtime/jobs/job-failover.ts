@@ -41,7 +41,6 @@ const MAX_RECENT_LEADERS = 32;
  * Decides when, and to whom, a leader with a failed job hands over. A node cannot tell whether the cause of a
  * failure is local, so leadership moves until every node has tried the job. After a job with `retry` has
  * failed on every node, leadership moves once more and then stays, so that the other jobs can finish their work.
- * The table under "Failed jobs" in protocol.md lists every rule; keep it current.
  */
 export class JobFailover {
   readonly turns: Turns;

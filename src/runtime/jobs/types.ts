@@ -97,7 +97,7 @@ export interface JobOwner {
   pendingStart(): Waiters<void> | null;
   /** Whether the peer `ip` reports that its last attempt to run a `retry` job failed. */
   peerHasFailedJob(ip: string): boolean;
-  /** See `RecordLease.wasHandoverOneWay`. Only a replica knows this. */
+  /** See `TurnTaking.wasHandoverOneWay`. Only a replica knows this. */
   wasHandoverOneWay?(): boolean;
   /** Called when a job or schedule may have a new problem, which `JobRunner.faults` would return. */
   onFault?(): void;

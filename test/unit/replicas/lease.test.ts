@@ -25,13 +25,23 @@ function setUp() {
     state.timers++;
     return () => void state.timers--;
   };
+  const policy = {
+    get hasFailingJob() {
+      return state.hasFailedJob;
+    },
+    hasSeveralFailingJobs: false,
+    hasFailingPeer: false,
+    hasLiveJob: true,
+    isSecondChoice: false,
+  };
   const options: LeaseOptions = {
     record,
     label: 'own',
     timing: resolveTiming({ leaderTimeoutMs: 1_000, heartbeatMs: 200 }),
     clock: { now: () => state.now, wallNow: () => 0, setTimer, afterMail() {} },
     warn: ({ message }) => state.warnings.push(message),
-    hasFailedJob: () => state.hasFailedJob,
+    policy,
+    endedPools: { blockAllSchedules: false },
   };
   const lease = new RecordLease(options);
   /**
@@ -48,7 +58,7 @@ function setUp() {
     state.now += 1_000;
     expect(await lease.acquire(6)).toBe(true);
   };
-  return { record, state, options, lease, see, hold, stored: () => decodeEntry(record.value ?? '') };
+  return { record, state, policy, options, lease, see, hold, stored: () => decodeEntry(record.value ?? '') };
 }
 
 describe('a lease', () => {
@@ -117,7 +127,7 @@ describe('when a job has failed', () => {
     await hold();
     state.hasFailedJob = true;
     await lease.renew(6);
-    expect([stored().turn, lease.isTurnRequested]).toEqual(['offered', false]);
+    expect([stored().turn, lease.turns.isRequested]).toEqual(['offered', false]);
     await lease.release(6);
     expect(stored().turn).toBeUndefined();
   });
@@ -137,9 +147,9 @@ describe('when a job has failed', () => {
     const { lease, state, see, hold, stored } = setUp();
     await hold();
     await see({ ...stored(), turn: 'requested' });
-    expect(lease.isTurnRequested).toBe(true);
+    expect(lease.turns.isRequested).toBe(true);
     state.now += 1_000;
-    expect([await lease.acquire(7), lease.isTurnRequested]).toEqual([true, false]);
+    expect([await lease.acquire(7), lease.turns.isRequested]).toEqual([true, false]);
   });
 
   test('the affected replica waits two heartbeat intervals before acquiring a released lease', async () => {
@@ -228,7 +238,7 @@ describe('a one-way handover', () => {
     for (const change of [{ turn: 'offered', sequence: 2 } as const, ...changes]) await see(change);
     state.now += 1_000;
     expect([await lease.acquire(6), await lease.renew(6)]).toEqual([true, true]);
-    expect(lease.wasHandoverOneWay).toBe(isOneWay);
+    expect(lease.turns.wasHandoverOneWay).toBe(isOneWay);
   });
 
   test.each([
@@ -238,8 +248,8 @@ describe('a one-way handover', () => {
   ] as const)(
     'is passed on only at a request (failing peer: %s, turn: %s)',
     async (isFailing, held, turn) => {
-      const { options, state, see } = setUp();
-      const lease = new RecordLease({ ...options, hasFailingPeer: () => isFailing });
+      const { lease, policy, state, see } = setUp();
+      policy.hasFailingPeer = isFailing;
       await see({ state: 'released', turn: 'offered' });
       await lease.refresh();
       state.now += 1_000;
@@ -254,8 +264,8 @@ describe('a one-way handover', () => {
     [20_000, undefined],
     [20_001, 'offered'],
   ])('can follow an offer of %i ms: %s', async (offeredMs, turn) => {
-    const { options, state, see } = setUp();
-    const lease = new RecordLease({ ...options, hasSeveralFailingJobs: () => true });
+    const { lease, policy, state, see } = setUp();
+    policy.hasSeveralFailingJobs = true;
     state.hasFailedJob = true;
     await see({ turn: 'offered' });
     await lease.refresh();
@@ -264,7 +274,7 @@ describe('a one-way handover', () => {
     state.now += offeredMs;
     await lease.renew(6);
     await lease.release(6);
-    expect([lease.entry?.state, lease.entry?.turn, lease.wasHandoverOneWay]).toEqual([
+    expect([lease.entry?.state, lease.entry?.turn, lease.turns.wasHandoverOneWay]).toEqual([
       'released',
       turn,
       false,

@@ -36,8 +36,8 @@ const MUTANTS: readonly Mutant[] = [
     4,
     "a replica waits for the holder's timeout, not its own",
     'record-lease',
-    'this.#deferralMs : entry.timeoutMs',
-    'this.#deferralMs : this.#options.timing.leaderTimeoutMs',
+    'this.turns.deferralMs : entry.timeoutMs',
+    'this.turns.deferralMs : this.#options.timing.leaderTimeoutMs',
   ],
   [
     4,
