@@ -105,6 +105,7 @@ groups:
       # Fires for a day after a schedule disappears. If every node is down, NoLeader fires instead.
       # When you remove or rename a schedule on purpose, silence the alert for that day. If your application removes
       # schedules at run time, exclude them with a matcher such as schedule!~"tenant-.*".
+      # A replica that stands by (mayLead) does not count, so this also fires for a schedule that only the old stack has.
       # OpenTelemetry reports -1 for a schedule that is gone. Version 0.4 reports only the next run.
       - alert: ScheduleMissing
         expr: |

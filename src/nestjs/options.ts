@@ -56,7 +56,8 @@ export interface SharedOptions {
 /** Options of {@link RaftbeatModule}. */
 export interface RaftbeatOptions {
   /**
-   * Creates the node or replica, which the module starts and stops.
+   * Creates the node or replica, which the module starts and stops. Set its options here, such as a replica's
+   * `mayLead`.
    * @default `(shared) => fromEnv({ ...shared, registry: true })`
    */
   readonly elector?: ((shared: SharedOptions) => RaftNode | Replica) | undefined;

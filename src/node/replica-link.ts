@@ -7,13 +7,16 @@ import type { JobRunner } from '../runtime/jobs/job-runner.js';
 export class ReplicaLink {
   /** The replica's name in the node's messages. */
   readonly label: string;
+  /** Whether the node may take up a leadership that it has just won. */
+  readonly mayLead: () => boolean;
   /** Whether the previous leader asked this replica not to hand back. */
   readonly wasHandoverOneWay: () => boolean;
   /** Set by the node's constructor. */
   jobs!: JobRunner;
 
-  constructor({ label, wasHandoverOneWay }: Omit<ReplicaLink, 'jobs'>) {
+  constructor({ label, mayLead, wasHandoverOneWay }: Omit<ReplicaLink, 'jobs'>) {
     this.label = label;
+    this.mayLead = mayLead;
     this.wasHandoverOneWay = wasHandoverOneWay;
   }
 }

@@ -52,6 +52,9 @@ export const INSTRUMENTS: readonly Instrument[] = [
       { labels: {}, value: Number(isNode(metrics) ? metrics.leader !== null : metrics.leaderless === 0) },
     ],
   ),
+  gauge('standby', '{replica}', 'Reported as 1 while mayLead keeps this replica from leading', (metrics) =>
+    isStandby(metrics) ? [{ labels: {}, value: 1 }] : [],
+  ),
   {
     ...gauge(
       'failures_tolerated',
@@ -168,14 +171,14 @@ export const INSTRUMENTS: readonly Instrument[] = [
     'schedule.next_run_timestamp',
     's',
     'Unix time at which the next run of a schedule is due',
-    ofSchedules('nextRunAtMs'),
+    unlessStandby(ofSchedules('nextRunAtMs')),
     ['schedule'],
   ),
   gauge(
     'schedule.oldest_due_timestamp',
     's',
     'Unix time at which a schedule is first due after its last success',
-    ofSchedules('oldestDueAtMs'),
+    unlessStandby(ofSchedules('oldestDueAtMs')),
     ['schedule'],
   ),
   gauge(
@@ -271,6 +274,11 @@ function ofSchedules(name: 'lastSuccessAtMs' | 'nextRunAtMs' | 'oldestDueAtMs' |
     schedules.flatMap((status) => sampleOf(status, name, { schedule: status.name }));
 }
 
+/** The alerts take the latest due time of all instances, and a standby's schedules may differ from the live ones. */
+function unlessStandby(read: Read): Read {
+  return (metrics) => (isStandby(metrics) ? [] : read(metrics));
+}
+
 function scheduleAttempts({ schedules = [] }: RaftMetrics | HostMetrics): readonly Sample[] {
   return schedules.flatMap(({ name, attemptCounts = {} }) =>
     Object.entries<number>(attemptCounts).map(([outcome, value]) => ({
@@ -284,10 +292,12 @@ function scheduleAttempts({ schedules = [] }: RaftMetrics | HostMetrics): readon
 function lostRun(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
   const { jobFaults: faults = [] } = healthOf(metrics);
   const failed = new Set(faults.filter(({ state }) => state === 'failed').map(({ schedule }) => schedule));
-  return (metrics.schedules ?? []).map(({ name, lostRuns, hasRecentLoss = false }) => ({
+  const samples = (metrics.schedules ?? []).map(({ name, lostRuns, hasRecentLoss = false }) => ({
     labels: { schedule: name },
     value: Number(lostRuns !== undefined || failed.has(name) || hasRecentLoss),
   }));
+  // A standby's 0 would silence the ScheduleMissing alert, and omitting its 1 would fire JobFailed.
+  return isStandby(metrics) ? samples.filter(({ value }) => value === 1) : samples;
 }
 
 function behind(metrics: RaftMetrics | HostMetrics): readonly Sample[] {
@@ -334,6 +344,10 @@ function ofRequests(kind: 'sent' | 'received', none: Readonly<Record<string, 0>>
 
 function isNode(metrics: RaftMetrics | HostMetrics): metrics is RaftMetrics {
   return 'isLeader' in metrics;
+}
+
+function isStandby(metrics: RaftMetrics | HostMetrics): boolean {
+  return 'standby' in metrics && metrics.standby === true;
 }
 
 function snakeCase(name: string): string {

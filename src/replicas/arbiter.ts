@@ -10,8 +10,8 @@ import { type LeaseOptions, RecordLease } from './record-lease.js';
 export const ARBITER_ID = 'record';
 
 export interface ArbiterOptions extends LeaseOptions {
-  /** If false, the arbiter never starts an election, so its node stays a follower. */
-  readonly mayLead: boolean;
+  /** While this returns false, the arbiter starts no election, so its node stays a follower. */
+  readonly mayLead: () => boolean;
   readonly node: () => Pick<PeerSnapshot, 'state' | 'term'>;
   /** Called when `lease.otherHolder` may have changed. */
   readonly onChange: () => void;
@@ -177,7 +177,7 @@ export class Arbiter {
     if (this.#failure?.isWrite === false || (entry !== this.#forwarded && entry?.candidate !== true))
       this.#failure = null;
     // A replica that may not lead must not request a turn either, which would depose the leader for nothing.
-    if (this.#isStopped || !this.#options.mayLead) return;
+    if (this.#isStopped || !this.#options.mayLead()) return;
     // `requestTurn` asks to take over if the lease holder's job keeps failing. If the call fails, the next
     // poll repeats it.
     if (!this.lease.isFree) return this.lease.requestTurn().catch(() => {});

@@ -30,6 +30,20 @@ export interface ReplicaOptions<LoggerKind extends 'fields' = 'fields'>
    */
   readonly priority?: number | undefined;
   /**
+   * Decides at run time whether this replica may lead. It is called at least once per heartbeat interval, and must
+   * be synchronous. Unless it returns `true`, the replica stands by: it hands over, keeps its jobs and schedules
+   * registered, and stays healthy. A throw or a non-boolean result also emits `LISTENER_FAILED`.
+   *
+   * Each change of the answer can move leadership, so the answer must not depend on there being a leader, as
+   * `health.ok` does.
+   *
+   * A schedule that only standbys have keeps its state, and fires the `ScheduleMissing` alert if it was live before.
+   * After a switch back, it follows `catchUp`.
+   *
+   * See "Blue-green deploys" in replicas.md.
+   */
+  readonly mayLead?: (() => boolean) | undefined;
+  /**
    * The election timeout, in ms; at least 10. Other replicas wait this long after this replica's last renewal
    * before they take over.
    * @default 5000
@@ -41,6 +55,7 @@ const KEYS: readonly string[] = [
   'record',
   'label',
   'priority',
+  'mayLead',
   'leaderTimeoutMs',
   'heartbeatMs',
   'clockDrift',
@@ -83,5 +98,17 @@ export function resolveReplicaOptions(
       'BAD_OPTION',
       `label must be a string of 1 to ${MAX_LABEL_LENGTH} characters, got ${shortText(label)}`,
     );
-  return { ...options, label };
+  // The copy has only own properties. An application's options object may inherit an unrelated `mayLead` method.
+  const resolved = { ...options, label };
+  if (resolved.mayLead !== undefined) checkMayLead(resolved.mayLead);
+  return resolved;
+}
+
+function checkMayLead(mayLead: unknown): void {
+  checkOption('mayLead', typeof mayLead === 'function', 'a function that returns true or false', mayLead);
+  if (Object.prototype.toString.call(mayLead) === '[object AsyncFunction]')
+    throw new RaftError(
+      'BAD_OPTION',
+      'mayLead must not be an async function; read your setting on a timer, and return its last value. See "Blue-green deploys" in replicas.md',
+    );
 }

@@ -11,6 +11,7 @@ import type { LeasedRuns } from '../runtime/jobs/leased-runs.js';
 import type { ScheduleHost } from '../runtime/jobs/schedule-host.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import type { JobFault } from '../wire/metrics-reply.js';
+import { Activation } from './activation.js';
 import type { ResolvedSchedule } from './options.js';
 import { FailedRuns } from './reporting/failed-runs.js';
 import { Reports } from './reporting/reports.js';
@@ -93,6 +94,7 @@ export interface Registration extends ResolvedSchedule {
   /** The runner's store. */
   readonly store: StateStore;
   readonly openStore: () => StateStore;
+  readonly activation: Activation;
   readonly seen: SeenState;
   /** Null without `firstRun: 'at-startup'`. */
   readonly startupRun: StartupRun | null;
@@ -139,6 +141,7 @@ export function register(
   const failoverMs = handoverMs + 4 * timing.leaderTimeoutMs;
   const isStatePublic = (): boolean => options.record === undefined && registry?.isPublic() === true;
   const events: { emit(name: 'error', error: RaftError): unknown } = raft;
+  const activation = new Activation(host);
   let isOver = false;
   const registration: Registration = {
     ...options,
@@ -153,8 +156,9 @@ export function register(
     latestTerm: () => raft.term,
     store: openStore(),
     openStore,
-    seen: new SeenState(options.calendar, clock, failoverMs),
-    startupRun: options.runsAtStartup ? startupRunOf(shared, name, clock) : null,
+    activation,
+    seen: new SeenState(options.calendar, clock, failoverMs, activation),
+    startupRun: options.runsAtStartup ? startupRunOf(shared, name, activation) : null,
     reports: new Reports(
       name,
       {
@@ -243,8 +247,8 @@ function storeOpener(
   return () => store.open(name, runLeaseMs);
 }
 
-function startupRunOf({ startupRuns }: Shared, name: string, clock: Clock): StartupRun {
-  const startupRun = startupRuns.get(name) ?? new StartupRun(clock);
+function startupRunOf({ startupRuns }: Shared, name: string, activation: Activation): StartupRun {
+  const startupRun = startupRuns.get(name) ?? new StartupRun(activation);
   startupRuns.set(name, startupRun);
   return startupRun;
 }

@@ -46,6 +46,7 @@ function roleOf(report: Report): Label {
   if (isHandingOver(report)) return ['handing over', 'fair'];
   if (metrics !== undefined) {
     if ('groups' in metrics) return ['group host', 'neutral'];
+    if ('standby' in metrics && metrics.standby === true) return ['standing by', 'neutral'];
     if (metrics.rejoining) return ['rejoining with an empty store', 'bad'];
     if (metrics.learning) return ['data lost, cannot vote', 'bad'];
     if (metrics.state === 'CANDIDATE') return ['candidate', 'fair'];

@@ -44,11 +44,20 @@ export class ScheduleHost {
   /** The schedules that are registered in this process, by name. */
   readonly schedules: Map<string, HostedSchedule> = new Map();
   readonly leasedRuns: LeasedRuns;
+  /**
+   * Since when `mayLead` has allowed leading, on the monotonic clock, or Infinity while the replica stands by. It is
+   * undefined without that option, and in an older copy of the package.
+   */
+  allowedSince: number | undefined;
 
   constructor(options: ScheduleHost['options'], warn: ScheduleHost['warn']) {
     this.options = options;
     this.warn = warn;
     this.leasedRuns = new LeasedRuns(options.clock);
+  }
+
+  setStandby(isStandby: boolean): void {
+    this.allowedSince = isStandby ? Infinity : this.options.clock.now();
   }
 
   metrics(): Pick<CommonMetrics, 'schedules' | 'leasedRuns'> {

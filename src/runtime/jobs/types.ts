@@ -111,7 +111,7 @@ export interface Task {
   readonly subject?: string;
   /** Resolves once the task is closed and the application's function has ended. */
   run(): Promise<void>;
-  /** Called when leadership begins or ends, and when a peer is elected. */
+  /** Called when leadership begins or ends, when a peer is elected, and when the answer of `mayLead` changes. */
   update(): void;
   close(): void;
   /**

@@ -117,6 +117,11 @@ const RUNTIME_KEYS: readonly (keyof RuntimeOptions | 'preset')[] = [
  */
 export function checkOptionNames(options: object, ownKeys: readonly string[]): void {
   checkOption('options', typeof options === 'object' && options !== null, 'an object', options);
+  if (Object.keys(options).includes('mayLead'))
+    throw new RaftError(
+      'BAD_OPTION',
+      'mayLead: this option is only for replicas; to keep a node or host from leading, give its member priority: 0',
+    );
   const keys = [...RUNTIME_KEYS, ...ownKeys];
   for (const key of Object.keys(options))
     if (!keys.includes(key))

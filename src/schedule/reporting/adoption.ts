@@ -30,7 +30,12 @@ export class AdoptionWatch {
   }
 
   check(): void {
-    const { calendar, seen, reports } = this.#schedule;
+    const { activation, calendar, seen, reports } = this.#schedule;
+    // No run is due under a standby's definition, so none can be lost.
+    if (activation.isStandby) {
+      this.#before = null;
+      return;
+    }
     const { state } = seen;
     const [current] = state.definitions;
     const before = this.#before;
@@ -72,7 +77,7 @@ export class AdoptionWatch {
     const previous = Calendar.fromId(definitions[0]?.id);
     if (previous === null) return [];
     const replacedAtMs = definitions.find(({ id }) => id === calendar.id)?.replacedAtMs ?? 0;
-    const after = Math.max(seen.registeredAtMs, definitions[0]?.firstSeenAtMs ?? 0, replacedAtMs);
+    const after = Math.max(seen.activeSinceMs, definitions[0]?.firstSeenAtMs ?? 0, replacedAtMs);
     const ticks: number[] = [];
     for (const tick of calendar.backwards(after, cursorMs))
       if (ticks.push(tick) === MAX_COMPARED_TICKS) break;

@@ -112,9 +112,11 @@ export class OverdueWatch {
 
   /**
    * Returns the next run that the leader should start. Returns null on a follower while the leader is running
-   * an attempt, because that leader reports its own delays.
+   * an attempt, because that leader reports its own delays. Returns null on a standby too, because the live stack
+   * may have other schedules.
    */
   #due({ run, requestedRunAtMs }: State, term: number | null, isBlocked: boolean): Due | null {
+    if (this.#schedule.activation.isStandby) return null;
     if (run?.result === 'running' && !isBlocked) {
       const isAbandoned = run.term !== undefined && run.term !== term;
       if (!isAbandoned) return null;

@@ -131,7 +131,7 @@ export class Planner {
    */
   #redefine(state: State, now: number): Transition {
     const { calendar, seen } = this.#schedule;
-    const write = { state: withDefinition(state, calendar.id, seen.registeredAtMs, now) };
+    const write = { state: withDefinition(state, calendar.id, seen.activeSinceMs, now) };
     return this.#skipOtherDefinition(write, state, now, 'the schedule has changed since');
   }
 
@@ -141,11 +141,11 @@ export class Planner {
     const previous = Calendar.fromId(state.definitions[0]?.id);
     if (previous === null || previous.id === calendar.id) return write;
     const resumesAfter =
-      resumeAfter(withDefinition(state, calendar.id, seen.registeredAtMs, now), calendar.id) ?? now;
+      resumeAfter(withDefinition(state, calendar.id, seen.activeSinceMs, now), calendar.id) ?? now;
     const missed = missedRuns(
       { calendar: previous, after: resumeAfter(state, previous.id) ?? now },
       { calendar, after: resumesAfter },
-      Math.max(resumesAfter, seen.registeredAtMs),
+      Math.max(resumesAfter, seen.activeSinceMs),
     );
     return missed === null ? write : this.#skipRuns(write, missed, reason);
   }
@@ -208,6 +208,7 @@ export class Planner {
 
   async #nextTick(state: State, after: number, now: number): Promise<Transition | Wait> {
     const { calendar, seen, failoverMs } = this.#schedule;
+    // Time as a standby counts here, or a run that is due during a switch could be lost.
     this.#failover ??= { from: Math.max(now - failoverMs, seen.registeredAtMs), until: now };
     const first = calendar.next(after);
     if (after - now > failoverMs) return this.#waitOutSkew(after, now);

@@ -19,11 +19,11 @@ export function restoredState(schedule: Registration, state: State, cursorMs: nu
 }
 
 /**
- * The time at which this node's cron expression and time zone took effect. By default, this is when this node
- * registered the schedule. The lost state may have had the same expression and time zone with an earlier
+ * The time at which this node's cron expression and time zone took effect. By default, this is
+ * `SeenState.activeSinceMs`. The lost state may have had the same expression and time zone with an earlier
  * `firstSeenAtMs`. That earlier time is then used instead.
  */
 export function countsFromMs({ calendar, clock, seen }: Registration): number {
   const { definitions } = withDefinition(seen.beforeReset, calendar.id, Infinity, clock.wallNow());
-  return Math.min(seen.registeredAtMs, definitions[0]?.firstSeenAtMs ?? Infinity);
+  return Math.min(seen.activeSinceMs, definitions[0]?.firstSeenAtMs ?? Infinity);
 }

@@ -1,34 +1,36 @@
-import type { Clock } from '../../runtime/clock.js';
+import type { Activation } from '../activation.js';
 import type { State } from '../state/state.js';
 
-/** Remembers whether this instance still has to make the run of `firstRun: 'at-startup'` for one schedule name. */
+/**
+ * Remembers whether this instance still has to make the run of `firstRun: 'at-startup'` for one schedule name. The
+ * end of standing by counts as a startup.
+ */
 export class StartupRun {
-  readonly #clock: Clock;
-  /** When the name was first registered, on the monotonic clock, in case the wall clock is corrected later. */
-  readonly #registeredAt: number;
-  #isPending = true;
+  readonly #activation: Activation;
+  /** The `Activation.since` for which the run was made or dropped. */
+  #endedFor: number | null = null;
 
-  constructor(clock: Clock) {
-    this.#clock = clock;
-    this.#registeredAt = clock.now();
+  /** @param activation that of the name's first registration */
+  constructor(activation: Activation) {
+    this.#activation = activation;
   }
 
   get isPending(): boolean {
-    return this.#isPending;
+    return this.#endedFor !== this.#activation.since;
   }
 
   /**
-   * Drops the run if `state` shows an attempt or a pause since the registration. Followers call this too, because
+   * Drops the run if `state` shows an attempt or a pause since the activation. Followers call this too, because
    * the state may be deleted before they lead. An earlier pause counts when it ends: until then, it could come from
    * the outdated registry of a node that has just restarted.
    */
   observe({ run, pausedAtMs, resumedAtMs }: State): void {
-    const registeredAtMs = Math.floor(this.#clock.wallNow() - (this.#clock.now() - this.#registeredAt));
-    if ([run?.startedAtMs, pausedAtMs, resumedAtMs].some((ms) => ms !== undefined && ms >= registeredAtMs))
+    const sinceMs = Math.floor(this.#activation.sinceMs);
+    if ([run?.startedAtMs, pausedAtMs, resumedAtMs].some((ms) => ms !== undefined && ms >= sinceMs))
       this.end();
   }
 
   end(): void {
-    this.#isPending = false;
+    this.#endedFor = this.#activation.since;
   }
 }

@@ -1,4 +1,5 @@
 import type { Clock } from '../../runtime/clock.js';
+import type { Activation } from '../activation.js';
 import type { Calendar } from '../calendar/calendar.js';
 import { SeenLoss } from './seen-loss.js';
 import { INITIAL, isUnfinished, type Run, resumeAfter, type State } from './state.js';
@@ -34,23 +35,30 @@ export class SeenState {
   readonly #calendar: Calendar;
   readonly #clock: Clock;
   readonly #maxSkewMs: number;
-  /** When `schedule` was called. This uses the monotonic clock, in case the wall clock is corrected later. */
-  readonly #registeredAt: number;
+  readonly #activation: Activation;
 
   /**
    * @param maxSkewMs how far in the future a stored time may be. A time further ahead counts as a clock
    *   error, and is forgotten when the state is deleted
    */
-  constructor(calendar: Calendar, clock: Clock, maxSkewMs: number) {
+  constructor(calendar: Calendar, clock: Clock, maxSkewMs: number, activation: Activation) {
     this.#calendar = calendar;
     this.#clock = clock;
     this.#maxSkewMs = maxSkewMs;
-    this.#registeredAt = clock.now();
+    this.#activation = activation;
   }
 
   /** When `schedule` was called, converted to the current wall clock. */
   get registeredAtMs(): number {
-    return Math.round(this.#clock.wallNow() - (this.#clock.now() - this.#registeredAt));
+    return Math.round(this.#activation.registeredAtMs);
+  }
+
+  /**
+   * The time from which a new schedule or expression counts. If a former standby counted from its registration, it
+   * would repeat work that the other stack has done under another expression.
+   */
+  get activeSinceMs(): number {
+    return Math.round(this.#activation.sinceMs);
   }
 
   /** Every run that was due up to this time is known to have been started or skipped. */
@@ -65,7 +73,7 @@ export class SeenState {
   get nextDueMs(): number {
     if (this.state.pausedAtMs !== undefined) return Infinity;
     const after =
-      resumeAfter(this.state, this.#calendar.id) ?? Math.max(this.state.cursorMs, this.registeredAtMs);
+      resumeAfter(this.state, this.#calendar.id) ?? Math.max(this.state.cursorMs, this.activeSinceMs);
     return this.#calendar.next(Math.max(after, this.resetAtMs ?? 0));
   }
 

@@ -1,5 +1,5 @@
 // Runs the shipped alert rules on weeks of schedules with different periods, as both exporters report them.
-import { DataPointType, MeterProvider, MetricReader } from '@opentelemetry/sdk-metrics';
+import { MeterProvider } from '@opentelemetry/sdk-metrics';
 import { Registry } from 'prom-client';
 import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { exportToPrometheus } from 'raftbeat/prometheus';
@@ -10,31 +10,12 @@ import { describe, expect, test } from 'vitest';
 import { isInstalled } from '../../support/debian.js';
 import { fail } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
+import { Collector } from './collector.js';
 import { Scrapes } from './scrapes.js';
 
 const HOUR = 3_600_000;
 const ignore = (): void => {};
 const hang = () => new Promise(ignore);
-
-/** Renders OpenTelemetry's metrics with the names and labels that monitoring.md asks for. */
-class Collector extends MetricReader {
-  protected async onForceFlush(): Promise<void> {}
-  protected async onShutdown(): Promise<void> {}
-
-  async metrics(): Promise<string> {
-    const { metrics } = (await this.collect()).resourceMetrics.scopeMetrics[0]!;
-    const lines = metrics.flatMap(({ descriptor: { name, unit }, dataPointType, dataPoints }) => {
-      const suffix = (unit === 's' ? '_seconds' : '') + (dataPointType === DataPointType.SUM ? '_total' : '');
-      return dataPoints.map(({ attributes, value }) => {
-        const labels = Object.entries(attributes).map(
-          ([key, text]) => `${key.replace('raftbeat.', '')}="${text}"`,
-        );
-        return `${name.replaceAll('.', '_')}${suffix}{${labels}} ${value}`;
-      });
-    });
-    return lines.join('\n');
-  }
-}
 
 /** A service with one replica, which is scraped once an hour. */
 class Service {

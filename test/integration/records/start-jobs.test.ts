@@ -69,6 +69,24 @@ function startJobsSuite(url: () => string, restart: (downMs: number) => Promise<
     expect(runs).toEqual(runs.map((_, at) => runs[0]! + 1_000 * at));
   });
 
+  test('a switch with mayLead and a switch back move a schedule, and start each run once', async () => {
+    await createReleasedLease(url(), 'switch');
+    const runs: { readonly color: string; readonly atMs: number }[] = [];
+    let live = 'blue';
+    for (const color of ['blue', 'green']) {
+      const records = connect(url());
+      const jobs = await startJobs({
+        record: records.open('switch'),
+        label: color,
+        mayLead: () => color === live,
+      });
+      cleanups.push(records.close, () => jobs.stop({ crashed: true }));
+      jobs.schedule(REPORT, ({ scheduledAt }) => runs.push({ color, atMs: scheduledAt.getTime() }));
+    }
+    for (live of ['blue', 'green', 'blue']) await expect.poll(() => runs.at(-1)?.color).toBe(live);
+    expect(runs.map(({ atMs }) => atMs)).toEqual(runs.map((_, at) => runs[0]!.atMs + 1_000 * at));
+  });
+
   // A brief run leaves this to the tests of `runLeaseMs`.
   if (IS_BRIEF) return;
   test('a run completes once through a restart of 8 s', async () => {

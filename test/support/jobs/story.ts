@@ -32,7 +32,9 @@ const NAMES = 'abc';
  * | `fail-once JOB WHO...` | Makes the job throw one error |
  * | `repair JOB WHO...` | Lets the job's next attempt work |
  * | `restart WHO...` | Replaces the process with one on which every job works |
+ * | `stop WHO...` | Ends the process gracefully |
  * | `resign` | Makes the leader resign |
+ * | `stand-by WHO...` | Lets only the other replicas lead. It needs `usesMayLead` |
  * | `run TIME` | Prints the share of that time in which each job worked, to the nearest 10%, and the new leaders |
  * | `failures`, `elections` | Prints where and when they happened during the last `run` |
  * | `marks` | Prints the replicas that have marked a release as one-way so far |
@@ -48,8 +50,8 @@ export class Story {
   #runStartedAt = 0;
   #runEndedAt = -1;
 
-  constructor(kind: Kind) {
-    this.#service = new Service(kind, { lease: this.#watchedLease() });
+  constructor(kind: Kind, { usesMayLead = false } = {}) {
+    this.#service = new Service(kind, { usesMayLead, lease: this.#watchedLease() });
     for (const instance of this.#service.instances) this.#watch(instance);
   }
 
@@ -88,6 +90,14 @@ export class Story {
       case 'restart':
         for (const one of this.#select(words)) await this.#restart(one);
         return;
+      case 'stand-by': {
+        const standbys = this.#select(words);
+        for (const one of this.#service.instances) one.mayLead = !standbys.includes(one);
+        return;
+      }
+      case 'stop':
+        for (const one of this.#select(words)) await this.#service.stop(one);
+        return;
       case 'resign':
         void this.#service.leader.raft.resign();
         return;
@@ -96,9 +106,11 @@ export class Story {
     }
   }
 
-  /** Whether the job would work on some instance. */
+  /** Whether the job would work on some instance that may lead. */
   canRun(name: string): boolean {
-    return this.#service.instances.some((instance) => !this.#job(name).brokenOn.has(instance));
+    return this.#service.instances.some(
+      (instance) => instance.mayLead && !this.#job(name).brokenOn.has(instance),
+    );
   }
 
   #job(name: string): StoryJob {

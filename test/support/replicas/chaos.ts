@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type Fate, ReplicaCluster, type SimProcess, TIMEOUT } from '../virtual/replica-cluster.js';
+import { Stacks } from './stacks.js';
 
 /**
  * Injects 10 random failures among replicas with drifting clocks, then asserts that all running replicas
@@ -14,8 +15,10 @@ export async function runChaos(seed: number): Promise<number> {
   // safe only if the replicas have equal timeouts. After a deletion, fencing tokens keep increasing only if
   // the replicas' wall clocks are similar.
   const isUniform = seed % 4 === 0;
+  // In half of the runs, each replica belongs to one of two stacks, and an operator switches between them.
+  const stacks = seed % 8 < 4 ? new Stacks(world) : null;
   const start = (): SimProcess =>
-    world.start(
+    (stacks ?? world).start(
       isUniform
         ? {}
         : {
@@ -59,12 +62,16 @@ export async function runChaos(seed: number): Promise<number> {
   await world.run(TIMEOUT);
   for (let step = 0; step < 10; step++) {
     await world.run(random.between(0, 1.5 * TIMEOUT));
+    stacks?.check();
+    if (stacks !== null && random.chance(0.4)) stacks.switchAtRandom();
     const leader = random.chance(0.6) ? live.find((process) => process === world.leader) : undefined;
     inject(leader ?? (live[random.below(live.length)] as SimProcess));
   }
   for (const process of live) process.link = () => ({});
+  stacks?.allowStackOf(live[0] as SimProcess);
   // Pauses and delayed requests that were already injected can last for up to two more election timeouts.
   await world.run(4 * TIMEOUT);
+  stacks?.check();
   assert.ok(world.leader !== undefined, 'no leader after the faults ended');
   for (const { replica } of live) assert.equal(replica.leader?.ip, world.leader.replica.label);
   for (const { replica } of world.processes) assert.deepEqual(replica.metrics().errors, {});

@@ -49,6 +49,8 @@ export class Instance {
   raft: ScheduleTarget;
   /** While true, this instance can reach neither the schedules' record nor a replica's lease. */
   isDisconnected = false;
+  /** The answer of a replica's `mayLead`, if the service has `usesMayLead`. */
+  mayLead = true;
   /** Returns how long the next reply from the schedules' record takes. */
   replyMs = (): number => 1;
   /**
@@ -115,8 +117,9 @@ export class Instance {
     const { kind, network, lease, random, stores, handoverMs, leaderTimeoutMs, logger } = this.#service;
     const { ip, clock } = this;
     const shared = { clock, random: () => random.next(), leaderTimeoutMs, handoverMs, logger };
+    const mayLead = this.#service.usesMayLead ? () => this.mayLead : undefined;
     if (kind === 'replicas')
-      return new Replica({ ...shared, label: ip, record: this.#connect(lease, () => false) });
+      return new Replica({ ...shared, mayLead, label: ip, record: this.#connect(lease, () => false) });
     const store = stores.get(ip) ?? (kind === 'nodes' ? new MemoryStore() : new MemoryGroupStore());
     stores.set(ip, store);
     const options = {
@@ -162,6 +165,7 @@ export class Instance {
 export class Service {
   readonly kind: Kind;
   readonly usesRecord: boolean;
+  readonly usesMayLead: boolean;
   readonly world: World;
   readonly network: Network;
   readonly random: SimRandom;
@@ -182,6 +186,7 @@ export class Service {
     {
       seed = 1,
       usesRecord = kind !== 'nodes',
+      usesMayLead = false,
       world = new World(),
       record = new MemoryRecord(),
       lease = new MemoryRecord() as SharedRecord,
@@ -197,6 +202,7 @@ export class Service {
     this.registryLimits = registryLimits;
     this.kind = kind;
     this.usesRecord = usesRecord;
+    this.usesMayLead = usesMayLead;
     this.world = world;
     this.record = record;
     this.lease = lease;

@@ -127,3 +127,5 @@ export const HOST: HostMetrics = {
 export function telling<Metrics>(metrics: Metrics): { metrics(): Metrics } {
   return { metrics: () => metrics };
 }
+
+export const STANDBY = { ...LEADER, ip: 'green', isLeader: false, standby: true };

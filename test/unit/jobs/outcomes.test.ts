@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { Story } from '../../support/jobs/story.js';
 import { KINDS, type Kind } from '../../support/schedules/service.js';
-import { sweep } from '../../support/sweeps.js';
+import { slowTest, sweep } from '../../support/sweeps.js';
 
 const FAULTS = [
   'break poller leader',
@@ -12,6 +12,8 @@ const FAULTS = [
   'fail-once poller leader',
 ];
 const SEQUELS = [...FAULTS, 'repair poller leader', 'resign'];
+const SWITCHES = ['stand-by leader', 'stand-by followers'];
+const ALLOW_ALL = 'stand-by';
 
 const SETUPS = {
   alone: ['jobs poller', 'run 5'],
@@ -32,6 +34,9 @@ const EXCEPTIONS: Readonly<Record<Kind, readonly string[]>> = {
   replicas: ['beside a broken mailer: break poller leader, break poller leader'],
 };
 
+/** Both successors report a failed job, so the one on which the poller is broken can win. */
+const STUCK_AFTER_SWITCH = 'beside a broken mailer: break poller leader, stand-by leader';
+
 function storiesOf(firsts: readonly string[], seconds: readonly string[]): [string, string[]][] {
   return Object.entries(SETUPS).flatMap(([company, setup]) =>
     firsts.flatMap((first) =>
@@ -43,13 +48,33 @@ function storiesOf(firsts: readonly string[], seconds: readonly string[]): [stri
   );
 }
 
+async function expectToSettle(story: Story, commands: readonly string[], isException = false): Promise<void> {
+  for (const command of commands) await story.perform(command);
+  const share = story.canRun('poller') && !isException ? 100 : 0;
+  expect(await story.perform('run 10')).toMatch(new RegExp(`^poller ${share}%.*; new leaders: none$`));
+}
+
 describe.each(KINDS)('on %s, a poller settles where it works', (kind) => {
-  test.each(sweep(storiesOf(FAULTS, SEQUELS)))('%s', async (name, commands) => {
-    const story = new Story(kind);
-    for (const command of commands) await story.perform(command);
-    const works = story.canRun('poller') && !EXCEPTIONS[kind].includes(name);
-    expect(await story.perform('run 10')).toMatch(
-      new RegExp(`^poller ${works ? 100 : 0}%.*; new leaders: none$`),
+  test.each(sweep(storiesOf(FAULTS, SEQUELS)))('%s', (name, commands) =>
+    expectToSettle(new Story(kind), commands, EXCEPTIONS[kind].includes(name)),
+  );
+});
+
+describe('beside standbys, a poller settles where it works and may lead', () => {
+  const stories = [
+    ...storiesOf(SWITCHES, [...SEQUELS, ...SWITCHES, ALLOW_ALL]),
+    ...storiesOf(FAULTS, SWITCHES),
+  ];
+  test.each(sweep(stories))('%s', (name, commands) =>
+    expectToSettle(new Story('replicas', { usesMayLead: true }), commands, name === STUCK_AFTER_SWITCH),
+  );
+
+  slowTest('the one exception also occurs without mayLead, if the leader stops', () => {
+    const commands = new Map(stories).get(STUCK_AFTER_SWITCH) ?? [];
+    return expectToSettle(
+      new Story('replicas'),
+      commands.map((line) => line.replace('stand-by', 'stop')),
+      true,
     );
   });
 });

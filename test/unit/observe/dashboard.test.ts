@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { Registry } from 'prom-client';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { expect, test } from 'vitest';
-import { HOST, LEADER, telling } from '../../support/virtual/watched.js';
+import { HOST, LEADER, STANDBY, telling } from '../../support/virtual/watched.js';
 
 interface Panel {
   readonly type: string;
@@ -25,7 +25,7 @@ const queries = [
 /** Returns the exported metric names and their labels. */
 async function exported(): Promise<ReadonlyMap<string, ReadonlySet<string>>> {
   const registry = new Registry();
-  exportToPrometheus([telling(LEADER), telling(HOST)], registry);
+  exportToPrometheus([telling(LEADER), telling(HOST), telling(STANDBY)], registry);
   const metrics = await registry.getMetricsAsJSON();
   return new Map(
     metrics.map(({ name, values }) => [name, new Set(values.flatMap(({ labels }) => Object.keys(labels)))]),

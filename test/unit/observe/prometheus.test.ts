@@ -131,7 +131,7 @@ test('the names and units of the metrics follow Prometheus conventions', async (
   const registry = new Registry();
   exportToPrometheus([telling(LEADER), telling(HOST)], registry);
   const metrics = await registry.getMetricsAsJSON();
-  expect(metrics).toHaveLength(37);
+  expect(metrics).toHaveLength(38);
   for (const { name, type, help } of metrics) {
     expect(name).toMatch(/^raftbeat_[a-z]+(_[a-z]+)*$/);
     expect(name.endsWith('_total')).toBe(String(type) === 'counter');

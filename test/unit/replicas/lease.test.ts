@@ -205,7 +205,7 @@ test.each([
 test('stopping an `Arbiter` rejects a heartbeat that is still waiting to be written to the shared record', async () => {
   const peer = snapshotOf('replica', 'LEADER', 6);
   const arbiter = new Arbiter(
-    { ...setUp().options, mayLead: true, node: () => peer, onChange() {} },
+    { ...setUp().options, mayLead: () => true, node: () => peer, onChange() {} },
     vi.fn(),
   );
   const reply = arbiter.request({ type: 'beat', peer, datums: [] }, new AbortController().signal);
