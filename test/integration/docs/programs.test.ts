@@ -58,7 +58,7 @@ test.skipIf(!(await hasPostgres())).concurrent.for(snippetsOfKind('postgres'))(
     onTestFinished(() => postgres.end());
     const pool = new pg.Pool({ connectionString: postgres.url });
     await pool.query(setupOf(snippet)).finally(() => pool.end());
-    await checkService(expect, snippet, { DATABASE_URL: postgres.url });
+    await checkService(expect, snippet, { DATABASE_URL: postgres.url, COLOR: 'blue' });
   },
 );
 
