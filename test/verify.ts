@@ -157,7 +157,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   brokers: {
     about: 'the NATS and Redis transports, PubSubTransport on four brokers, and DNS discovery',
     needs: 'nats-server, redis-server, mosquitto, postgresql, rabbitmq-server, dnsmasq-base',
-    minutes: 2,
+    minutes: 4,
     folders: ['integration/brokers'],
   },
   replicas: {

@@ -137,7 +137,10 @@ export interface ScheduleContext {
    * use it as the idempotency key.
    */
   readonly scheduledAt: Date;
-  /** The number of this attempt. It starts at 1, and includes attempts on other nodes. */
+  /**
+   * The number of this attempt. It starts at 1, and includes attempts on other nodes. Unless you set
+   * `maxAttempts`, it can exceed the default limit after a handover has interrupted the run.
+   */
   readonly attempt: number;
   /**
    * Aborted when leadership ends, the schedule stops, or `timeoutMs` elapses. To stop early and be retried,
