@@ -5,6 +5,9 @@ import { type BusMessage, type Envelope, isBusMessage, isEnvelope } from '../sha
 /** An upper bound on what signing adds to a message. */
 export const SIGNATURE_BYTES = 96;
 
+/** The length of a SHA-256 digest in base64url. */
+export const DIGEST_LENGTH = 43;
+
 const AUTH_FIELD = /^\{"auth":"(\d{1,16}\.\d{1,16})\.([\w-]{43})",/;
 /** It cannot occur in a node id, whose quotes are escaped. */
 const FRAME_KEY = ',"signed":';

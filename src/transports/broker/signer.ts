@@ -1,6 +1,13 @@
 import type { BusMessage } from '../shared/bus-message.js';
 import { TimeWindow } from '../shared/secret.js';
-import { bodyOf, formatSigned, type Incoming, parseSigned, type SignedText } from './format.js';
+import {
+  bodyOf,
+  DIGEST_LENGTH,
+  formatSigned,
+  type Incoming,
+  parseSigned,
+  type SignedText,
+} from './format.js';
 import { SeenNumbers } from './seen-numbers.js';
 import type { SigningSettings } from './settings.js';
 
@@ -37,6 +44,9 @@ export class Signer implements Codec {
   readonly #settings: SigningSettings;
   readonly #window: TimeWindow;
   readonly #encoder = new TextEncoder();
+  // These are reused, because allocating them for each message is slow.
+  readonly #given = new Uint8Array(DIGEST_LENGTH);
+  readonly #expected = new Uint8Array(DIGEST_LENGTH);
   /** By the sender's incarnation id. Only a verified message adds an entry. */
   readonly #seen = new Map<string, SeenNumbers>();
   #sentCount = 0;
@@ -91,10 +101,11 @@ export class Signer implements Codec {
 
   #isAuthentic({ stamp, signature, body }: SignedText): boolean {
     const { crypto, secrets } = this.#settings;
-    const given = this.#encoder.encode(signature);
-    return secrets.some((secret) =>
-      crypto.timingSafeEqual(given, this.#encoder.encode(this.#sign(secret, stamp, body))),
-    );
+    this.#encoder.encodeInto(signature, this.#given);
+    return secrets.some((secret) => {
+      this.#encoder.encodeInto(this.#sign(secret, stamp, body), this.#expected);
+      return crypto.timingSafeEqual(this.#given, this.#expected);
+    });
   }
 
   #sign(secret: string, stamp: string, body: string): string {
