@@ -8,7 +8,7 @@ import type { SharedRecord } from './record.js';
  */
 export const SCHEDULES_RECORD: HiddenGetter<SharedRecord | undefined> = new HiddenGetter('schedules record');
 
-const SUFFIX = '-schedules';
+export const SCHEDULES_SUFFIX = '-schedules';
 
 /** The longest name that a database accepts. */
 export type NameLimit = readonly [max: number, unit: 'bytes' | 'characters'];
@@ -26,12 +26,12 @@ export function withSchedulesRecord(
   let opened: SharedRecord | undefined;
   SCHEDULES_RECORD.define(record, () => {
     const length = unit === 'bytes' ? Buffer.byteLength(name) : name.length;
-    if (length + SUFFIX.length > max)
+    if (length + SCHEDULES_SUFFIX.length > max)
       throw new RaftError(
         'BAD_OPTION',
-        `record: the lease's name must have at most ${max - SUFFIX.length} ${unit} to leave room for "${SUFFIX}", but has ${length}. Pass each schedule a record with a shorter name`,
+        `record: the lease's name must have at most ${max - SCHEDULES_SUFFIX.length} ${unit} to leave room for "${SCHEDULES_SUFFIX}", but has ${length}. Pass each schedule a record with a shorter name`,
       );
-    opened ??= open(name + SUFFIX);
+    opened ??= open(name + SCHEDULES_SUFFIX);
     return opened;
   });
   return record;

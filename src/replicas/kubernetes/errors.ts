@@ -1,10 +1,10 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { LeaseEntry } from '../lease-entry.js';
+import { SCHEDULES_SUFFIX } from '../schedules-record.js';
 import type { ApiReply, LeaseAddress } from './api.js';
 
 const RBAC_DENIAL = /User "system:serviceaccount:([\w.-]+):([\w.-]+)" cannot /;
-const SCHEDULES_SUFFIX = '-schedules';
 
 export function isDenied({ status }: ApiReply): boolean {
   return status === 401 || status === 403;
