@@ -17,6 +17,11 @@ export interface BusLink {
   setElectionTimeout(ms: number): void;
   /** @param silent the peers that do not respond */
   doubt(silent: readonly string[]): LinkDoubt | null;
+  /**
+   * Whether a peer whose last request failed has yet to stay silent for long on a working link. The failure may
+   * date from an outage of the link, or the peer may be running but unable to hear this node.
+   */
+  mayBeRunning(ip: string): boolean;
 }
 
 export const BUS_LINK: HiddenGetter<BusLink> = new HiddenGetter('bus link');

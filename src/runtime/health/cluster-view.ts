@@ -43,6 +43,8 @@ export interface ClusterView {
   readonly readmits?: boolean;
   /** Set if this node's own link to a bus, or its secret, may be why peers are silent. */
   readonly linkDoubt?: LinkDoubt | undefined;
+  /** On a bus, whether an unreachable voter may still be running. See `BusLink.mayBeRunning`. */
+  readonly isLossUnconfirmed?: boolean;
 }
 
 export interface HealthInput extends ClusterView {

@@ -166,5 +166,6 @@ function adviseRestart(view: ClusterView, votes: Votes): readonly string[] {
 
 /** Recovery would destroy a working cluster that this node merely cannot hear. */
 function adviseRecovery(condition: string, view: ClusterView, votes: Votes): readonly string[] {
-  return view.linkDoubt === undefined ? [`${condition} ${describeRecovery(view, votes)}`] : [];
+  if (view.linkDoubt !== undefined || view.isLossUnconfirmed) return [];
+  return [`${condition} ${describeRecovery(view, votes)}`];
 }

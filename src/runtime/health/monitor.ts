@@ -163,12 +163,14 @@ export class HealthMonitor {
   assess(view: ClusterView): Health {
     const { clock, timing } = this.#options;
     const peers = view.peers.map((peer) => this.#refine(peer, view.self));
-    const linkDoubt = this.#link?.doubt(idsOf(peers.filter(isUnreachable))) ?? undefined;
+    const silent = peers.filter(isUnreachable);
+    const linkDoubt = this.#link?.doubt(idsOf(silent)) ?? undefined;
     return healthOf({
       ...view,
       self: { ...view.self, eventLoopDelay: this.#usesLeases ? (this.#eventLoop?.delay ?? null) : null },
       peers: linkDoubt === undefined ? peers : peers.map((peer) => withDoubt(peer, linkDoubt)),
       linkDoubt,
+      isLossUnconfirmed: silent.some(({ ip, observer }) => !observer && this.#link?.mayBeRunning(ip)),
       awaited: view.role === 'leaderless' ? this.#owner.awaited() : [],
       leaderTimeoutMs: timing.leaderTimeoutMs,
       startupWaitMs: this.startupWaitMs,

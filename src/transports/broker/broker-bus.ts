@@ -39,6 +39,7 @@ export class BrokerBus implements Bus {
     this.link = {
       hasSecret: this.#signing !== null,
       doubt: (silent) => this.#session?.diagnosis.doubt(silent) ?? null,
+      mayBeRunning: (ip) => this.#session?.diagnosis.mayBeRunning(ip) ?? true,
       setElectionTimeout: (ms) => {
         if (this.#session !== null) this.#session.diagnosis.electionTimeoutMs = ms;
       },
@@ -77,7 +78,7 @@ export class BrokerBus implements Bus {
     if (session === null) return;
     // Record the message first, because its echo can arrive synchronously.
     session.process = message.process;
-    session.diagnosis.link.onSend(message);
+    session.diagnosis.onSend(message);
     this.#broker.publish(session.codec.encode(message), message);
   }
 
@@ -108,8 +109,7 @@ export class BrokerBus implements Bus {
     const result = codec.decode(incoming);
     if (result === null) return;
     if ('message' in result) {
-      diagnosis.ignored.delete(from);
-      diagnosis.link.onPeerMessage(result.message);
+      diagnosis.onValidMessage(result.message);
       listener.onMessage(result.message);
       return;
     }

@@ -1,11 +1,14 @@
 import type { LinkDoubt } from '../../runtime/health/bus-link.js';
 import type { Broker } from '../shared/broker.js';
 import { TICK_MS } from '../shared/bus.js';
+import type { BusMessage } from '../shared/bus-message.js';
 import { IgnoredPeers } from './ignored-peers.js';
 import { LinkWatch } from './link-watch.js';
+import { Silences } from './silences.js';
 
 const MIN_TIMEOUT_MS = 2_000;
-/** A peer without a leader sends something in every election timeout. */
+// A peer without a leader sends something in every election timeout.
+const GONE_AFTER_TIMEOUTS = 2;
 const IGNORED_FOR_TIMEOUTS = 3;
 
 const SUSPECT =
@@ -18,6 +21,7 @@ export class BusDiagnosis {
   /** See `BrokerListener.setFault`. */
   brokerFault: string | null = null;
   electionTimeoutMs = 0;
+  readonly #silences = new Silences();
   readonly #local: string;
   readonly #warn: (message: string) => boolean;
   #hasWarned = false;
@@ -29,8 +33,25 @@ export class BusDiagnosis {
     this.#warn = warn;
   }
 
+  onSend(message: BusMessage): void {
+    this.link.onSend(message);
+    this.#silences.onSend(message);
+  }
+
+  onValidMessage(message: BusMessage): void {
+    this.link.onPeerMessage(message);
+    this.ignored.delete(message.from);
+    this.#silences.onMessageFrom(message.from);
+  }
+
+  /** See `BusLink.mayBeRunning`. */
+  mayBeRunning(ip: string): boolean {
+    return this.#silences.ticksOf(ip) * TICK_MS <= GONE_AFTER_TIMEOUTS * this.electionTimeoutMs;
+  }
+
   tick(): void {
     this.link.tick();
+    this.#silences.tick(this.link.isSuspect || this.brokerFault !== null);
     this.ignored.tick(IGNORED_FOR_TIMEOUTS * this.#timeoutTicks);
     const fault = this.#fault;
     this.#hasWarned = fault !== null && (this.#hasWarned || this.#warn(fault));
@@ -48,7 +69,8 @@ export class BusDiagnosis {
       sentences: text !== null && (isCutOff || silent.length > 0) ? [text] : [],
       describeSilence: (ip) => {
         const reason = this.ignored.reasonFor(ip);
-        return reason === undefined || isCutOff ? `no reply from ${ip}` : ignoredText(ip, reason);
+        const silence = `no reply from ${ip}`;
+        return reason === undefined || isCutOff ? silence : `${silence}, and ${ignoredText(ip, reason)}`;
       },
     };
   }

@@ -181,6 +181,26 @@ describe.each(['node', 'host'])('a %s on a bus', (kind) => {
     },
   );
 
+  test('does not advise recovery from the errors of an outage that has ended', async () => {
+    const c = await startFollower();
+    delivers = (_, to) => to !== 'c';
+    await advance(30_000);
+    // Its echoes return before it has heard from its peers.
+    delivers = (from, to) => to !== 'c' || from === 'c';
+    await advance(5_000);
+    expect(c.health().text).not.toMatch(/cut off|raftbeat recover/);
+    await advance(10_000);
+    expect(c.health().text).toContain('raftbeat recover');
+  });
+
+  test('does not advise recovery while it hears a peer that does not answer', async () => {
+    const c = await startFollower();
+    delivers = (from, to) => from === to || (from === 'a' && to === 'c');
+    await advance(30_000);
+    expect(c.health().text).toContain('No quorum');
+    expect(c.health().text).not.toContain('raftbeat recover');
+  });
+
   test('stays ok while it is mute, but says so after an election timeout', async () => {
     const c = await startFollower();
     delivers = (from) => from !== 'c';

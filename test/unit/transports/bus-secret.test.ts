@@ -69,7 +69,9 @@ test.each([
       warnings: [{ code: 'BAD_SIGNATURE', message: expect.stringMatching(cause) }],
     });
     expect(topic.published).toHaveLength(1);
-    expect(await a.ask('B')).toBe(`UNREACHABLE: ${a.warnings[0]?.message.replace('"b"', '"B"')}`);
+    expect(await a.ask('B')).toBe(
+      `UNREACHABLE: no reply from B, and ${a.warnings[0]?.message.replace('"b"', '"B"')}`,
+    );
   },
 );
 
