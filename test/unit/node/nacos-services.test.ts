@@ -30,7 +30,7 @@ function node(leader: string, stored: Record<string, NacosValue> = {}) {
   });
   const sent: NacosValue[] = [];
   const forward = async (_to: string, request: RaftRequest) => {
-    if (request.type === 'nacosPublish') sent.push(request.value);
+    if (request.type === 'nacosPublish' && request.forwarded) sent.push(request.value);
     return { done: true };
   };
   const registry = new NacosRegistry(core, async (input) => input(core, 0), forward);
@@ -98,6 +98,7 @@ describe.each([
 
   test.each([
     [service(), { name }],
+    [service(''), { name, namespaceId: 'public' }],
     [SWITCHES_KEY, { name, namespaceId: 'dev' }],
     [list('meta.dev'), instancesIn('east')],
   ])('has nothing to add to %s', async (key, value) => {
@@ -128,4 +129,5 @@ test.each([
   const { registry, finish } = node(A, { [service()]: { name, clusterMap: {} }, [list()]: instances });
   registry.publish({ key: service(), value: { name, token: 'new' }, forwarded: true }).catch(() => {});
   expect(await finish(new RaftError('TIMEOUT', 'no quorum'))).toEqual({ name, clusterMap });
+  expect(registry.datums.get(service())?.timestamp).toBe(3);
 });

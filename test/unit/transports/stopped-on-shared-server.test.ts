@@ -46,10 +46,10 @@ describe.each([
 test('the application and other transports keep their connections after a stop', async () => {
   const server = createServer(app);
   const ip = await listening(server);
-  await serve({ server, path: '/raft/inner' });
   await (await serve({ server })).transport.stop();
-  for (const path of ['/', '/rafting', '/raft/inner/peer'])
-    expect(await connectionAfter(ip, path)).toBe('keep-alive');
+  for (const path of ['/', '/rafting']) expect(await connectionAfter(ip, path)).toBe('keep-alive');
+  await serve({ server, path: '/raft/inner' });
+  expect(await connectionAfter(ip, '/raft/inner/peer')).toBe('keep-alive');
 });
 
 test("a peer's upgrade after the stop is rejected, because the application might leave it open", async () => {
@@ -59,6 +59,7 @@ test("a peer's upgrade after the stop is rejected, because the application might
   const transport = new WebSocketTransport({ server });
   await transport.start(ip, answerPeer);
   await transport.stop();
+  await serve({ server, path: '/other' });
   const upgrade = (path: string): Promise<string> => {
     const socket = dial(ip);
     socket.write(`GET ${path} HTTP/1.1\r\nHost: b\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`);

@@ -31,6 +31,7 @@ describe("an unreachable follower's batches", () => {
     expect(write()).toEqual([B]);
     fixture.ack(B, fixture.last);
     expect(fixture.requests('beat', C)).toEqual([]);
+    expect(fixture.node.core.nextDeadline()).toBe(fixture.cluster.now + tenthMs);
     fixture.cluster.run(tenthMs);
     expect(fixture.sentTo(C).batches).toHaveLength(1);
   });
