@@ -68,11 +68,13 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
   /**
    * Tracks whether the DNS server has ever answered an `A` query (index 0) and an `AAAA` query (index 1).
    * Some DNS servers always ignore one of the two types. A failed query is therefore tolerated if its type
-   * has never been answered.
+   * has never been answered. The fallback after a failed search domain is tracked separately, because another
+   * server may answer it.
    */
-  const wasEverAnswered = [false, false];
+  const answered = { regular: [false, false], fallback: [false, false] };
   return () =>
-    search(name, async (full) => {
+    search(name, async (full, isFallback) => {
+      const wasEverAnswered = isFallback ? answered.fallback : answered.regular;
       const dns = resolver ?? newResolver();
       const answers = await Promise.allSettled([dns.resolve4(full), dns.resolve6(full)]);
       const errors: unknown[] = [];
@@ -85,8 +87,10 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
         return [];
       });
       const found = [...four.map((at) => `${at}:${port}`), ...six.map((at) => `[${at}]:${port}`)];
-      if (found.length === 0 && errors.length > 0) throw errors.find(isNoRecords) ?? errors[0];
-      return found;
+      if (found.length > 0 || errors.length === 0) return found;
+      // Most names have no `AAAA` records, so their absence must not hide a SERVFAIL for the `A` records.
+      const [first] = errors;
+      throw Object(first).code === 'ESERVFAIL' ? first : (errors.find(isNoRecords) ?? first);
     });
 }
 
@@ -174,14 +178,14 @@ function isNoRecords(error: unknown): boolean {
  */
 async function search<T>(
   name: string,
-  query: (full: string) => Promise<readonly T[]>,
+  query: (full: string, isFallback: boolean) => Promise<readonly T[]>,
 ): Promise<readonly T[]> {
   let notFound: unknown;
   let failure: unknown;
   for (const full of await candidatesOf(name)) {
     if (failure !== undefined && full !== name) continue;
     try {
-      const found = await query(full);
+      const found = await query(full, failure !== undefined);
       if (found.length > 0) return found;
     } catch (error) {
       if (isNoRecords(error)) notFound = error;

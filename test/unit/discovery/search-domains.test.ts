@@ -47,3 +47,23 @@ describe.each([
     expect(asked).toEqual(['a.b.c', 'a.b.c.first', 'a.b.c.broken']);
   });
 });
+
+describe('byAddress, if only one record type fails,', () => {
+  const fail = (code: string): Promise<never> => Promise.reject(Object.assign(new Error(code), { code }));
+
+  test('still tolerates that type after it has tried the name as given', async () => {
+    let isDown = true;
+    const resolve6 = (full: string) => fail(full === 'a.first' ? 'ESERVFAIL' : 'ENOTFOUND');
+    const resolve4 = async (full: string) => (isDown || full === 'a' ? resolve6(full) : ['127.0.0.9']);
+    const find = byAddress('a', 7001, { resolver: { resolve4, resolve6, resolveSrv: fail } });
+    await expect(find()).rejects.toThrow('ESERVFAIL');
+    isDown = false;
+    expect(await find()).toEqual(['127.0.0.9:7001']);
+  });
+
+  test('tries no later domain after SERVFAIL for the A records', async () => {
+    const resolve4 = async (full: string) => (full === 'a.later' ? ['127.0.0.9'] : fail('ESERVFAIL'));
+    const resolver = { resolve4, resolve6: () => fail('ENODATA'), resolveSrv: fail };
+    await expect(byAddress('a', 7001, { resolver })()).rejects.toThrow('ESERVFAIL');
+  });
+});
