@@ -104,13 +104,16 @@ export class NoLeaderWatch {
 
   /** An early warning replaces the regular warning only if it can name a cause. */
   #warnEarly(): void {
-    this.#warn(this.#hooks.hasFailedCall?.() ? undefined : WARN_AFTER - this.#longestWait);
+    if (this.#hooks.hasFailedCall?.()) this.#warn();
+    else {
+      this.#quietUntil = this.#tick + WARN_AFTER - this.#longestWait;
+      this.#hooks.warn();
+    }
   }
 
-  /** @param quietFor the election timeouts until the next warning. The default is a growing backoff */
-  #warn(quietFor?: number): void {
+  #warn(): void {
     this.#backoff = Math.min(BACKOFF_FACTOR * this.#backoff, MAX_BACKOFF_MS / this.#timeoutMs);
-    this.#quietUntil = this.#tick + (quietFor ?? this.#backoff);
+    this.#quietUntil = this.#tick + this.#backoff;
     this.#hooks.warn();
   }
 }

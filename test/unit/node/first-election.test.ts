@@ -135,6 +135,8 @@ describe.each([
     expect(cluster.messages(A, 'NO_LEADER').at(-1)).toContain('wrong secret');
     await cluster.world.advance(10 * L);
     expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(count);
+    await cluster.world.advance(10 * L);
+    expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(count + 1);
   });
 
   test('does not warn if the nodes start within one election timeout', async () => {
