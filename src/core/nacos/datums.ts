@@ -120,6 +120,11 @@ export class NacosDatums {
     this.#datums = new Map(stored.map((datum) => [datum.key, datum]));
   }
 
+  /** @internal Whether a leader has announced a version of `key` that this node has yet to fetch. */
+  awaitsFetchOf(key: string): boolean {
+    return this.#missing.keys().includes(key);
+  }
+
   /** Returns the local datum for `key`, or null. */
   get(key: string): NacosDatum | null {
     return this.#datums.get(key) ?? null;
@@ -188,7 +193,11 @@ export class NacosDatums {
       // Raise the timestamp, because a follower that holds the failed value only fetches a datum with a
       // higher timestamp.
       const datum = isLeader
-        ? { key, value: completeService(key, previous.value, this), timestamp: failed.timestamp + 1 }
+        ? {
+            key,
+            value: completeService(key, previous.value, this, failed.value),
+            timestamp: failed.timestamp + 1,
+          }
         : previous;
       this.#put(datum, isPersistentKey(key));
       if (isLeader) this.#send({ type: 'nacosCommit', datum, source: this.#saveAndSnapshot(at) });

@@ -24,19 +24,23 @@ export function checkNamespace(key: string, value: NacosValue): void {
 /**
  * Returns a service's value with the key's namespace and the clusters of its persistent instances. The value of
  * any other key is returned unchanged.
+ *
+ * @param replaced a value whose clusters must stay listed too, because they may have ephemeral instances
  */
 export function completeService(
   key: string,
   value: NacosValue,
   datums: { get(key: string): NacosDatum | null },
+  replaced: NacosValue = {},
 ): NacosValue {
   const service = parseServiceKey(key);
   if (service === null) return value;
   const completed = { ...value };
   if (service.namespace !== DEFAULT_NAMESPACE) completed['namespaceId'] ||= service.namespace;
-  const clusters = clusterNames(datums.get(service.listKey)).map((name) => [name, { name }]);
-  if (clusters.length > 0)
-    completed['clusterMap'] = { ...Object.fromEntries(clusters), ...Object(value['clusterMap']) };
+  const given = Object(value['clusterMap']);
+  const names = [...clusterNames(datums.get(service.listKey)), ...Object.keys(replaced['clusterMap'] ?? {})];
+  const clusters = names.map((name) => [name, { name, ...given[name] }]);
+  if (clusters.length > 0) completed['clusterMap'] = { ...given, ...Object.fromEntries(clusters) };
   return completed;
 }
 

@@ -2,12 +2,13 @@ import type { RaftCore } from '../../core/core.js';
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { type NacosDatums, NO_RESPONSE } from '../../core/nacos/datums.js';
+import { parseServiceKey } from '../../core/nacos/keys.js';
 import type { NacosDatum, NacosPublish, NacosRemove, NacosValue } from '../../core/nacos/messages.js';
 import { checkNamespace, completeService } from '../../core/nacos/services.js';
 import { checkPublish } from '../../core/nacos/values.js';
 import type { NacosWrittenOutput } from '../../core/outputs.js';
 import type { Submit } from '../../runtime/driving/mailbox.js';
-import { decodeDoneReply, decodePublish } from '../../wire/nacos.js';
+import { decodeDoneReply, decodeNacosDatumsReply, decodePublish } from '../../wire/nacos.js';
 
 const MAX_QUEUED = 1_000;
 
@@ -68,8 +69,8 @@ export class NacosRegistry {
     const { key, value } = decodePublish(given);
     const request = { type: 'nacosPublish' as const, key, value, forwarded: true };
     // Read the instances only when the write leaves the queue, because an earlier write may change them.
-    const change = (): Promise<string | null> => {
-      const { datums } = this;
+    const change = async (): Promise<string | null> => {
+      const datums = await this.#instanceSource(key);
       checkPublish(key, value);
       checkNamespace(key, value);
       request.value = completeService(key, value, datums);
@@ -101,6 +102,20 @@ export class NacosRegistry {
   /** Rejects all pending publishes with `error`. */
   abortAll(error: RaftError): void {
     for (const write of [...this.#pending.keys()]) this.ended({ write, error });
+  }
+
+  /**
+   * Returns the datums from which to read a service's instances. A follower knows its leader before it has
+   * fetched the leader's data, so it asks for an instance list that it still lacks.
+   */
+  async #instanceSource(key: string): Promise<Pick<NacosDatums, 'get'>> {
+    const { datums } = this;
+    const listKey = parseServiceKey(key)?.listKey;
+    const { leader, self } = this.#core.peers;
+    if (listKey === undefined || !datums.awaitsFetchOf(listKey)) return datums;
+    if (leader === null || leader.ip === self.ip) return datums;
+    const reply = decodeNacosDatumsReply(await this.#ask(leader.ip, { type: 'nacosGet', keys: [listKey] }));
+    return { get: () => reply.datums[0] ?? datums.get(listKey) };
   }
 
   /**

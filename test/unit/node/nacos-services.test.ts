@@ -1,10 +1,11 @@
 import { NacosDatums, RaftCore, RaftError, RaftPeerSet, type RaftRequest } from 'raftbeat';
-import { describe, expect, test } from 'vitest';
-import { SWITCHES_KEY } from '../../../src/core/nacos/keys.js';
+import { describe, expect, test, vi } from 'vitest';
+import { briefKey, SWITCHES_KEY } from '../../../src/core/nacos/keys.js';
 import type { NacosValue } from '../../../src/core/nacos/messages.js';
 import { NacosData } from '../../../src/node/nacos/data.js';
 import { NacosRegistry } from '../../../src/node/nacos/registry.js';
 import { A, B, C } from '../../support/constants.js';
+import { leaderOf } from '../../support/core/helpers.js';
 import { settle } from '../../support/promises.js';
 
 const name = 'shop@@billing';
@@ -29,7 +30,9 @@ function node(leader: string, stored: Record<string, NacosValue> = {}) {
     heartbeatDueMs: 1,
   });
   const sent: NacosValue[] = [];
+  const fetch = vi.fn();
   const forward = async (_to: string, request: RaftRequest) => {
+    if (request.type === 'nacosGet') return fetch();
     if (request.type === 'nacosPublish' && request.forwarded) sent.push(request.value);
     return { done: true };
   };
@@ -47,7 +50,7 @@ function node(leader: string, stored: Record<string, NacosValue> = {}) {
   const nacos = new NacosData(() => registry);
   const publish = async (key: string, value: NacosValue) =>
     (await Promise.all([finish(), nacos.publish(key, Object.freeze(value))]))[0];
-  return { registry, nacos, finish, publish };
+  return { registry, nacos, finish, publish, fetch };
 }
 
 describe.each([
@@ -130,4 +133,28 @@ test.each([
   registry.publish({ key: service(), value: { name, token: 'new' }, forwarded: true }).catch(() => {});
   expect(await finish(new RaftError('TIMEOUT', 'no quorum'))).toEqual({ name, clusterMap });
   expect(registry.datums.get(service())?.timestamp).toBe(3);
+});
+
+test('the rollback of an edit keeps the clusters that it listed, which may have ephemeral instances', async () => {
+  const { nacos, finish } = node(A, { [service()]: { name } });
+  nacos.publish(service(), { name, clusterMap: { east: { name: 'east', defaultPort: 81 } } }).catch(() => {});
+  expect(await finish(new RaftError('TIMEOUT', 'no quorum'))).toEqual({ name, clusterMap: EAST });
+});
+
+test('a cluster with instances gets its name if the value gives only its settings', async () => {
+  const { publish } = node(A, { [list()]: instancesIn('east') });
+  expect(await publish(service(), { name, clusterMap: { east: { defaultPort: 81 } } })).toEqual({
+    name,
+    clusterMap: { east: { name: 'east', defaultPort: 81 } },
+  });
+});
+
+test("a follower that lacks a service's instances asks the leader before it publishes", async () => {
+  const { registry, publish, finish, fetch } = node(B);
+  registry.datums.reconcile({ peer: leaderOf(B, 1), datums: [{ key: briefKey(list()), timestamp: 1 }] });
+  fetch.mockRejectedValueOnce(new RaftError('TIMEOUT', 'no reply'));
+  await expect(publish(service(), { name })).rejects.toThrow('no reply');
+  expect(await finish()).toBeUndefined();
+  fetch.mockResolvedValueOnce({ datums: [{ key: list(), timestamp: 1, value: instancesIn('east') }] });
+  expect(await publish(service(), { name })).toEqual({ name, clusterMap: EAST });
 });
