@@ -25,7 +25,7 @@ export interface HttpTransportOptions {
    * stay open between heartbeats.
    *
    * After `stop()`, requests under `path` reach your listeners with `Connection: close` set on the response, and
-   * peers' WebSockets are rejected, so that `server.close()` can finish.
+   * peers' upgrades are closed unless you answer within 1 s, so that `server.close()` can finish.
    *
    * @default the transport creates its own server
    */

@@ -55,7 +55,7 @@ export function watchExpiry(
     if (Date.now() >= expiresAt.getTime()) {
       clearInterval(timer);
       const message =
-        `this node's own TLS certificate expired at ${expiresAt.toISOString()}. Open connections still work, but new ones fail, ` +
+        `this node's own TLS certificate expired at ${expiresAt.toISOString()}. Open connections still work, but new ones that use it fail, ` +
         'so the next failover may leave no leader. Renew the certificate, and restart this node';
       warn({ code: 'CERTIFICATE_EXPIRED', message });
     }

@@ -5,6 +5,7 @@ import {
   type Server,
 } from 'node:http';
 import { createServer as createHttpsServer, type Server as TlsServer } from 'node:https';
+import type { Socket } from 'node:net';
 import type { TlsOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.js';
 import { closeAfter, type RequestHandler, rejectUpgrade, type UpgradeHandler } from './base-handler.js';
@@ -215,9 +216,10 @@ class SharedServer {
     return stopped === undefined || [...this.#mounted.values()].some(isOwner) ? undefined : stopped;
   }
 
-  /** A stopped transport rejects its upgrades, because a socket that the application ignores never closes. */
   #takeUpgrade(args: Parameters<UpgradeHandler>): boolean {
-    return [...this.#mounted.values(), this.#stoppedOwner(args[0])].some((each) => each?.upgrade?.(...args));
+    const [req] = args;
+    if (this.#stoppedOwner(req)?.upgrade !== undefined) closeUnlessAnswered(req.socket);
+    return [...this.#mounted.values()].some(({ upgrade }) => upgrade?.(...args));
   }
 
   /**
@@ -229,4 +231,19 @@ class SharedServer {
     const takesAny = [...this.#mounted.values()].some(({ upgrade }) => upgrade !== undefined);
     if (takesAny) this.#server.on('upgrade', this.#onUpgrade);
   }
+}
+
+const UPGRADE_ANSWER_MS = 1_000;
+
+/**
+ * Closes a peer's upgrade if the application ignores it, because that socket would keep the server open forever.
+ * It is not rejected at once, because the application may have mounted another transport at the same path.
+ */
+function closeUnlessAnswered(socket: Socket): void {
+  const { bytesWritten } = socket;
+  // Node has removed its own listener, so a connection reset would crash the process.
+  socket.on('error', () => {});
+  setTimeout(() => {
+    if (socket.bytesWritten === bytesWritten) socket.destroy();
+  }, UPGRADE_ANSWER_MS);
 }

@@ -1,17 +1,11 @@
+import { once } from 'node:events';
 import { createServer, type RequestListener } from 'node:http';
 import { HttpTransport } from 'raftbeat/http';
 import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
-import {
-  answerPeer,
-  cleanups,
-  dial,
-  listening,
-  received,
-  send,
-  serve,
-} from '../../support/transports/http.js';
+import { fakeTimers } from '../../support/fake-timers.js';
+import { answerPeer, cleanups, dial, listening, send, serve } from '../../support/transports/http.js';
 
 const app: RequestListener = (_req, res) => void res.end('theirs');
 
@@ -52,20 +46,24 @@ test('the application and other transports keep their connections after a stop',
   expect(await connectionAfter(ip, '/raft/inner/peer')).toBe('keep-alive');
 });
 
-test("a peer's upgrade after the stop is rejected, because the application might leave it open", async () => {
-  const onUpgrade = vi.fn((_req, socket) => socket.end('theirs'));
-  const server = createServer(app).on('upgrade', onUpgrade);
-  const ip = await listening(server);
-  const transport = new WebSocketTransport({ server });
-  await transport.start(ip, answerPeer);
-  await transport.stop();
-  await serve({ server, path: '/other' });
-  const upgrade = (path: string): Promise<string> => {
-    const socket = dial(ip);
-    socket.write(`GET ${path} HTTP/1.1\r\nHost: b\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`);
-    return received(socket);
-  };
-  expect(await upgrade('/raft/link')).toContain('503 NOT_RUNNING');
-  expect(await upgrade('/chat')).toBe('theirs');
-  expect(onUpgrade).toHaveBeenCalledOnce();
-});
+test.each([
+  ['/raft/link', false, true],
+  ['/raft/link', true, false],
+  ['/chat', false, false],
+])(
+  'an upgrade at %s reaches the application after the stop (answered: %s, closed: %s)',
+  async (path, isAnswered, isClosed) => {
+    const server = createServer(app);
+    const ip = await listening(server);
+    const transport = new WebSocketTransport({ server });
+    await transport.start(ip, answerPeer);
+    await transport.stop();
+    fakeTimers({ toFake: ['setTimeout'] });
+    dial(ip).write(`GET ${path} HTTP/1.1\r\nHost: b\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n`);
+    const [, socket] = await once(server, 'upgrade');
+    cleanups.push(() => socket.destroy());
+    if (isAnswered) socket.write('theirs');
+    vi.advanceTimersByTime(1_000);
+    expect(socket.destroyed).toBe(isClosed);
+  },
+);
