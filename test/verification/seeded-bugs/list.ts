@@ -496,7 +496,7 @@ export const DEFECTS: readonly Defect[] = [
   ),
   defect(
     'an interim leader transfers leadership when its successor has caught up',
-    simulator(115, { registry: true, peers: 3, faults: ['abandon', 'wipe'] }),
+    simulator(175, { registry: true, peers: 3, faults: ['abandon', 'wipe'] }),
     wrong(InterimLeadership, 'onHeartbeatReply', (right, ...reply) => right(...reply) && false),
   ),
   defect(
