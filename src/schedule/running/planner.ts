@@ -20,6 +20,7 @@ import {
 } from '../state/state.js';
 import { countsFromMs, restoredState } from './restore.js';
 import { attemptLimit, defaultDelayMs, failedRun, retryDelayMs } from './retries.js';
+import { replacesFromMs } from './switch.js';
 
 /** The interval between warnings that a schedule's stored time is in the future. */
 const SKEW_CHECK_MS = 60_000;
@@ -130,18 +131,23 @@ export class Planner {
    * still due under the previous schedule are reported as skipped.
    */
   #redefine(state: State, now: number): Transition {
-    const { calendar, seen } = this.#schedule;
-    const write = { state: withDefinition(state, calendar.id, seen.activeSinceMs, now) };
-    return this.#skipOtherDefinition(write, state, now, 'the schedule has changed since');
+    const fromMs = replacesFromMs(this.#schedule, state, now);
+    const write = { state: withDefinition(state, this.#schedule.calendar.id, fromMs, now) };
+    return this.#skipOtherDefinition(write, state, now, 'the schedule has changed since', fromMs);
   }
 
   /** Extends `write` to skip the runs that are still due in `state`, if it has another definition than this node. */
-  #skipOtherDefinition(write: Transition, state: State, now: number, reason: string): Transition {
+  #skipOtherDefinition(
+    write: Transition,
+    state: State,
+    now: number,
+    reason: string,
+    fromMs: number = this.#schedule.seen.activeSinceMs,
+  ): Transition {
     const { calendar, seen } = this.#schedule;
     const previous = Calendar.fromId(state.definitions[0]?.id);
     if (previous === null || previous.id === calendar.id) return write;
-    const resumesAfter =
-      resumeAfter(withDefinition(state, calendar.id, seen.activeSinceMs, now), calendar.id) ?? now;
+    const resumesAfter = resumeAfter(withDefinition(state, calendar.id, fromMs, now), calendar.id) ?? now;
     const missed = missedRuns(
       { calendar: previous, after: resumeAfter(state, previous.id) ?? now },
       { calendar, after: resumesAfter },

@@ -117,3 +117,30 @@ test('a follower reports a schedule that the leader lacks only while it may lead
   await service.runTo(118.3);
   expect(green.faults).toEqual([]);
 });
+
+test.each([
+  ['is made', '*/10 * * * * *', 10.5, [10], []],
+  ['is made, without the earlier runs of the new expression', '9,10 * * * * *', 10.5, [10], []],
+  [
+    'is reported as skipped after a gap longer than a failover',
+    '10,11 * * * * *',
+    50,
+    [],
+    ['SCHEDULE_SKIPPED'],
+  ],
+])(
+  'a run that both expressions contain, and that is due during a switch, %s',
+  async (_, cron, seconds, ticks, codes) => {
+    const service = emptyService();
+    const [blue, green] = [launch(service, 'blue', EARLY, true), launch(service, 'green', { cron }, false)];
+    // The test begins 20 s into a minute.
+    const minute = 40;
+    await service.runTo(minute + 8);
+    allow(blue, false);
+    await service.runTo(minute + seconds);
+    allow(green, true);
+    await service.runTo(minute + seconds + 2);
+    expect(service.ticks.map((tick) => tick - minute)).toEqual(ticks);
+    expect(service.codes.filter((code) => code !== 'NO_LEADER')).toEqual(codes);
+  },
+);

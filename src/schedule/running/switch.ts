@@ -1,0 +1,27 @@
+import { Calendar } from '../calendar/calendar.js';
+import { MAX_COMPARED_TICKS } from '../calendar/missed-runs.js';
+import type { Registration } from '../registration.js';
+import { resumeAfter, type State } from '../state/state.js';
+
+/**
+ * Returns the time from which this instance's expression counts when it replaces the stored one. That is normally
+ * `SeenState.activeSinceMs`. But the old stack may stand by just before a run, and the new stack notice the switch
+ * just after it. If both expressions contain that run, it is still due.
+ */
+export function replacesFromMs(
+  { calendar, seen, failoverMs }: Registration,
+  state: State,
+  now: number,
+): number {
+  const { registeredAtMs, activeSinceMs } = seen;
+  const previous = Calendar.fromId(state.definitions[0]?.id);
+  if (previous === null) return activeSinceMs;
+  let tick = previous.next(
+    Math.max(resumeAfter(state, previous.id) ?? now, registeredAtMs, now - failoverMs),
+  );
+  for (let compared = 0; tick <= activeSinceMs && compared < MAX_COMPARED_TICKS; compared++) {
+    if (calendar.next(tick - 1) === tick) return tick - 1;
+    tick = previous.next(tick);
+  }
+  return activeSinceMs;
+}
