@@ -62,6 +62,7 @@ export class NacosRegistry {
   }
 
   /**
+   * @internal
    * Publishes a value of this node's application. Unlike a peer's write, it passes through `completeService`.
    * That happens before it is forwarded, because the leader may be a Nacos server.
    */
