@@ -38,7 +38,8 @@ export interface ReplicaOptions<LoggerKind extends 'fields' = 'fields'>
    * `health.ok` does.
    *
    * A schedule that only standbys have keeps its state, and fires the `ScheduleMissing` alert if it was live before.
-   * After a switch back, it follows `catchUp`.
+   * After a switch back, it follows `catchUp`. For `firstRun`, a switch is a startup of each replica, so it can
+   * cause several runs.
    *
    * See "Blue-green deploys" in replicas.md.
    */

@@ -62,6 +62,7 @@ const REPLICA = optionsOf<ReplicaOptions>()(
   ...PROCESS,
   'label',
   'priority',
+  'mayLead',
   'leaderTimeoutMs',
   'heartbeatMs',
   'clockDrift',
