@@ -68,8 +68,8 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
   /**
    * Tracks whether the DNS server has ever answered an `A` query (index 0) and an `AAAA` query (index 1).
    * Some DNS servers always ignore one of the two types. A failed query is therefore tolerated if its type
-   * has never been answered. The fallback after a failed search domain is tracked separately, because another
-   * server may answer it.
+   * has never been answered. The fallback after a failed search domain goes only by the answers for `name`
+   * itself, because another server may give them.
    */
   const answered = { regular: [false, false], fallback: [false, false] };
   return () =>
@@ -82,6 +82,7 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
         const isAnswer = answer.status === 'fulfilled' || isNoRecords(answer.reason);
         if (!isAnswer && wasEverAnswered[kind]) throw answer.reason;
         wasEverAnswered[kind] ||= isAnswer;
+        if (full === name) answered.fallback[kind] ||= isAnswer;
         if (answer.status === 'fulfilled') return answer.value;
         errors.push(answer.reason);
         return [];

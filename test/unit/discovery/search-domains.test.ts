@@ -61,6 +61,17 @@ describe('byAddress, if only one record type fails,', () => {
     expect(await find()).toEqual(['127.0.0.9:7001']);
   });
 
+  test('returns no partial list for a name that has answered both types', async () => {
+    let code = 'ENOTFOUND';
+    const resolve6 = async (full: string) => (full === 'a' ? ['::9'] : fail(code));
+    const resolve4 = async (full: string) =>
+      full === 'a' && code === 'ENOTFOUND' ? ['127.0.0.9'] : fail(code);
+    const find = byAddress('a', 7001, { resolver: { resolve4, resolve6, resolveSrv: fail } });
+    expect(await find()).toHaveLength(2);
+    code = 'ETIMEOUT';
+    await expect(find()).rejects.toThrow(code);
+  });
+
   test('tries no later domain after SERVFAIL for the A records', async () => {
     const resolve4 = async (full: string) => (full === 'a.later' ? ['127.0.0.9'] : fail('ESERVFAIL'));
     const resolver = { resolve4, resolve6: () => fail('ENODATA'), resolveSrv: fail };
