@@ -38,9 +38,10 @@ export function completeService(
   const completed = { ...value };
   if (service.namespace !== DEFAULT_NAMESPACE) completed['namespaceId'] ||= service.namespace;
   const given = Object(value['clusterMap']);
-  const names = [...clusterNames(datums.get(service.listKey)), ...Object.keys(replaced['clusterMap'] ?? {})];
-  const clusters = names.map((name) => [name, { name, ...given[name] }]);
-  if (clusters.length > 0) completed['clusterMap'] = { ...given, ...Object.fromEntries(clusters) };
+  const listed = Object.keys({ ...given, ...Object(replaced['clusterMap']) });
+  const names = [...listed, ...clusterNames(datums.get(service.listKey))];
+  if (names.length > 0)
+    completed['clusterMap'] = Object.fromEntries(names.map((name) => [name, { name, ...given[name] }]));
   return completed;
 }
 

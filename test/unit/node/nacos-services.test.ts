@@ -141,8 +141,8 @@ test('the rollback of an edit keeps the clusters that it listed, which may have 
   expect(await finish(new RaftError('TIMEOUT', 'no quorum'))).toEqual({ name, clusterMap: EAST });
 });
 
-test('a cluster with instances gets its name if the value gives only its settings', async () => {
-  const { publish } = node(A, { [list()]: instancesIn('east') });
+test('a cluster gets its name if the value gives only its settings', async () => {
+  const { publish } = node(A);
   expect(await publish(service(), { name, clusterMap: { east: { defaultPort: 81 } } })).toEqual({
     name,
     clusterMap: { east: { name: 'east', defaultPort: 81 } },
