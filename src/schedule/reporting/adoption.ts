@@ -44,10 +44,10 @@ export class AdoptionWatch {
         ? null
         : { state, nextDueMs: seen.nextDueMs, wasDeleted: seen.resetAtMs !== null };
     if (before === null || current?.id !== calendar.id) return;
-    const lost = [
-      ...this.#passedOver(before.state),
-      ...this.#tooEarly(before.nextDueMs, current.firstSeenAtMs),
-    ];
+    // The previous leader may have made that run since this node last read the state.
+    const wasMade = state.run?.scheduledAtMs === before.nextDueMs;
+    const firstDueMs = wasMade ? calendar.next(before.nextDueMs) : before.nextDueMs;
+    const lost = [...this.#passedOver(before.state), ...this.#tooEarly(firstDueMs, current.firstSeenAtMs)];
     if (lost.length === 0) return;
     const runs = runsOf({ firstMs: Math.min(...lost), lastMs: Math.max(...lost) });
     reports.lostLocally(

@@ -17,7 +17,7 @@ export function replacesFromMs(
   const previous = Calendar.fromId(state.definitions[0]?.id);
   if (previous === null) return activeSinceMs;
   let tick = previous.next(
-    Math.max(resumeAfter(state, previous.id) ?? now, registeredAtMs, now - failoverMs),
+    Math.max(resumeAfter(state, previous.id) ?? now, registeredAtMs, activeSinceMs - failoverMs),
   );
   for (let compared = 0; tick <= activeSinceMs && compared < MAX_COMPARED_TICKS; compared++) {
     if (calendar.next(tick - 1) === tick) return tick - 1;

@@ -144,3 +144,37 @@ test.each([
     expect(service.codes.filter((code) => code !== 'NO_LEADER')).toEqual(codes);
   },
 );
+
+test("a run that both expressions contain waits for the old stack's leased run", async () => {
+  const service = emptyService();
+  const blue = launch(service, 'blue', null, true);
+  const green = launch(service, 'green', { cron: '12 * * * * *', runLeaseMs: 3_000 }, false);
+  service.add(
+    { cron: '10,12 * * * * *', runLeaseMs: 3_000 },
+    ({ signal }, instance) => instance.work(20_000, signal),
+    blue,
+  );
+  await service.runTo(53);
+  allow(blue, false);
+  allow(green, true);
+  await service.runTo(75);
+  expect({ ticks: service.ticks, codes: service.codes }).toEqual({ ticks: [50, 52], codes: [] });
+});
+
+test("a follower does not report the old stack's last run as skipped", async () => {
+  const service = emptyService();
+  const blue = launch(service, 'blue', EARLY, true);
+  const [early, late] = launch(service, 'green', { cron: '10,40 * * * * *' }, false) as [Instance, Instance];
+  await service.runTo(48);
+  early.mayLead = true;
+  await service.runTo(49.5);
+  // It reads the state again only after the run and the switch.
+  early.clock.stall();
+  await service.runTo(50.2);
+  allow(blue, false);
+  late.mayLead = true;
+  await service.runTo(52);
+  early.clock.resume();
+  await service.runTo(60);
+  expect({ ticks: service.ticks, codes: service.codes }).toEqual({ ticks: [50], codes: [] });
+});
