@@ -61,6 +61,26 @@ describe('byAddress, if only one record type fails,', () => {
     expect(await find()).toEqual(['127.0.0.9:7001']);
   });
 
+  test.each([
+    ['resolve4', 'a.first', '[::1]:7001'],
+    ['resolve4', 'a', '[::1]:7001'],
+    ['resolve6', 'a', '127.0.0.9:7001'],
+  ])('tolerates that %s has never answered for %s', async (ignored, known, address) => {
+    const answer = (at: string) => async (full: string) => (full === known ? [at] : fail('ESERVFAIL'));
+    const working = { resolve4: answer('127.0.0.9'), resolve6: answer('::1'), resolveSrv: fail };
+    const resolver = { ...working, [ignored]: () => fail('ETIMEOUT') };
+    expect(await byAddress('a', 7001, { resolver })()).toEqual([address]);
+  });
+
+  test('reports an unknown name as such if the A queries time out', async () => {
+    const resolver = {
+      resolve4: () => fail('ETIMEOUT'),
+      resolve6: () => fail('ENOTFOUND'),
+      resolveSrv: fail,
+    };
+    await expect(byAddress('a', 7001, { resolver })()).rejects.toMatchObject({ code: 'ENOTFOUND' });
+  });
+
   test('tries no later domain after SERVFAIL for the A records', async () => {
     const resolve4 = async (full: string) => (full === 'a.later' ? ['127.0.0.9'] : fail('ESERVFAIL'));
     const resolver = { resolve4, resolve6: () => fail('ENODATA'), resolveSrv: fail };

@@ -1,4 +1,4 @@
-import { type RaftError, RaftNode } from 'raftbeat';
+import { RaftError, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { startJobs } from 'raftbeat/jobs';
 import { inMemory, Replica } from 'raftbeat/replicas';
@@ -20,6 +20,12 @@ async function start(answer: boolean, options: ProcessOptions = {}, world = new 
   void replica.whileLeader(({ signal }) => signals.push(signal));
   await world.run(2 * TIMEOUT);
   return { world, process, replica, mayLead, signals, errors };
+}
+
+function newLog() {
+  const lines: string[] = [];
+  const log = (_: object, line: string) => void lines.push(line);
+  return { lines, logger: { info: log, warn: log, error: log } };
 }
 
 function badOption(message: RegExp) {
@@ -49,7 +55,34 @@ describe('the option', () => {
   });
 
   test('does not override priority 0', async () => {
-    expect((await start(true, { priority: 0 })).signals).toEqual([]);
+    const { replica, signals } = await start(true, { priority: 0 });
+    expect(signals).toEqual([]);
+    expect(replica.metrics().health.text).toMatch(/has priority 0 .* is running$/);
+  });
+
+  test.each([true, false])('decides whether the first wait is logged: %s', async (answer) => {
+    const { lines, logger } = newLog();
+    await start(answer, { logger });
+    expect(lines.some((line) => line.includes('deliberately waits'))).toBe(answer);
+  });
+
+  test('adds nothing to the log of a resignation while it returns true', async () => {
+    const { lines, logger } = newLog();
+    const { world, replica } = await start(true, { logger });
+    void replica.resign();
+    await world.run(HEARTBEAT);
+    expect(lines).toContainEqual(expect.stringMatching(/it resigned$/));
+  });
+
+  test('does not keep a failed start from closing the record', async () => {
+    const error = new RaftError('BAD_OPTION', 'no such table');
+    const close = vi.fn();
+    const broken = { read: () => Promise.reject(error), close };
+    const dedicated = Object.assign(new MemoryRecord(), broken);
+    const record = Object.assign(new MemoryRecord(), { dedicated: () => dedicated });
+    const replica = new Replica({ record, clock: new World().host(), mayLead: () => true });
+    await expect(replica.start()).rejects.toThrow('no such table');
+    expect(close).toHaveBeenCalledOnce();
   });
 
   test('is called neither by metrics() nor after a stop, but again after a restart', async () => {
@@ -68,9 +101,8 @@ describe('the option', () => {
 
 describe('a leader that may no longer lead', () => {
   test('hands over, logs why, and stays healthy', async () => {
-    const lines: string[] = [];
-    const log = (_: object, line: string) => void lines.push(line);
-    const blue = await start(true, { logger: { info: log, warn: log, error: log } });
+    const { lines, logger } = newLog();
+    const blue = await start(true, { logger });
     const green = await start(false, { label: 'green' }, blue.world);
     blue.mayLead.mockReturnValue(false);
     green.mayLead.mockReturnValue(true);
