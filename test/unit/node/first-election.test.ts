@@ -117,7 +117,9 @@ describe.each([
     await cluster.world.advance(1.3 * L);
     expect(cluster.messages(A, 'NO_LEADER')).toEqual([expect.stringContaining(`${A} is waiting for ${C}.`)]);
     await cluster.world.advance(30 * L);
-    expect(cluster.messages(A, 'NO_LEADER')).toHaveLength(2);
+    // A dropped call has not timed out by the early warning, so the regular warning follows with the cause.
+    const namesCause = cluster.messages(A, 'NO_LEADER').map((text) => text.includes('has not responded'));
+    expect(namesCause).toEqual(isSilent ? [false, true, true] : [true, true]);
     expect(cluster.messages(A, 'NO_LEADER').join()).not.toContain('recover');
   });
 
