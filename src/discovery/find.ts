@@ -6,6 +6,7 @@ import { basename, dirname } from 'node:path';
 import { checkOption, RaftError } from '../core/errors.js';
 import { checkIp, checkMember } from '../core/membership.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
+import { DnsSearch, isNoRecords } from './dns-search.js';
 
 /** A peer returned by a lookup. */
 export interface FoundPeer {
@@ -72,8 +73,11 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
    * itself, because another server may give them.
    */
   const answered = { regular: [false, false], fallback: [false, false] };
-  return () =>
-    search(name, async (full, isFallback) => {
+  const search = new DnsSearch(name);
+  return () => {
+    /** A tolerated SERVFAIL for `A` records. Those of a later search domain could belong to another cluster. */
+    let serverFailure: unknown;
+    return search.run(async (full, isFallback) => {
       const wasEverAnswered = isFallback ? answered.fallback : answered.regular;
       const dns = resolver ?? newResolver();
       const answers = await Promise.allSettled([dns.resolve4(full), dns.resolve6(full)]);
@@ -87,12 +91,14 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
         errors.push(answer.reason);
         return [];
       });
+      if (serverFailure !== undefined && four.length > 0 && full !== name) throw serverFailure;
       const found = [...four.map((at) => `${at}:${port}`), ...six.map((at) => `[${at}]:${port}`)];
       if (found.length > 0 || errors.length === 0) return found;
-      // Most names have no `AAAA` records, so their absence must not hide a SERVFAIL for the `A` records.
       const [first] = errors;
-      throw Object(first).code === 'ESERVFAIL' ? first : (errors.find(isNoRecords) ?? first);
+      if (Object(first).code === 'ESERVFAIL') serverFailure = first;
+      throw errors.find(isNoRecords) ?? first;
     });
+  };
 }
 
 /**
@@ -101,8 +107,9 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
  * `_raft._tcp.billing.default.svc.cluster.local` yields `billing-0`, `billing-1` and so on.
  */
 export function bySrv(name: string, { resolver }: DnsOptions = {}): Find {
+  const search = new DnsSearch(name);
   return () =>
-    search(name, async (full) => {
+    search.run(async (full) => {
       const records = await (resolver ?? newResolver()).resolveSrv(full);
       return records.map(({ name: target, port }) => {
         const [label = target] = target.split('.', 1);
@@ -159,56 +166,6 @@ function parse(path: string, text: string): unknown {
 /** @param before the text before a mistake, if its position is known */
 function placeOf(path: string, before: string | undefined): string {
   return before === undefined ? path : `${path}:${before.split('\n').length}`;
-}
-
-/**
- * The DNS error codes that mean that a name has no records. After any other error, it is unknown whether the
- * name has records.
- */
-const NO_RECORDS: readonly unknown[] = ['ENOTFOUND', 'ENODATA'];
-
-function isNoRecords(error: unknown): boolean {
-  return NO_RECORDS.includes((error as NodeJS.ErrnoException).code);
-}
-
-/**
- * Queries `name` in each of the system's search domains until a query returns records. In a pod, for example,
- * `billing` resolves to the service in the same namespace.
- *
- * After a failed query, only the name as given is still tried. A later search domain could name another cluster.
- */
-async function search<T>(
-  name: string,
-  query: (full: string, isFallback: boolean) => Promise<readonly T[]>,
-): Promise<readonly T[]> {
-  let notFound: unknown;
-  let failure: unknown;
-  for (const full of await candidatesOf(name)) {
-    if (failure !== undefined && full !== name) continue;
-    try {
-      const found = await query(full, failure !== undefined);
-      if (found.length > 0) return found;
-    } catch (error) {
-      if (isNoRecords(error)) notFound = error;
-      else failure ??= error;
-    }
-  }
-  if (failure !== undefined) throw failure;
-  if (notFound !== undefined) throw notFound;
-  return [];
-}
-
-/**
- * Returns the full names to query, in order. As in resolv.conf(5), a name with fewer than `ndots` dots is
- * tried in the search domains first.
- */
-async function candidatesOf(name: string): Promise<readonly string[]> {
-  if (name.endsWith('.')) return [name];
-  const text = await readFile('/etc/resolv.conf', 'utf8').catch(() => '');
-  const [, domains = ''] = [...text.matchAll(/^(?:search|domain)\s+(.+)$/gm)].at(-1) ?? [];
-  const [, ndots = '1'] = /^options\s.*\bndots:(\d+)/m.exec(text) ?? [];
-  const full = domains.split(/\s+/).flatMap((domain) => (/[^.]/.test(domain) ? [`${name}.${domain}`] : []));
-  return name.split('.').length > Number(ndots) ? [name, ...full] : [...full, name];
 }
 
 /** The symbolic link that Kubernetes swaps when it updates a mounted ConfigMap or Secret. */

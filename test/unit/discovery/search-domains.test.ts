@@ -24,7 +24,8 @@ describe.each([
       resolve6: (full: string) => answer(full, '').then(() => []),
       resolveSrv: (full: string) => ask(full, { name: 'a', port: 7001, priority: 0, weight: 0 }),
     };
-    return { found: by(name, { resolver })(), asked };
+    const find = by(name, { resolver });
+    return { find, found: find(), asked };
   }
 
   test.each(['ESERVFAIL', 'EREFUSED', 'ETIMEOUT'])('tries only the name as given after %s', async (code) => {
@@ -40,6 +41,26 @@ describe.each([
       await expect(found).rejects.toThrow('ESERVFAIL a.b.broken');
     },
   );
+
+  test('does not replace the peers from a search domain with those of the name as given', async () => {
+    const answers: Record<string, string | number> = { 'a.b.broken': 3, 'a.b': 1 };
+    const { find, found } = lookUp('a.b', answers);
+    expect(await found).toHaveLength(3);
+    answers['a.b.broken'] = 'ESERVFAIL';
+    await expect(find()).rejects.toThrow('ESERVFAIL');
+    answers['a.b.broken'] = 3;
+    expect(await find()).toHaveLength(3);
+  });
+
+  test('tries the name as given again once the peers have moved there', async () => {
+    const answers: Record<string, string | number> = { 'a.b.broken': 3, 'a.b': 1 };
+    const { find, found } = lookUp('a.b', answers);
+    await found;
+    for (const code of ['ENOTFOUND', 'ESERVFAIL']) {
+      answers['a.b.broken'] = code;
+      expect(await find()).toHaveLength(1);
+    }
+  });
 
   test('does not repeat a name that it tried first', async () => {
     const { found, asked } = lookUp('a.b.c', { 'a.b.c.broken': 'ESERVFAIL' });
@@ -92,7 +113,21 @@ describe('byAddress, if only one record type fails,', () => {
     await expect(byAddress('a', 7001, { resolver })()).rejects.toMatchObject({ code: 'ENOTFOUND' });
   });
 
-  test('tries no later domain after SERVFAIL for the A records', async () => {
+  test('finds IPv6 peers in a later domain if every A query gets SERVFAIL', async () => {
+    const resolve6 = async (full: string) => (full === 'a.later' ? ['::9'] : fail('ENOTFOUND'));
+    const resolver = { resolve4: () => fail('ESERVFAIL'), resolve6, resolveSrv: fail };
+    const find = byAddress('a', 7001, { resolver });
+    expect([await find(), await find()]).toEqual([['[::9]:7001'], ['[::9]:7001']]);
+  });
+
+  test('takes the A records of the name as given after SERVFAIL for that type', async () => {
+    const resolve4 = async (full: string) => (full === 'a' ? ['127.0.0.9'] : fail('ESERVFAIL'));
+    const resolver = { resolve4, resolve6: () => fail('ENODATA'), resolveSrv: fail };
+    const find = byAddress('a', 7001, { resolver });
+    expect([await find(), await find()]).toEqual([['127.0.0.9:7001'], ['127.0.0.9:7001']]);
+  });
+
+  test('takes no A records from a later domain after SERVFAIL for that type', async () => {
     const resolve4 = async (full: string) => (full === 'a.later' ? ['127.0.0.9'] : fail('ESERVFAIL'));
     const resolver = { resolve4, resolve6: () => fail('ENODATA'), resolveSrv: fail };
     await expect(byAddress('a', 7001, { resolver })()).rejects.toThrow('ESERVFAIL');
