@@ -15,6 +15,7 @@ const MAX_LOST_ECHOES = 3;
 const FIRST_ECHO_MS = 3_000;
 const ROLE_CHECK_MS = 5_000;
 
+const CLOSED = "This node's link to the bus is down, because a Redis client is closed";
 const DEMOTED =
   "This node's link to the bus ends at a Redis replica, so its messages do not reach nodes on other servers. Reconnect its client to the primary";
 
@@ -35,6 +36,7 @@ export class RedisLink {
   /** Whether PUBLISH counts the subscriber: `never` if it did not at startup, and `lost` after a failover. */
   #counting: 'yes' | 'lost' | 'never' = 'never';
   #checksRole = false;
+  #isClosed = false;
 
   /** @param channel this node's own channel */
   constructor(
@@ -112,7 +114,7 @@ export class RedisLink {
   /** A demoted server still echoes the probes. It is no error, because nodes that all stay on it keep working. */
   async #checkRole(): Promise<void> {
     const server = this.#client.status === 'ready' ? await this.#hello() : null;
-    if (server !== null) this.#listener.setFault(server.isReplica ? DEMOTED : null);
+    if (server !== null && !this.#isClosed) this.#listener.setFault(server.isReplica ? DEMOTED : null);
   }
 
   /**
@@ -121,14 +123,8 @@ export class RedisLink {
    */
   async #checkSubscription(): Promise<void> {
     const { status = 'ready' } = this.#subscriber;
-    if (status === 'end' || this.#client.status === 'end') {
-      this.stop();
-      this.#listener.failed(
-        new RaftError('UNREACHABLE', 'a Redis client is permanently closed; check its retryStrategy'),
-      );
-      this.#listener.setFault("This node's link to the bus is down, because a Redis client is closed");
-      return;
-    }
+    this.#setClosed(status === 'end' || this.#client.status === 'end');
+    if (this.#isClosed) return;
     if (this.#isEchoed || status !== 'ready') this.#lostEchoes = 0;
     // After an outage, the replies to many probes arrive at once.
     if (this.#lostEchoes >= MAX_LOST_ECHOES) {
@@ -137,6 +133,17 @@ export class RedisLink {
     }
     if (this.#isEchoed && status === 'ready') this.#checkCount();
     await this.#sendProbe();
+  }
+
+  /** Reports a change. A closed client does not reconnect by itself, but the application can reconnect it. */
+  #setClosed(isClosed: boolean): void {
+    if (isClosed === this.#isClosed) return;
+    this.#isClosed = isClosed;
+    if (isClosed)
+      this.#listener.failed(
+        new RaftError('UNREACHABLE', 'a Redis client is permanently closed; check its retryStrategy'),
+      );
+    this.#listener.setFault(isClosed ? CLOSED : null);
   }
 
   /**

@@ -108,4 +108,17 @@ describe('while it watches, RedisLink', () => {
     expect(listener.failed.mock.calls).toMatchObject([[{ code: 'UNREACHABLE' }]]);
     expect(listener.setFault.mock.calls).toEqual([[expect.stringContaining('is closed')]]);
   });
+
+  test.each(['client', 'subscriber'] as const)('resumes once a closed %s is reconnected', async (name) => {
+    const { [name]: connection, listener } = await watchedLink();
+    connection.status = 'end';
+    await advance(11 * PROBE_MS);
+    expect(listener.setFault).toHaveBeenCalledOnce();
+    expect(listener.onProbe).not.toHaveBeenCalled();
+    connection.status = 'ready';
+    await advance(2 * PROBE_MS);
+    expect(listener.setFault.mock.calls).toEqual([[expect.stringContaining('is closed')], [null]]);
+    expect(listener.onProbe).toHaveBeenCalledTimes(2);
+    expect(listener.failed).toHaveBeenCalledOnce();
+  });
 });
