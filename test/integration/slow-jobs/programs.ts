@@ -56,6 +56,7 @@ function nestWith(record: string) {
 /** The slowest programs come first, because they start in this order. */
 export const PROGRAMS: readonly Program[] = [
   { ...firstOf('src/docs/kubernetes.md'), ...leased('kubernetes') },
+  { ...nestWith('inKubernetes'), ...leased('kubernetes'), isRetried: false },
   { ...firstOf('src/docs/postgres.md'), ...leased('postgres') },
   { ...firstOf('src/docs/mysql.md'), ...leased('mysql') },
   { ...firstOf('src/docs/mongodb.md'), ...leased('mongodb') },
