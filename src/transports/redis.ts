@@ -107,9 +107,10 @@ class RedisBroker implements Broker {
     rejectNodeRedis('client', this.#client);
     rejectNodeRedis('subscriber', this.#subscriber);
     this.#onUndeliverable = listener.onUndeliverable;
-    const link = new RedisLink(this.#client, this.#subscriber, this.#channelOf(local), listener);
+    const channels = [this.#channelOf(local), `${this.#channel}:all`] as const;
+    const link = new RedisLink(this.#client, this.#subscriber, channels, listener);
     this.#link = link;
-    this.#channels = [this.#channelOf(local), `${this.#channel}:all`];
+    this.#channels = channels;
     this.#listen = (channel, message) => {
       if (message === link.probe) link.onEcho();
       else if (this.#channels.includes(channel)) listener.onText(message);

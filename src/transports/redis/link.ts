@@ -19,13 +19,15 @@ const CLOSED = "This node's link to the bus is down, because a Redis client is c
 const DEMOTED =
   "This node's link to the bus ends at a Redis replica, so its messages do not reach nodes on other servers. Reconnect its client to the primary";
 
+type Channels = readonly [own: string, broadcast: string];
+
 /** Checks that a node's two Redis connections work, from one start to the next stop. */
 export class RedisLink {
   /** The message that this node publishes to itself. */
   readonly probe: string = randomUUID();
   readonly #client: RedisTransportClient;
   readonly #subscriber: RedisTransportSubscriber;
-  readonly #channel: string;
+  readonly #channels: Channels;
   readonly #listener: BrokerListener;
   readonly #timers: NodeJS.Timeout[] = [];
   #isEchoed = false;
@@ -38,16 +40,15 @@ export class RedisLink {
   #checksRole = false;
   #isClosed = false;
 
-  /** @param channel this node's own channel */
   constructor(
     client: RedisTransportClient,
     subscriber: RedisTransportSubscriber,
-    channel: string,
+    channels: Channels,
     listener: BrokerListener,
   ) {
     this.#client = client;
     this.#subscriber = subscriber;
-    this.#channel = channel;
+    this.#channels = channels;
     this.#listener = listener;
   }
 
@@ -102,7 +103,7 @@ export class RedisLink {
     for (; !this.#isEchoed; await delay(10)) {
       if (timeout.aborted) throw noEcho(publishError);
       try {
-        count = await this.#client.publish(this.#channel, this.probe);
+        count = await this.#publishProbe();
         publishError = undefined;
       } catch (error) {
         publishError = error;
@@ -131,6 +132,8 @@ export class RedisLink {
       this.#lostEchoes = 0;
       this.#subscriber.disconnect?.(true);
     }
+    // A reconnect can lose the subscriptions, for example with `autoResubscribe: false`.
+    if (this.#lostEchoes > 0) this.#subscriber.subscribe(...this.#channels).catch(() => {});
     if (this.#isEchoed && status === 'ready') this.#checkCount();
     await this.#sendProbe();
   }
@@ -161,13 +164,18 @@ export class RedisLink {
     this.#probeCount = null;
     this.#listener.onProbe();
     if (this.#client.status !== 'ready') return;
-    await this.#client.publish(this.#channel, this.probe).then(
+    await this.#publishProbe().then(
       (count) => {
         this.#lostEchoes++;
         this.#probeCount = count;
       },
       () => {},
     );
+  }
+
+  #publishProbe(): Promise<number> {
+    const [own] = this.#channels;
+    return this.#client.publish(own, this.probe);
   }
 }
 

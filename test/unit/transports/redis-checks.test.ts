@@ -24,7 +24,7 @@ function newLink() {
     }),
   };
   const listener = { onProbe: vi.fn(), onProbeEcho: vi.fn(), setFault: vi.fn(), failed: vi.fn() };
-  const link: RedisLink = new RedisLink(client, subscriber, 'a', listener as never);
+  const link: RedisLink = new RedisLink(client, subscriber, ['a', 'all'], listener as never);
   return { link, client, subscriber, listener };
 }
 

@@ -18,7 +18,7 @@ async function start(changes = {}) {
     ...changes,
   };
   const subscriber = Object.assign(new EventEmitter(), {
-    subscribe: async () => {},
+    subscribe: vi.fn(async () => {}),
     unsubscribe: async () => {},
     disconnect: vi.fn(),
   });
@@ -37,7 +37,7 @@ async function start(changes = {}) {
   };
   const a = await new BusEndpoint(new RedisTransport({ client, subscriber })).start('a');
   await advance(1_000);
-  return { a, redis, client, reconnect: subscriber.disconnect };
+  return { a, redis, client, subscribe: subscriber.subscribe, reconnect: subscriber.disconnect };
 }
 
 test('RedisTransport reconnects a deaf subscriber when many probes are answered at once', async () => {
@@ -52,6 +52,18 @@ test('RedisTransport reconnects a deaf subscriber when many probes are answered 
   expect(reconnect.mock.calls).toEqual([[true]]);
   await advance(1_500);
   expect(reconnect).toHaveBeenCalledTimes(2);
+});
+
+test('RedisTransport subscribes again if its subscriber has lost the subscriptions', async () => {
+  const { redis, subscribe, reconnect } = await start();
+  expect(subscribe).toHaveBeenCalledOnce();
+  redis.delivers = false;
+  subscribe.mockRejectedValueOnce(new Error('LOADING')).mockImplementationOnce(async () => {
+    redis.delivers = true;
+  });
+  await advance(5_000);
+  expect(subscribe.mock.calls).toEqual(Array(3).fill(['raftbeat:to:a', 'raftbeat:all']));
+  expect(reconnect).not.toHaveBeenCalled();
 });
 
 test('RedisTransport distrusts the count and reconnects once after each failover', async () => {
