@@ -24,7 +24,7 @@ export function checkOtherOptions(owner: string, rest: BusSecretOptions): void {
 export function signingSettingsOf(options: BusSecretOptions, scope: string): SigningSettings | null {
   // The options may be an instance of the application's adapter class, whose methods can have these names.
   const { secret, authWindowMs = AUTH_WINDOW_MS, unsigned } = { ...options };
-  if (secret === undefined) return null;
+  if (secret === undefined || secret === null) return null;
   checkSecretOptions(secret, authWindowMs);
   checkOption('unsigned', [undefined, 'send', 'accept'].includes(unsigned), "'send' or 'accept'", unsigned);
   const crypto = builtInModule<SigningSettings['crypto']>('node:crypto');
@@ -41,7 +41,7 @@ export function describeOpenBus(options: BusSecretOptions, signing: SigningSetti
   const risk = 'so anyone who can publish on the bus can act as a cluster member';
   if (signing === null)
     return 'secret' in options || options.unsigned !== undefined
-      ? `the transport's secret is undefined, ${risk}. If you pass secretsFromEnv(), set RAFTBEAT_SECRET`
+      ? `the transport has no secret, ${risk}. If you pass secretsFromEnv(), set RAFTBEAT_SECRET`
       : null;
   if (signing.unsigned === undefined) return null;
   const next = signing.unsigned === 'send' ? "change it to 'accept'" : 'remove it';

@@ -192,8 +192,9 @@ test.each(STAGES.slice(1))('a node with %j works beside one at the previous stag
 });
 
 test.each<[Options, string]>([
-  [{ secret: undefined, authWindowMs: -1 }, 'secret is undefined'],
-  [{ unsigned: 'send' }, 'secret is undefined'],
+  [{ secret: undefined, authWindowMs: -1 }, 'has no secret'],
+  [{ secret: null as never }, 'has no secret'],
+  [{ unsigned: 'send' }, 'has no secret'],
   [{ secret: SECRET, unsigned: 'send' }, "change it to 'accept'"],
   [{ secret: SECRET, unsigned: 'accept' }, 'remove it'],
 ])('a node with %o warns that the bus is open', async (options, text) => {
