@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { pathToFileURL } from 'node:url';
 import { Script } from 'node:vm';
 import { build } from 'esbuild';
 
@@ -35,9 +36,18 @@ export async function bundle(paths, mutated) {
     minifySyntax: true,
     // The NestJS module names schedules after their classes.
     keepNames: process.env.MUTATION_PART === 'nestjs',
-    plugins: [{ name: 'mutants', setup: ({ onLoad }) => onLoad({ filter: /\/src\/.*\.ts$/ }, load) }],
+    plugins: [
+      { name: 'mutants', setup: ({ onLoad }) => onLoad({ filter: /\/src\/.*\.ts$/ }, load) },
+      { name: 'urls', setup: ({ onLoad }) => onLoad({ filter: /\/test\/.*\.ts$/ }, loadWithOwnUrl) },
+    ],
   });
   return new Script(`(exports, require, mutation) => {${outputFiles[0].text}\n}`).runInThisContext();
+}
+
+/** The files of a bundle share one `import.meta`, but a test finds its fixtures through its own URL. */
+function loadWithOwnUrl({ path }) {
+  const url = JSON.stringify(pathToFileURL(path));
+  return { loader: 'ts', contents: readFileSync(path, 'utf8').replaceAll('import.meta.url', () => url) };
 }
 
 const exported = (path) => `exports[${JSON.stringify(path)}] = () => require(${JSON.stringify(path)});`;
