@@ -132,10 +132,18 @@ export class RedisLink {
       this.#lostEchoes = 0;
       this.#subscriber.disconnect?.(true);
     }
-    // A reconnect can lose the subscriptions, for example with `autoResubscribe: false`.
-    if (this.#lostEchoes > 0) this.#subscriber.subscribe(...this.#channels).catch(() => {});
+    if (this.#lostEchoes > 0) this.#resubscribe();
     if (this.#isEchoed && status === 'ready') this.#checkCount();
     await this.#sendProbe();
+  }
+
+  /**
+   * Restores the subscriptions if ioredis is set to forget them when it reconnects. Other subscribers get no
+   * command, because on a silent connection it starts a `socketTimeout` that also ends the next connection.
+   */
+  #resubscribe(): void {
+    if (Object(this.#subscriber).options?.autoResubscribe === false)
+      this.#subscriber.subscribe(...this.#channels).catch(() => {});
   }
 
   /** Reports a change. A closed client does not reconnect by itself, but the application can reconnect it. */

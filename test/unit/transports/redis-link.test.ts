@@ -7,7 +7,7 @@ import { advance, BusEndpoint, fakeBusTime } from '../../support/transports/bus.
 beforeEach(fakeBusTime);
 
 /** Starts the only node on a fake Redis, whose behavior the test can change. */
-async function start(changes = {}) {
+async function start(changes = {}, options?: object) {
   const redis = {
     mode: 'standalone',
     role: 'master',
@@ -18,6 +18,7 @@ async function start(changes = {}) {
     ...changes,
   };
   const subscriber = Object.assign(new EventEmitter(), {
+    options,
     subscribe: vi.fn(async () => {}),
     unsubscribe: async () => {},
     disconnect: vi.fn(),
@@ -54,8 +55,8 @@ test('RedisTransport reconnects a deaf subscriber when many probes are answered 
   expect(reconnect).toHaveBeenCalledTimes(2);
 });
 
-test('RedisTransport subscribes again if its subscriber has lost the subscriptions', async () => {
-  const { redis, subscribe, reconnect } = await start();
+test('RedisTransport subscribes again if ioredis does not', async () => {
+  const { redis, subscribe, reconnect } = await start({}, { autoResubscribe: false });
   expect(subscribe).toHaveBeenCalledOnce();
   redis.delivers = false;
   subscribe.mockRejectedValueOnce(new Error('LOADING')).mockImplementationOnce(async () => {
@@ -65,6 +66,16 @@ test('RedisTransport subscribes again if its subscriber has lost the subscriptio
   expect(subscribe.mock.calls).toEqual(Array(3).fill(['raftbeat:to:a', 'raftbeat:all']));
   expect(reconnect).not.toHaveBeenCalled();
 });
+
+test.each([undefined, { autoResubscribe: true }])(
+  'RedisTransport sends no command on a silent subscriber with the options %j',
+  async (options) => {
+    const { redis, subscribe } = await start({}, options);
+    redis.delivers = false;
+    await advance(5_000);
+    expect(subscribe).toHaveBeenCalledOnce();
+  },
+);
 
 test('RedisTransport distrusts the count and reconnects once after each failover', async () => {
   const { a, redis, reconnect } = await start();
