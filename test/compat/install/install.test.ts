@@ -18,13 +18,23 @@ import { makeDirectory } from '../../support/temp-directory.js';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const ELECTION = '../package/installed/program.mjs';
-const QUIET = { npm_config_audit: 'false', npm_config_fund: 'false', npm_config_update_notifier: 'false' };
+const QUIET = {
+  npm_config_audit: 'false',
+  npm_config_fund: 'false',
+  npm_config_update_notifier: 'false',
+  // Under `npm run --silent`, npm would inherit a level that hides its errors.
+  npm_config_loglevel: 'error',
+};
+/** An installation from git builds the package, which takes minutes beside other tests. */
+const COMMAND_TIMEOUT_MS = 600_000;
 /** The line that the manual tells users to add to `.npmrc` before they install from git. */
 const [ALLOW_GIT] = /allow-git=\w+/.exec(readDocument('src/docs/start.md').text) ?? [];
 const { peerDependencies, version } = JSON.parse(await readFile(join(ROOT, 'package.json'), 'utf8'));
 
+vi.setConfig({ testTimeout: COMMAND_TIMEOUT_MS + 60_000 });
+
 async function run(cwd: string, command: string, ...args: string[]): Promise<string> {
-  const options = { cwd, env: { ...process.env, ...NPM_ENV, ...QUIET }, timeout: 280_000 };
+  const options = { cwd, env: { ...process.env, ...NPM_ENV, ...QUIET }, timeout: COMMAND_TIMEOUT_MS };
   return (await promisify(execFile)(command, args, options)).stdout.trim();
 }
 
