@@ -113,8 +113,15 @@ export class AgingService {
       if (context.attempt === 1) throw new Error('the first attempt fails');
       this.completedRuns++;
     });
-    // The first call of each run never ends, and the second ends after it has been abandoned.
-    const hanging = { name: 'hanging', timeoutMs: RUN_MS / 3, maxAbandoned: Infinity, signal };
+    // The first call of each run never ends, and the second ends after it has been abandoned. The third
+    // succeeds, so that the warm-up fills the history.
+    const hanging = {
+      name: 'hanging',
+      timeoutMs: RUN_MS / 3,
+      maxAttempts: 3,
+      maxAbandoned: Infinity,
+      signal,
+    };
     void instance.add({ ...this.#schedule, ...hanging }, ({ attempt }) =>
       attempt === 1 ? new Promise(() => {}) : attempt === 2 && instance.work(RUN_MS),
     );
