@@ -41,6 +41,9 @@ export async function ageByLeaderChanges(
     }
   };
   const measure = async (): Promise<Figures> => {
+    // A replica whose job has failed defers a takeover, so let the job recover on two instances.
+    await aging.advance(WARM_UP_RUNS * PERIOD_MS);
+    await aging.changeLeader('resign');
     // Let backoffs end and the history fill, and stop halfway between two runs.
     await aging.advance((WARM_UP_RUNS + 0.5) * PERIOD_MS - (world.now % PERIOD_MS));
     return { ...(await aging.usage()), ...(await measureSpeed(aging)) };
