@@ -151,7 +151,7 @@ test.runIf(await hasPostgres()).each([
   const record = inPostgres(pool, 'billing', { schema: 'app' });
   await record.swap(null, 'before', new AbortController());
 
-  const [step] = new RegExp(`If it holds ${contents}.+`).exec(readDocument('src/docs/replicas.md').text)!;
+  const [step] = new RegExp(`If .+ holds ${contents}.+`).exec(readDocument('src/docs/replicas.md').text)!;
   const [forDump, ...forRestore] = step.match(/--[^`]+/g)!;
   await db.dump(forDump);
   await record.swap('before', 'after', new AbortController());
