@@ -85,7 +85,7 @@ export default defineConfig({
         'src/cli/**',
         'src/observe/page/**',
         'src/testing/sim/**',
-        'src/transports/{shared/broker,nats,redis}.ts',
+        'src/transports/{broker/broker,nats,redis/redis}.ts',
       ],
       reporter: ['text'],
       thresholds: { statements: 95, branches: 90, functions: 95, lines: 95 },

@@ -2,8 +2,8 @@
 
 import { checkOption } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { type Bus, type BusListener, BusTransport } from './shared/bus.js';
-import type { BusMessage } from './shared/bus-message.js';
+import { type Bus, type BusListener, BusTransport } from './bus/bus.js';
+import type { BusMessage } from './bus/bus-message.js';
 
 /** Options for {@link BroadcastTransport}. */
 export interface BroadcastTransportOptions {

@@ -3,8 +3,8 @@
 import { EventEmitter } from 'node:events';
 import { checkOption } from '../core/errors.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { type Bus, type BusListener, BusTransport } from './shared/bus.js';
-import { type BusMessage, isBusMessage } from './shared/bus-message.js';
+import { type Bus, type BusListener, BusTransport } from './bus/bus.js';
+import { type BusMessage, isBusMessage } from './bus/bus-message.js';
 
 /** The subset of `ChildProcess`, `cluster.Worker` or `process` that the transport needs. */
 export interface IpcPort {

@@ -1,18 +1,18 @@
 /** @module raftbeat/nats */
 
 import { checkOption, RaftError } from '../core/errors.js';
-import { BrokerBus } from './broker/broker-bus.js';
-import type { BusSecretOptions } from './broker/options.js';
-import { checkOtherOptions } from './broker/settings.js';
 import {
   type Broker,
   type BrokerListener,
   soleRecipient,
   subscribeWithTimeout,
   wellFormed,
-} from './shared/broker.js';
-import { BusTransport } from './shared/bus.js';
-import type { BusMessage } from './shared/bus-message.js';
+} from './broker/broker.js';
+import { BrokerBus } from './broker/broker-bus.js';
+import type { BusSecretOptions } from './broker/options.js';
+import { checkOtherOptions } from './broker/settings.js';
+import { BusTransport } from './bus/bus.js';
+import type { BusMessage } from './bus/bus-message.js';
 
 /** Options for {@link NatsTransport}. */
 export interface NatsTransportOptions extends BusSecretOptions {

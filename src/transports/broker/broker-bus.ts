@@ -1,9 +1,9 @@
 import { isSameNodeId } from '../../core/node-id.js';
 import type { BusLink } from '../../runtime/health/bus-link.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import type { Broker } from '../shared/broker.js';
-import type { Bus, BusListener } from '../shared/bus.js';
-import { type BusMessage, isAddressedTo } from '../shared/bus-message.js';
+import type { Bus, BusListener } from '../bus/bus.js';
+import { type BusMessage, isAddressedTo } from '../bus/bus-message.js';
+import type { Broker } from './broker.js';
 import { BusDiagnosis, ignoredText } from './diagnosis.js';
 import { type Incoming, readIncoming, SIGNATURE_BYTES } from './format.js';
 import type { BusSecretOptions } from './options.js';

@@ -1,7 +1,7 @@
 import type { LinkDoubt } from '../../runtime/health/bus-link.js';
-import type { Broker } from '../shared/broker.js';
-import { TICK_MS } from '../shared/bus.js';
-import type { BusMessage } from '../shared/bus-message.js';
+import { TICK_MS } from '../bus/bus.js';
+import type { BusMessage } from '../bus/bus-message.js';
+import type { Broker } from './broker.js';
 import { IgnoredPeers } from './ignored-peers.js';
 import { LinkWatch } from './link-watch.js';
 import { Silences } from './silences.js';

@@ -1,6 +1,6 @@
 import { isSameNodeId } from '../../core/node-id.js';
-import { type Broker, soleRecipient } from '../shared/broker.js';
-import type { BusMessage, Envelope } from '../shared/bus-message.js';
+import type { BusMessage, Envelope } from '../bus/bus-message.js';
+import { type Broker, soleRecipient } from './broker.js';
 
 const SUSPECT_AFTER_TICKS = 2;
 const BROKEN_AFTER_MESSAGES = 3;

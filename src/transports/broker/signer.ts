@@ -1,4 +1,4 @@
-import type { BusMessage } from '../shared/bus-message.js';
+import type { BusMessage } from '../bus/bus-message.js';
 import { TimeWindow } from '../shared/secret.js';
 import {
   bodyOf,

@@ -3,7 +3,7 @@
 import { checkOption } from '../../core/errors.js';
 import { BrokerBus } from '../broker/broker-bus.js';
 import { checkOtherOptions } from '../broker/settings.js';
-import { BusTransport } from '../shared/bus.js';
+import { BusTransport } from '../bus/bus.js';
 import type { PubSubTransportOptions } from './options.js';
 import { TopicBroker } from './topic-broker.js';
 

@@ -1,7 +1,7 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { type Broker, type BrokerListener, subscribeWithTimeout } from '../shared/broker.js';
-import type { BusMessage } from '../shared/bus-message.js';
+import { type Broker, type BrokerListener, subscribeWithTimeout } from '../broker/broker.js';
+import type { BusMessage } from '../bus/bus-message.js';
 import type { PubSubTransportOptions } from './options.js';
 import { Publisher } from './publisher.js';
 

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
-import { type BrokerListener, withTimeout } from '../shared/broker.js';
+import { type BrokerListener, withTimeout } from '../broker/broker.js';
 import type { RedisTransportClient, RedisTransportSubscriber } from './clients.js';
 
 /**

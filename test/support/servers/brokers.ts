@@ -2,7 +2,7 @@ import { connect } from '@nats-io/transport-node';
 import { Redis } from 'ioredis';
 import type { Transport } from '../../../src/runtime/transport.js';
 import { NatsTransport } from '../../../src/transports/nats.js';
-import { RedisTransport } from '../../../src/transports/redis.js';
+import { RedisTransport } from '../../../src/transports/redis/redis.js';
 import { isInstalled } from '../debian.js';
 import { NATS, type Program, REDIS } from './server.js';
 

@@ -11,7 +11,7 @@ import { HttpTransport } from '../../../src/transports/http/http.js';
 import { settingsOf } from '../../../src/transports/http/options.js';
 import { NacosTransport } from '../../../src/transports/nacos/nacos.js';
 import { NatsTransport } from '../../../src/transports/nats.js';
-import { RedisTransport } from '../../../src/transports/redis.js';
+import { RedisTransport } from '../../../src/transports/redis/redis.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import { World } from '../../support/virtual/time.js';
 

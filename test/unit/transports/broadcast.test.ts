@@ -5,7 +5,7 @@ import { build } from 'esbuild';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { RaftRequest } from '../../../src/core/messages.js';
 import { BroadcastTransport, type BroadcastTransportChannel } from '../../../src/transports/broadcast.js';
-import type { BusMessage } from '../../../src/transports/shared/bus-message.js';
+import type { BusMessage } from '../../../src/transports/bus/bus-message.js';
 import type { RaftReply } from '../../../src/wire/replies.js';
 import { PATIENCE_MS } from '../../support/patience.js';
 import { slowTest } from '../../support/sweeps.js';

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { type BusListener, BusTransport } from '../../../src/transports/shared/bus.js';
+import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.js';
 import { fakeTimers } from '../../support/fake-timers.js';
 import { heapBytes } from '../../support/heap.js';
 import { settle } from '../../support/promises.js';

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Receive } from '../../../src/runtime/transport.js';
-import { type BusListener, BusTransport } from '../../../src/transports/shared/bus.js';
-import type { BusMessage } from '../../../src/transports/shared/bus-message.js';
+import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.js';
+import type { BusMessage } from '../../../src/transports/bus/bus-message.js';
 import { fakeTimers } from '../../support/fake-timers.js';
 import { settle } from '../../support/promises.js';
 import { answerPeer, cleanups, PEER, SNAPSHOT } from '../../support/transports/http.js';

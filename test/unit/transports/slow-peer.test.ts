@@ -3,6 +3,8 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { Socket } from 'node:net';
 import { setImmediate as turn } from 'node:timers/promises';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
+import { type BusListener, BusTransport } from '../../../src/transports/bus/bus.js';
+import type { BusMessage } from '../../../src/transports/bus/bus-message.js';
 import {
   MAX_OVERDUE,
   OVERDUE_MS,
@@ -11,8 +13,6 @@ import {
   RequestLimiter,
   THROTTLE_AT,
 } from '../../../src/transports/http/request-limiter.js';
-import { type BusListener, BusTransport } from '../../../src/transports/shared/bus.js';
-import type { BusMessage } from '../../../src/transports/shared/bus-message.js';
 import { WebSocketTransport } from '../../../src/transports/websocket/websocket.js';
 import {
   answerPeer,

@@ -1,21 +1,21 @@
 /** @module raftbeat/redis */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { checkOption, RaftError } from '../core/errors.js';
-import { BrokerBus } from './broker/broker-bus.js';
-import type { BusSecretOptions } from './broker/options.js';
-import { checkOtherOptions } from './broker/settings.js';
-import type { RedisTransportClient, RedisTransportSubscriber } from './redis/clients.js';
-import { RedisLink } from './redis/link.js';
+import { checkOption, RaftError } from '../../core/errors.js';
 import {
   type Broker,
   type BrokerListener,
   soleRecipient,
   subscribeWithTimeout,
   wellFormed,
-} from './shared/broker.js';
-import { BusTransport } from './shared/bus.js';
-import type { BusMessage } from './shared/bus-message.js';
+} from '../broker/broker.js';
+import { BrokerBus } from '../broker/broker-bus.js';
+import type { BusSecretOptions } from '../broker/options.js';
+import { checkOtherOptions } from '../broker/settings.js';
+import { BusTransport } from '../bus/bus.js';
+import type { BusMessage } from '../bus/bus-message.js';
+import type { RedisTransportClient, RedisTransportSubscriber } from './clients.js';
+import { RedisLink } from './link.js';
 
 export type { RedisTransportClient, RedisTransportSubscriber };
 

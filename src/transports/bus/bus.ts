@@ -4,8 +4,8 @@ import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
 import { BUS_LINK, type BusLink } from '../../runtime/health/bus-link.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
+import { RpcChannel, stopped } from '../shared/rpc-channel.js';
 import { type BusMessage, isAddressedTo, isBusMessage } from './bus-message.js';
-import { RpcChannel, stopped } from './rpc-channel.js';
 
 /** How often to check the liveness of peers with pending requests, and to tick the bus, in ms. */
 export const TICK_MS = 250;

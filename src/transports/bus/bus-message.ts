@@ -1,5 +1,5 @@
 import { isSameNodeId } from '../../core/node-id.js';
-import type { Frame } from './rpc-channel.js';
+import type { Frame } from '../shared/rpc-channel.js';
 
 /** The sender and recipients of a message. */
 export interface Envelope {
