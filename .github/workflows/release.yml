@@ -37,7 +37,8 @@ jobs:
         with:
           node-version: 24
       - run: npm ci
-      - run: npm audit --omit=dev
+      # `--include` overrides the setting in .npmrc.
+      - run: npm audit --omit=dev --include=prod
       - run: npm pkg set repository.type=git "repository.url=git+$GITHUB_SERVER_URL/$GITHUB_REPOSITORY.git"
       - run: npm pack
       - run: npx tsx test/compat/package/sbom.ts > sbom.cdx.json

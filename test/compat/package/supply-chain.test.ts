@@ -13,6 +13,7 @@ interface Locked {
   readonly integrity?: string;
   readonly resolved?: string;
   readonly dev?: boolean;
+  readonly hasInstallScript?: boolean;
 }
 
 const { '': _, ...locked }: Record<string, Locked> = JSON.parse(read('package-lock.json')).packages;
@@ -29,6 +30,13 @@ test('the lock file has integrity hashes and no registry URLs', () => {
     ([, { integrity, resolved }]) => !integrity?.startsWith('sha512-') || resolved !== undefined,
   );
   expect(loose).toEqual([]);
+});
+
+test('every install script is denied, so that npm ci does not warn about it', () => {
+  const denials = Object.keys(locked)
+    .filter((path) => locked[path]?.hasInstallScript)
+    .map((path) => [path.split('node_modules/').at(-1), false]);
+  expect(JSON.parse(read('package.json')).allowScripts).toEqual(Object.fromEntries(denials));
 });
 
 test('the bill of materials lists the runtime dependencies with their hashes', () => {
@@ -49,8 +57,8 @@ test('a release audits the dependencies before packing', () => {
   const steps: readonly { readonly run?: string }[] = parse(read('.github/workflows/release.yml')).jobs.pack
     .steps;
   const runs = steps.flatMap(({ run }) => run ?? []);
-  expect(runs).toContain('npm audit --omit=dev');
-  expect(runs.indexOf('npm audit --omit=dev')).toBeLessThan(runs.indexOf('npm pack'));
+  expect(runs).toContain('npm audit --omit=dev --include=prod');
+  expect(runs.indexOf('npm audit --omit=dev --include=prod')).toBeLessThan(runs.indexOf('npm pack'));
 });
 
 test('the CI publish job runs no dev dependencies, and every GitHub action is pinned', () => {
