@@ -131,11 +131,25 @@ function withHourlyRefresh(find: Find): Discovery {
   return discovery;
 }
 
+/** On macOS, `fs.watch` starts late and misses earlier changes, so this rewrites the file until an event arrives. */
+async function watching(path: string, rewrite: () => void): Promise<Discovery> {
+  const find = byFile(path);
+  let isWatching = false;
+  const watch = (changed: () => void) =>
+    find.watch!(() => {
+      isWatching = true;
+      changed();
+    });
+  const discovery = withHourlyRefresh(Object.assign(() => find(), { watch }));
+  expect(await discovery.members(1)).toEqual(['a:1']);
+  await expect.poll(() => isWatching || rewrite()).toBe(true);
+  return discovery;
+}
+
 test('discovery with byFile() rereads the peer file as soon as the file is modified or replaced', async () => {
   const path = join(newDirectory(), 'peers.json');
   writeFileSync(path, '["a:1"]');
-  const discovery = withHourlyRefresh(byFile(path));
-  expect(await discovery.members(1)).toEqual(['a:1']);
+  const discovery = await watching(path, () => writeFileSync(path, '["a:1"]'));
   writeFileSync(path, '["a:1", "b:1"]');
   expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
   writeFileSync(`${path}.new`, '["a:1", "b:1", "c:1"]');
@@ -148,17 +162,18 @@ test.skipIf(process.platform === 'win32')(
   'discovery with byFile() rereads the peer file as soon as Kubernetes updates the mounted volume',
   async () => {
     const directory = newDirectory();
-    const put = (version: string, text: string): void => {
+    let count = 0;
+    const put = (text: string): void => {
+      const version = `..${++count}`;
       mkdirSync(join(directory, version));
       writeFileSync(join(directory, version, 'peers.json'), text);
       symlinkSync(version, join(directory, '..new'));
       renameSync(join(directory, '..new'), join(directory, '..data'));
     };
-    put('..1', '["a:1"]');
+    put('["a:1"]');
     symlinkSync('..data/peers.json', join(directory, 'peers.json'));
-    const discovery = withHourlyRefresh(byFile(join(directory, 'peers.json')));
-    expect(await discovery.members(1)).toEqual(['a:1']);
-    put('..2', '["a:1", "b:1"]');
+    const discovery = await watching(join(directory, 'peers.json'), () => put('["a:1"]'));
+    put('["a:1", "b:1"]');
     expect(await discovery.members(2)).toEqual(['a:1', 'b:1']);
   },
 );

@@ -181,13 +181,16 @@ describe('A WebSocket request', () => {
     try {
       const asked = rejection(a.ask('b:1'));
       const [socket] = (await once(calls, 'connection')) as [Socket];
+      // Node drops a connection whose server speaks before the request.
+      await once(socket, 'data');
+      // The client resets the connection if it closes with unread data.
+      const closed = new Promise((resolve) => socket.on('error', () => {}).on('close', resolve));
       socket.write('HTTP/1.1 101 Switching Protocols\r\nx: ');
       const dripping = setInterval(() => socket.write('y'), 50);
       cleanups.push(() => clearInterval(dripping));
-      await once(socket, 'data');
       vi.advanceTimersByTime(5_000);
       expect((await asked).code).toBe('UNREACHABLE');
-      await once(socket, 'close');
+      await closed;
     } finally {
       vi.useRealTimers();
     }
