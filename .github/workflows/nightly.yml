@@ -1,4 +1,5 @@
-# The checks that take too long for each change.
+# The checks that take too long for each change. They would use up the free minutes of a private repository, so
+# the schedule runs them only in a public one. A manual start works anywhere.
 name: nightly
 on:
   schedule:
@@ -8,14 +9,16 @@ permissions:
   contents: read
 jobs:
   checks:
+    if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
     uses: ./.github/workflows/ci.yml
     with:
       full: true
   verify:
+    if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
     strategy:
       fail-fast: false
       matrix:
-        part: [coverage, seeded-bugs, nacos, chaos, benchmarks, postgres-14, postgres-18]
+        part: [coverage, seeded-bugs, nacos, chaos, benchmarks, postgres-14, postgres-18, newest]
     runs-on: ubuntu-latest
     container:
       image: node:24-bookworm
@@ -33,6 +36,7 @@ jobs:
       - run: npm run verify -- ${{ matrix.part }}
   # One job per part, because the larger parts have thousands of mutants each.
   mutation:
+    if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
     strategy:
       fail-fast: false
       matrix:

@@ -112,6 +112,15 @@ test.each([
   expect(check).toMatchObject({ status, stdout: status === 0 ? '' : expect.stringContaining(version) });
 });
 
+test.each(Object.keys(nightly))(
+  'the schedule starts the nightly job %s only in a public repository',
+  (job) => {
+    expect(nightly[job].if).toBe(
+      "github.event_name != 'schedule' || github.event.repository.visibility == 'public'",
+    );
+  },
+);
+
 test('the nightly workflow runs every part of mutation testing', () => {
   const { status, stderr } = tsx('test/verification/mutation/run.ts', '--part', 'none');
   expect(status).toBe(2);
