@@ -3,7 +3,10 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { availableParallelism } from 'node:os';
 import { stripVTControlCharacters } from 'node:util';
+import { ignoreShellSettings } from './support/shell-settings.js';
 import { tarball } from './support/tarball.js';
+
+ignoreShellSettings();
 
 interface Part {
   readonly about: string;
@@ -176,6 +179,12 @@ const PARTS: Readonly<Record<string, Part>> = {
   },
   'postgres-14': onPostgres('14'),
   'postgres-18': onPostgres('18'),
+  newest: {
+    about: 'the tests of the optional peers and client libraries, on their newest releases',
+    needs: 'Node 24, and the servers of brokers, replicas and records',
+    minutes: 15,
+    commands: ['node --import tsx test/compat/newest/run.ts'],
+  },
   browser: {
     about:
       'an election in a browser, the status page, the playground and the documentation site with its API reference',

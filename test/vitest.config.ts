@@ -5,7 +5,10 @@ import { defineConfig } from 'vitest/config';
 import { FULL_ONLY, IS_BRIEF } from './support/brief.js';
 import { withholdExtraCertificates } from './support/extra-certificates.js';
 import { LongFirst } from './support/sequencer.js';
+import { ignoreShellSettings } from './support/shell-settings.js';
 
+ignoreShellSettings();
+process.env['NODE_ENV'] = 'test';
 withholdExtraCertificates();
 
 const { exports } = JSON.parse(readFileSync(new URL('../package.json', import.meta.url), 'utf8'));

@@ -7,6 +7,9 @@ import { areInstalled } from '../support/debian.js';
 import { findKubernetes } from '../support/servers/kubernetes.js';
 import { findMongo } from '../support/servers/mongo.js';
 import { findMysql } from '../support/servers/mysql.js';
+import { ignoreShellSettings } from '../support/shell-settings.js';
+
+ignoreShellSettings();
 
 interface Part {
   /** The programs to build: the benchmark, then its child processes. */

@@ -20,7 +20,7 @@ const REQUEST_TIMEOUT_MS = 10_000;
  */
 const DISKS = existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
 /** An optional build of raftbeat to test instead of the source code in this repository. */
-const { RAFTBEAT_DIST = '' } = process.env;
+const { NACOS_PEER_DIST = '' } = process.env;
 
 /** A cluster of raftbeat nodes and emulated Nacos peers, each with its own process and store. */
 export class MixedCluster implements AsyncDisposable {
@@ -51,7 +51,7 @@ export class MixedCluster implements AsyncDisposable {
     await Promise.all(
       ips.map(async (ip) => {
         const program = fileURLToPath(new URL(`${this.kindOf(ip)}.ts`, import.meta.url));
-        const child = fork(program, [ip, this.ips.join(), this.#diskOf(ip), RAFTBEAT_DIST], {
+        const child = fork(program, [ip, this.ips.join(), this.#diskOf(ip), NACOS_PEER_DIST], {
           execArgv: ['--import', 'tsx'],
         });
         this.#running.set(ip, child);

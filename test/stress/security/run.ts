@@ -3,8 +3,11 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { parseArgs } from 'node:util';
+import { ignoreShellSettings } from '../../support/shell-settings.js';
 import { COSTLY_INPUTS, type CostlyInput } from './costly.js';
 import type { Cost } from './target.js';
+
+ignoreShellSettings();
 
 const { values } = parseArgs({
   options: { only: { type: 'string', default: '' }, rounds: { type: 'string', default: '9' } },

@@ -2,8 +2,11 @@
 // npx tsx test/stress/soak/run.ts [--minutes N] [--json FILE]
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { ignoreShellSettings } from '../../support/shell-settings.js';
 import { rises } from './slope.js';
 import { type SoakResult, soak } from './soak.js';
+
+ignoreShellSettings();
 
 const { values } = parseArgs({
   options: { minutes: { type: 'string', default: '120' }, json: { type: 'string' } },
