@@ -180,3 +180,11 @@ export function rejectUpgrade(socket: Duplex, reply: ErrorFields): void {
   socket.once('finish', () => socket.destroy());
   socket.end(`${head.join('\r\n')}\r\n\r\n${body}`);
 }
+
+export const NOT_RUNNING: ErrorReply = { code: 'NOT_RUNNING', message: 'node is not running' };
+
+export function pathnameOf(req: IncomingMessage & { originalUrl?: string }): string {
+  // Express strips the mount path from `url`.
+  const [pathname = ''] = (req.originalUrl ?? req.url ?? '').split('?', 1);
+  return pathname;
+}

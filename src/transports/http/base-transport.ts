@@ -1,5 +1,5 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
-import { type ErrorReply, RaftError } from '../../core/errors.js';
+import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { withoutAdminCommands } from '../../node/controller.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
@@ -9,6 +9,8 @@ import type { Receive, RequestOptions, Transport } from '../../runtime/transport
 import {
   closeAfter,
   jsonResponse,
+  NOT_RUNNING,
+  pathnameOf,
   type RequestHandler,
   rejectUpgrade,
   send,
@@ -239,16 +241,8 @@ export abstract class BaseHttpTransport implements Transport {
   }
 }
 
-function pathnameOf(req: IncomingMessage & { originalUrl?: string }): string {
-  // Express strips the mount path from `url`.
-  const [pathname = ''] = (req.originalUrl ?? req.url ?? '').split('?', 1);
-  return pathname;
-}
-
 async function shutDown({ listener, client, inbound }: Running): Promise<void> {
   client.close();
   const drained = inbound.close();
   await (listener?.close(drained) ?? drained);
 }
-
-const NOT_RUNNING: ErrorReply = { code: 'NOT_RUNNING', message: 'node is not running' };

@@ -8,10 +8,20 @@ import { createServer as createHttpsServer, type Server as TlsServer } from 'nod
 import type { Socket } from 'node:net';
 import type { TlsOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.js';
-import { closeAfter, type RequestHandler, rejectUpgrade, type UpgradeHandler } from './base-handler.js';
+import {
+  closeAfter,
+  jsonResponse,
+  NOT_RUNNING,
+  pathnameOf,
+  type RequestHandler,
+  rejectUpgrade,
+  send,
+  type UpgradeHandler,
+} from './base-handler.js';
 import { CLIENT_IDLE_MS } from './client.js';
 import { ConnectionTracker } from './connections.js';
 import type { HttpTransportOptions } from './options.js';
+import { type StoppedPath, StoppedPaths } from './stopped-paths.js';
 import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 
 /**
@@ -146,8 +156,8 @@ const sharedServers = new WeakMap<Server | TlsServer, SharedServer>();
 class SharedServer {
   readonly #server: Server | TlsServer;
   readonly #mounted = new Map<string, Mounted>();
-  /** The last transport that stopped at each path. Its peers keep calling, which must not keep the server open. */
-  readonly #stopped = new Map<string, Mounted>();
+  /** The peers of a stopped transport keep calling, which must not keep the server open. */
+  readonly #stopped = new StoppedPaths();
   /**
    * Receives the upgrade requests that no transport accepted. Rejects them, unless the application has its
    * own `upgrade` listener.
@@ -192,7 +202,7 @@ class SharedServer {
   remove(mounted: Mounted): void {
     if (this.#mounted.get(mounted.path) !== mounted) return;
     this.#mounted.delete(mounted.path);
-    this.#stopped.set(mounted.path, mounted);
+    this.#stopped.add(mounted.path, { tookUpgrades: mounted.upgrade !== undefined });
     this.#listenForUpgrades();
   }
 
@@ -201,24 +211,23 @@ class SharedServer {
    * unless it has no listener. Returns whether the request has been answered.
    */
   #dismissPeer(...[req, res]: Parameters<RequestListener>): boolean {
-    const stopped = this.#stoppedOwner(req);
-    if (stopped === undefined) return false;
+    if (this.#stoppedPath(req) === undefined) return false;
     closeAfter(res);
     if (this.#server.listenerCount('request') > 0) return false;
-    stopped.handler(req, res);
+    send(res, jsonResponse(NOT_RUNNING));
     return true;
   }
 
-  /** Returns the stopped transport that a request is for, unless a running transport serves its path. */
-  #stoppedOwner(req: IncomingMessage): Mounted | undefined {
+  /** Returns the stopped path that a request is for, unless a running transport serves the request. */
+  #stoppedPath(req: IncomingMessage): StoppedPath | undefined {
     const isOwner = ({ owns }: Mounted): boolean => owns(req);
-    const stopped = [...this.#stopped.values()].find(isOwner);
+    const stopped = this.#stopped.find(pathnameOf(req));
     return stopped === undefined || [...this.#mounted.values()].some(isOwner) ? undefined : stopped;
   }
 
   #takeUpgrade(args: Parameters<UpgradeHandler>): boolean {
     const [req] = args;
-    if (this.#stoppedOwner(req)?.upgrade !== undefined) closeUnlessAnswered(req.socket);
+    if (this.#stoppedPath(req)?.tookUpgrades) closeUnlessAnswered(req.socket);
     return [...this.#mounted.values()].some(({ upgrade }) => upgrade?.(...args));
   }
 

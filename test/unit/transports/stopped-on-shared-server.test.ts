@@ -5,6 +5,7 @@ import { NacosTransport } from 'raftbeat/nacos';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, test, vi } from 'vitest';
 import { fakeTimers } from '../../support/fake-timers.js';
+import { heapBytes } from '../../support/heap.js';
 import { answerPeer, cleanups, dial, listening, send, serve } from '../../support/transports/http.js';
 
 const app: RequestListener = (_req, res) => void res.end('theirs');
@@ -67,3 +68,35 @@ test.each([
     expect(socket.destroyed).toBe(isClosed);
   },
 );
+
+test('each stopped path covers the URLs under it, and no others', async () => {
+  const server = createServer(app);
+  const ip = await listening(server);
+  for (const path of ['/rooms/10', '/a']) await (await serve({ server, path })).transport.stop();
+  for (const url of ['/rooms/10', '/rooms/10?x', '/rooms/10/datum/commit', '/a/'])
+    expect(await connectionAfter(ip, url), url).toBe('close');
+  for (const url of ['/rooms', '/rooms/1', '/rooms/100/peer', '/b/a'])
+    expect(await connectionAfter(ip, url), url).toBe('keep-alive');
+});
+
+test('a server without a listener answers for a stopped transport', async () => {
+  const server = createServer();
+  const ip = await listening(server);
+  await (await serve({ server })).transport.stop();
+  expect(await send(ip, '/raft/peer')).toMatchObject({ status: 503, body: { code: 'NOT_RUNNING' } });
+});
+
+test('the server does not keep a stopped transport in memory', async () => {
+  const server = createServer(app);
+  const ip = await listening(server);
+  const startAndStop = async (Transport: typeof HttpTransport | typeof NacosTransport) => {
+    const transport = new Transport({ server, path: `/${Transport.name}` });
+    await transport.start(ip, answerPeer);
+    await transport.stop();
+    return new WeakRef(transport);
+  };
+  const references = await Promise.all([HttpTransport, WebSocketTransport, NacosTransport].map(startAndStop));
+  await new Promise(setImmediate);
+  heapBytes();
+  expect(references.filter((reference) => reference.deref())).toHaveLength(0);
+});
