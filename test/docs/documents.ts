@@ -12,6 +12,7 @@ export const ROOT: string = fileURLToPath(new URL('../../', import.meta.url));
  * - `postgres`, `mysql` and `mongodb`: a service that needs `DATABASE_URL`. On PostgreSQL, the page's
  *   `sql setup` block runs first, and a recipe without a pool gets the setup of postgres.md.
  * - `pod`: a service that needs a Kubernetes service account.
+ * - `tls`: a service that needs certificate files, which `certificates.test.ts` renews.
  * - `cluster`: a service that is started three times, with the variables that its page gives.
  * - `express`: a node with its own transport, which `express-transport.test.ts` runs under faults.
  * - `vitest`: a test file.
@@ -24,6 +25,7 @@ const KINDS = [
   'mysql',
   'mongodb',
   'pod',
+  'tls',
   'cluster',
   'express',
   'vitest',

@@ -11,6 +11,8 @@ export interface RaftWarning {
    *   unable to win an election. The message includes the cause.
    * - `CERTIFICATE_EXPIRED`: the transport's `tls.cert` has expired. Open connections still work, but new
    *   ones fail.
+   * - `CERTIFICATE_NOT_RELOADED`: `tls.reloadCallback` has failed three times in a row, so the transport still
+   *   uses its previous certificate.
    * - `CUT_OFF`: this node's own messages no longer come back from its bus, or its Redis server has become a
    *   replica. The warning appears once per outage, and at most once a minute.
    * - `DISCOVERY_STALLED`: discovery cannot find the expected peers, `follow` cannot apply a membership change,
@@ -93,6 +95,7 @@ export interface RaftWarning {
     | 'BAD_SIGNATURE'
     | 'CANNOT_SEND'
     | 'CERTIFICATE_EXPIRED'
+    | 'CERTIFICATE_NOT_RELOADED'
     | 'CUT_OFF'
     | 'DISCOVERY_STALLED'
     | 'EMPTY_STORE'

@@ -30,8 +30,9 @@ import {
   settingsOf,
   validate,
 } from './options.js';
-import { OwnCertificate, watchExpiry } from './own-certificate.js';
+import { OwnCertificate } from './own-certificate.js';
 import { type HttpListener, listenerFor } from './server.js';
+import { TlsReloader } from './tls-reloader.js';
 import { checkEndpoint } from './wire.js';
 
 /** The parts of a running transport. */
@@ -58,8 +59,6 @@ interface Running extends HttpParts {
   /** Set if the transport has declared the node as open to any client. */
   readonly undeclare: (() => void) | null;
   readonly listener: HttpListener | null;
-  readonly certificate: OwnCertificate | null;
-  readonly expiryTimer: NodeJS.Timeout | undefined;
   readonly warn: (warning: RaftWarning) => void;
 }
 
@@ -70,6 +69,8 @@ export abstract class BaseHttpTransport implements Transport {
   readonly #options: HttpTransportOptions;
   /** @internal */
   protected readonly supportsSecret: boolean = true;
+  readonly #certificate = new OwnCertificate();
+  #reloader: TlsReloader | null = null;
   #hasWarnedOfExposure = false;
   #running: Running | null = null;
   /** Serializes starts and stops: a restart must wait until the port is released. */
@@ -127,10 +128,9 @@ export abstract class BaseHttpTransport implements Transport {
   request(to: string, request: RaftRequest, options: RequestOptions): Promise<unknown> {
     if (this.#running === null)
       return Promise.reject(new RaftError('NOT_RUNNING', 'transport is not running'));
-    const { client, certificate } = this.#running;
-    const reply = client.request(to, request, options.signal);
-    if (certificate === null) return reply;
-    return reply.catch((error: unknown) => Promise.reject(certificate.explain(error, to)));
+    const reply = this.#running.client.request(to, request, options.signal);
+    if (this.#options.tls === undefined) return reply;
+    return reply.catch((error: unknown) => Promise.reject(this.#certificate.explain(error, to)));
   }
 
   /**
@@ -158,7 +158,9 @@ export abstract class BaseHttpTransport implements Transport {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
     for (const warning of optionWarnings(this.#options)) warn(warning);
-    const settings = settingsOf(this.#options);
+    this.#reloader ??= TlsReloader.of(this.#options.tls);
+    const tls = this.#reloader?.options ?? this.#options.tls;
+    const settings = { ...settingsOf(this.#options), ...(tls && { tls }) };
     const parts = this.assemble(local, this.#withAdminRules(receive), settings, warn);
     const upgrade = parts.inbound.upgrade === undefined ? undefined : this.acceptLink;
     const onListening = (server: Server): void => this.#warnIfExposed(exposedAddressOfServer(server));
@@ -168,21 +170,19 @@ export abstract class BaseHttpTransport implements Transport {
     const running = {
       ...parts,
       warn,
-      certificate: OwnCertificate.of(this.#options.tls),
-      listener: listenerFor(this.#options, settings.address(local), mounted),
+      listener: listenerFor(this.#options, settings.tls, settings.address(local), mounted),
       undeclare: isUnauthenticated(this.#options) ? declareOpen(local) : null,
-      expiryTimer: watchExpiry(this.#options.tls, warn),
     };
     this.#running = running;
     const opened = this.#lifecycle.then(() => running.listener?.open());
     this.#lifecycle = opened.catch(() => {});
+    if (tls !== undefined) this.#certificate.start(tls, running.listener?.tls, warn);
+    this.#reloader?.start((options) => running.listener?.setSecureContext?.(options), warn);
     try {
       await opened;
     } catch (error) {
       if (this.#running === running) {
-        this.#running = null;
-        running.undeclare?.();
-        clearInterval(running.expiryTimer);
+        this.#markStopped();
         running.client.close();
         await running.inbound.close();
       }
@@ -194,9 +194,7 @@ export abstract class BaseHttpTransport implements Transport {
   /** Gives in-flight responses 250 ms to finish, then stops. Resolves once the port is released. */
   stop(): Promise<void> {
     const running = this.#running;
-    this.#running = null;
-    running?.undeclare?.();
-    clearInterval(running?.expiryTimer);
+    this.#markStopped();
     if (running !== null) this.#lifecycle = this.#lifecycle.then(() => shutDown(running));
     return this.#lifecycle;
   }
@@ -208,6 +206,13 @@ export abstract class BaseHttpTransport implements Transport {
     settings: HttpSettings,
     warn: (warning: RaftWarning) => void,
   ): HttpParts;
+
+  #markStopped(): void {
+    this.#running?.undeclare?.();
+    this.#running = null;
+    this.#certificate.stop();
+    this.#reloader?.stop();
+  }
 
   #withAdminRules(receive: Receive): Receive {
     const { secret, remoteOrders = secret !== undefined } = this.#options;

@@ -4,12 +4,19 @@ import type { ServerResponse } from 'node:http';
 import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { hasMethods } from '../../runtime/options/options.js';
-import type { HttpTransportOptions } from './options.js';
+import { isEmpty } from './credentials.js';
+import type { HttpTlsOptions, HttpTransportOptions } from './options.js';
 
 const IF_UNDEFINED = { host: 'all interfaces', port: 'a random port' } as const;
 
-export function optionWarnings({ bind, server }: HttpTransportOptions): readonly RaftWarning[] {
-  return [...ignoredBindWarnings(bind), ...undefinedBindWarnings(bind), ...serverWarnings(server)];
+export function optionWarnings({ bind, server, tls }: HttpTransportOptions): readonly RaftWarning[] {
+  return [
+    ...ignoredBindWarnings(bind),
+    ...undefinedBindWarnings(bind),
+    ...serverWarnings(server),
+    ...emptyCaWarnings(tls),
+    ...reloadWarnings(tls),
+  ];
 }
 
 export function ignoredBindWarnings(bind: unknown): readonly RaftWarning[] {
@@ -32,6 +39,20 @@ function serverWarnings(server: unknown): readonly RaftWarning[] {
   if (!hasMethods(server, 'use') || hasMethods(server, 'address')) return [];
   const message =
     'server is an Express or Koa application instead of an http.Server, so it passes no requests to this node. Pass the server that app.listen() or http.createServer() returns';
+  return [{ code: 'SUSPICIOUS_VALUE', message }];
+}
+
+function emptyCaWarnings(tls: HttpTlsOptions | undefined): readonly RaftWarning[] {
+  if (tls?.requestCert !== true || !isEmpty(tls.ca)) return [];
+  const message =
+    "tls.ca is empty, so Node trusts either no peer or all of its default CAs. In the second case, anyone with a public certificate can act as a cluster member. Pass the contents of your cluster's CA file";
+  return [{ code: 'SUSPICIOUS_VALUE', message }];
+}
+
+function reloadWarnings(tls: HttpTlsOptions | undefined): readonly RaftWarning[] {
+  if (!tls?.reloadCallback || typeof tls.reloadCallback === 'function') return [];
+  const message =
+    'tls.reloadCallback is not a function, so this node never reloads its certificate. Pass the function itself, without calling it';
   return [{ code: 'SUSPICIOUS_VALUE', message }];
 }
 

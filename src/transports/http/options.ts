@@ -118,7 +118,8 @@ export interface HttpTransportOptions {
    * every endpoint, including `GET`. With `server` or `listen: false`, these options apply only to
    * outgoing requests.
    *
-   * The `CERTIFICATE_EXPIRED` warning covers a single `cert`, but not a `pfx`, a CA or your own server's certificate.
+   * The `CERTIFICATE_EXPIRED` warning covers a single `cert`, even if only `server` still presents it. It does not
+   * cover a `pfx`, a CA or your server's other certificates.
    *
    * @default plain HTTP, unless `server` is an HTTPS server
    */
@@ -148,6 +149,21 @@ export interface HttpTlsOptions extends SecureContextOptions {
    * @default each peer's host
    */
   readonly servername?: string;
+
+  /**
+   * Returns the current `key`, `cert`, `ca`, `crl`, `pfx` or `passphrase`, so that a renewal needs no restart.
+   * Omitted fields keep their values. It is called at each start and every 5 s, so read files or a cache instead
+   * of requesting a certificate. Calls never overlap, so give a network call a timeout.
+   *
+   * A change applies to new connections; open ones stay. Renew a shared `server` yourself.
+   *
+   * An error, a pending call, or an empty, truncated, mismatched or expired result changes nothing. The third in
+   * a row causes a `CERTIFICATE_NOT_RELOADED` warning. The dates in a `pfx` are not checked. A bundle that is cut
+   * between two certificates looks complete, and is used until the next call.
+   *
+   * @default none
+   */
+  readonly reloadCallback?: () => SecureContextOptions | Promise<SecureContextOptions>;
 }
 
 /** Transport options with defaults applied. */

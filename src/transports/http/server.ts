@@ -4,9 +4,9 @@ import {
   type RequestListener,
   type Server,
 } from 'node:http';
-import { createServer as createHttpsServer, type Server as TlsServer } from 'node:https';
+import { createServer as createHttpsServer, Server as TlsServer } from 'node:https';
 import type { Socket } from 'node:net';
-import type { TlsOptions } from 'node:tls';
+import type { SecureContextOptions, TlsOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.js';
 import {
   closeAfter,
@@ -21,6 +21,7 @@ import {
 import { CLIENT_IDLE_MS } from './client.js';
 import { ConnectionTracker } from './connections.js';
 import type { HttpTransportOptions } from './options.js';
+import type { ServedTls } from './own-certificate.js';
 import { type StoppedPath, StoppedPaths } from './stopped-paths.js';
 import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 
@@ -31,6 +32,9 @@ import { checkEndpoint, type Endpoint, parseEndpoint } from './wire.js';
 const SLOW_CLIENT_MS = 5_000;
 
 export interface HttpListener {
+  readonly tls: ServedTls;
+  /** Replaces the TLS options for new connections. The application's server is never changed. */
+  setSecureContext?(options: SecureContextOptions): void;
   open(): Promise<void>;
   /**
    * Stops accepting requests, and closes the connections after `drained` resolves. The returned promise
@@ -57,7 +61,8 @@ interface Mounted {
  * its own routing of requests to the handler.
  */
 export function listenerFor(
-  { server, listen = server === undefined, bind, tls }: HttpTransportOptions,
+  { server, listen = server === undefined, bind }: HttpTransportOptions,
+  tls: TlsOptions | null,
   local: string,
   mounted: Mounted,
 ): HttpListener | null {
@@ -65,7 +70,7 @@ export function listenerFor(
   if (!listen) return null;
   if (bind?.host === undefined || bind.port === undefined) checkEndpoint('ip', local);
   const own = { ...parseEndpoint(local), ...bind } as Endpoint;
-  return new OwnServer(own, tls ?? null, mounted);
+  return new OwnServer(own, tls, mounted);
 }
 
 class OwnServer implements HttpListener {
@@ -101,6 +106,14 @@ class OwnServer implements HttpListener {
     });
   }
 
+  get tls(): ServedTls {
+    return { kind: 'ownServer', options: this.#server as SecureContextOptions };
+  }
+
+  setSecureContext(options: SecureContextOptions): void {
+    if (this.#server instanceof TlsServer) this.#server.setSecureContext(options);
+  }
+
   open(): Promise<void> {
     const { host, port } = this.#endpoint;
     return new Promise((resolve, reject) => {
@@ -132,6 +145,7 @@ function mount(server: Server | TlsServer, mounted: Mounted): HttpListener {
   sharedServers.set(server, shared);
   const onListening = (): void => mounted.onListening(server);
   return {
+    tls: { kind: 'sharedServer', options: server as SecureContextOptions },
     open: async () => {
       shared.add(mounted);
       if (server.listening) onListening();

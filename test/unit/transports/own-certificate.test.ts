@@ -1,3 +1,4 @@
+import { RaftError } from 'raftbeat';
 import { type HttpTlsOptions, HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -53,5 +54,9 @@ test.each<[string, HttpTlsOptions]>([
   ['among several', { cert: [SERVER_ONLY.cert, pem('server.crt')] }],
   ['that is unreadable', { cert: 'text' }],
 ])('a certificate %s is not judged', (_, tls) => {
-  expect(OwnCertificate.of({ ...SERVER_ONLY, requestCert: true, ...tls })).toBeNull();
+  const certificate = new OwnCertificate();
+  certificate.start({ ...SERVER_ONLY, requestCert: true, ...tls }, undefined, () => {});
+  onTestFinished(() => certificate.stop());
+  const error = new RaftError('UNREACHABLE', 'b cannot be reached');
+  expect(certificate.explain(error, 'b')).toBe(error);
 });

@@ -89,7 +89,9 @@ test('a server without a listener answers for a stopped transport', async () => 
 test('the server does not keep a stopped transport in memory', async () => {
   const server = createServer(app);
   const ip = await listening(server);
-  const startAndStop = async (Transport: typeof HttpTransport | typeof NacosTransport) => {
+  const startAndStop = async (
+    Transport: typeof HttpTransport | typeof WebSocketTransport | typeof NacosTransport,
+  ) => {
     const transport = new Transport({ server, path: `/${Transport.name}` });
     await transport.start(ip, answerPeer);
     await transport.stop();

@@ -1,0 +1,73 @@
+// Reads and checks TLS credentials. Node accepts several broken ones, and then fails or trusts the wrong peers.
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { createSecureContext, type SecureContextOptions } from 'node:tls';
+
+const FIELDS = ['key', 'cert', 'ca', 'crl', 'pfx', 'passphrase'] as const;
+const PEM_BLOCK = /-----BEGIN ([A-Z\d ]+)-----[^-]*-----END \1-----/g;
+/** A marker, or the start of a marker at the end of the text. */
+const PEM_FRAGMENT = /-----(?:BEGIN|END)|\n-[-A-Z]*$/;
+
+/** Copies the credentials that `source` defines, so that a later change to its arrays or buffers can be seen. */
+export function credentialsOf(source: SecureContextOptions | undefined): SecureContextOptions {
+  const entries = FIELDS.map((field) => [field, copyOf(source?.[field])]);
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+}
+
+function copyOf(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(copyOf);
+  return ArrayBuffer.isView(value) ? Buffer.from(value as Uint8Array) : value;
+}
+
+/** Whether a credential is defined, but has no content. */
+export function isEmpty(value: unknown): boolean {
+  return value !== undefined && [value].flat().join('').trim() === '';
+}
+
+/** @throws Error with the reason if the credentials in `changes` cannot replace those in `current` */
+export function checkCredentials(current: SecureContextOptions, changes: SecureContextOptions): void {
+  const empty = FIELDS.find((field) => field !== 'passphrase' && isEmpty(changes[field]));
+  if (empty !== undefined) throw new Error(`${empty} is empty`);
+  if (![changes.ca ?? []].flat().map(String).every(isCompleteBundle))
+    throw new Error('ca is not a complete list of PEM certificates');
+  const options = { ...current, ...changes };
+  createSecureContext(options);
+  const certificate = readCertificate(options);
+  if (certificate === null) return;
+  // OpenSSL keeps one key per algorithm, so it does not compare an RSA key with an ECDSA certificate.
+  if (!hasKeyFor(certificate, options)) throw new Error('key does not belong to cert');
+  const { validFrom, validTo } = certificate;
+  if (Date.now() < Date.parse(validFrom) || hasExpired(certificate))
+    throw new Error(`cert is valid only from ${validFrom} to ${validTo}`);
+}
+
+function isCompleteBundle(text: string): boolean {
+  const certificates = text.match(PEM_BLOCK)?.filter((block) => block.endsWith('CERTIFICATE-----')) ?? [];
+  return (
+    certificates.length > 0 &&
+    certificates.every((cert) => readCertificate({ cert }) !== null) &&
+    !PEM_FRAGMENT.test(text.replace(PEM_BLOCK, ''))
+  );
+}
+
+function hasKeyFor(certificate: X509Certificate, options: SecureContextOptions): boolean {
+  return [options.key ?? []].flat().some((key) => {
+    const { pem, passphrase = options.passphrase } =
+      typeof key === 'object' && 'pem' in key ? key : { pem: key };
+    return certificate.checkPrivateKey(createPrivateKey({ key: pem, passphrase }));
+  });
+}
+
+export function hasExpired({ validTo }: X509Certificate): boolean {
+  return Date.now() >= Date.parse(validTo);
+}
+
+/** Returns the certificate that these options present, or null if that is unknown. */
+export function readCertificate({ cert, pfx }: SecureContextOptions): X509Certificate | null {
+  const [pem, ...others] = [cert].flat();
+  if (pem === undefined || others.length > 0 || pfx !== undefined) return null;
+  try {
+    return new X509Certificate(pem);
+  } catch {
+    return null; // Node reports an unreadable certificate when it is used.
+  }
+}

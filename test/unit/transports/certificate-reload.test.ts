@@ -1,0 +1,237 @@
+import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:https';
+import { type ConnectionOptions, connect, type SecureContextOptions } from 'node:tls';
+import { type HttpTlsOptions, HttpTransport } from 'raftbeat/http';
+import { NacosTransport } from 'raftbeat/nacos';
+import { WebSocketTransport } from 'raftbeat/websocket';
+import { beforeEach, expect, test, vi } from 'vitest';
+import { fakeTimers } from '../../support/fake-timers.js';
+import { freeAddress } from '../../support/ports.js';
+import { answerPeer, ask, cleanups, listening, member, pem, send } from '../../support/transports/http.js';
+
+const NEXT = { key: pem('stranger.key'), cert: pem('stranger.crt') };
+const [FIRST_NAME, NEXT_NAME] = ['raftbeat test server', 'raftbeat test stranger'];
+const CA = pem('ca.crt').toString();
+
+beforeEach(() => {
+  fakeTimers({ toFake: ['Date', 'setInterval', 'clearInterval'] });
+});
+const reloads = (count: number) => vi.advanceTimersByTimeAsync(count * 5_000);
+
+async function start(
+  tls: HttpTlsOptions,
+  Transport: typeof HttpTransport | typeof WebSocketTransport | typeof NacosTransport = HttpTransport,
+) {
+  const ip = await freeAddress();
+  const transport = new Transport({ tls: Object.freeze({ ...member(), ...tls }) });
+  cleanups.push(() => transport.stop());
+  const warnings: string[] = [];
+  const restart = async () => {
+    await transport.stop();
+    await transport.start(ip, answerPeer, undefined, ({ code, message }) =>
+      warnings.push(`${code}: ${message}`),
+    );
+  };
+  await restart();
+  return { ip, transport, warnings, restart };
+}
+
+async function handshake(ip: string, options: ConnectionOptions = {}) {
+  const [host, port] = ip.split(':');
+  const socket = connect({ host, port: Number(port), ...member(), rejectUnauthorized: false, ...options });
+  cleanups.push(() => socket.destroy());
+  await once(
+    socket.on('error', () => {}),
+    'secureConnect',
+  );
+  return socket;
+}
+
+const servedName = async (ip: string) => (await handshake(ip)).getPeerCertificate().subject.CN;
+
+test.each(Object.entries({ HttpTransport, WebSocketTransport, NacosTransport }))(
+  '%s switches its server and its clients, and keeps the result across a restart',
+  async (_, Transport) => {
+    const reloadCallback = vi.fn<() => SecureContextOptions>(member);
+    const { ip, transport, warnings, restart } = await start({ reloadCallback }, Transport);
+    const peer = createServer({ ...member(), requestCert: true, rejectUnauthorized: false });
+    const peerIp = await listening(peer);
+    const names = async () => {
+      const asked = ask(transport, peerIp).catch(() => {});
+      const [socket] = await once(peer, 'secureConnection');
+      const client = socket.getPeerCertificate().subject.CN;
+      socket.destroy();
+      await asked;
+      return { client, server: await servedName(ip) };
+    };
+    expect(await servedName(ip)).toBe(FIRST_NAME);
+    reloadCallback.mockReturnValue(NEXT);
+    await reloads(1);
+    expect(await names()).toEqual({ client: NEXT_NAME, server: NEXT_NAME });
+    reloadCallback.mockReturnValue({});
+    await restart();
+    expect(await names()).toEqual({ client: NEXT_NAME, server: NEXT_NAME });
+    expect(warnings).toEqual([]);
+  },
+);
+
+test('a reload keeps the omitted and the other options', async () => {
+  const reloadCallback = () => ({ ...NEXT, ca: undefined, passphrase: '', minVersion: 'TLSv1.2' as const });
+  const { ip } = await start({ requestCert: true, minVersion: 'TLSv1.3', reloadCallback });
+  expect(await send(ip, '/other', { ...member(), ca: NEXT.cert })).toMatchObject({ status: 404 });
+  await expect(send(ip, '/other', { ...NEXT, ca: NEXT.cert })).rejects.toThrow();
+  await expect(handshake(ip, { maxVersion: 'TLSv1.2' })).rejects.toThrow('protocol version');
+});
+
+test('a CA that is added to the same array is trusted', async () => {
+  const ca = [`# ----- The first CA -----\r\n${CA.replaceAll('\n', '\r\n')}`];
+  const { ip } = await start({ ca, requestCert: true, reloadCallback: () => ({ ca }) });
+  await expect(send(ip, '/other', { ...member(), ...NEXT })).rejects.toThrow();
+  ca.push(NEXT.cert.toString());
+  await reloads(1);
+  expect(await send(ip, '/other', { ...member(), ...NEXT })).toMatchObject({ status: 404 });
+});
+
+test('only a change invalidates earlier sessions, and it closes no connection', async () => {
+  const reloadCallback = vi.fn<() => SecureContextOptions>(member);
+  const { ip, restart } = await start({
+    ticketKeys: Buffer.alloc(48),
+    maxVersion: 'TLSv1.2',
+    reloadCallback,
+  });
+  const open = await handshake(ip);
+  const session = open.getSession();
+  const isResumed = async () => (await handshake(ip, { session })).isSessionReused();
+  await reloads(1);
+  expect(await isResumed()).toBe(true);
+  reloadCallback.mockReturnValue(NEXT);
+  await reloads(1);
+  expect(await isResumed()).toBe(false);
+  open.write('GET /other HTTP/1.1\r\nHost: a\r\n\r\n');
+  expect(String(await once(open, 'data'))).toContain('404');
+  await restart();
+  expect(await isResumed()).toBe(false);
+});
+
+const OTHER_KEY = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' });
+const ENCRYPTED_KEY = createPrivateKey(NEXT.key).export({
+  type: 'pkcs8',
+  format: 'pem',
+  cipher: 'aes-128-cbc',
+  passphrase: 'open',
+});
+
+test.each<[string, SecureContextOptions]>([
+  ['an encrypted key', { key: ENCRYPTED_KEY, passphrase: 'open' }],
+  ['a key object', { key: [{ pem: ENCRYPTED_KEY, passphrase: 'open' }] }],
+  ['one of several keys', { key: [OTHER_KEY, NEXT.key] }],
+  ['several certificates', { cert: [NEXT.cert, NEXT.cert] }],
+])('a reload accepts %s', async (_, fields) => {
+  const { ip } = await start({ reloadCallback: () => ({ ...NEXT, ...fields }) });
+  expect(await servedName(ip)).toBe(NEXT_NAME);
+});
+
+test.each<[string, unknown, string]>([
+  ['an error', new Error('no such file'), 'no such file'],
+  ['an error that quotes the key', new Error(`cannot open ${NEXT.key}`), 'cannot open'],
+  ['no result', undefined, 'none of'],
+  ['misnamed fields', { certificate: NEXT.cert }, 'none of'],
+  ['an empty key', { ...NEXT, key: '' }, 'key is empty'],
+  ['an empty crl', { ...NEXT, crl: Buffer.alloc(0) }, 'crl is empty'],
+  ['an empty pfx', { pfx: '' }, 'pfx is empty'],
+  ['a null ca', { ...NEXT, ca: null }, 'ca is empty'],
+  ['an empty list of CAs', { ...NEXT, ca: [] }, 'ca is empty'],
+  ['an empty file among the CAs', { ...NEXT, ca: [CA, ''] }, 'ca is not'],
+  ['a path as ca', { ...NEXT, ca: 'ca.crt' }, 'ca is not'],
+  ['half a bundle', { ...NEXT, ca: CA + CA.slice(0, 200) }, 'ca is not'],
+  ['a bundle that ends within a marker', { ...NEXT, ca: CA + CA.slice(0, 8) }, 'ca is not'],
+  ['a damaged CA', { ...NEXT, ca: CA + CA.replace(/\n.*/, '') }, 'ca is not'],
+  ['half a certificate', { ...NEXT, cert: NEXT.cert.subarray(0, 200) }, 'PEM'],
+  ['the old key', { cert: NEXT.cert }, 'mismatch'],
+  ['a key of another algorithm', { ...NEXT, key: OTHER_KEY }, 'does not belong'],
+  ['a passphrase that is a number', { ...NEXT, passphrase: 987_654 }, 'passphrase'],
+])('%s changes nothing, and causes one warning if it lasts', async (_, broken, reason) => {
+  let result = broken;
+  const reloadCallback = () => {
+    if (result instanceof Error) throw result;
+    return result as SecureContextOptions;
+  };
+  const { ip, warnings } = await start({ reloadCallback });
+  await reloads(1);
+  expect(warnings).toEqual([]);
+  await reloads(1);
+  expect(warnings).toEqual([expect.stringMatching(`^CERTIFICATE_NOT_RELOADED: .*${reason}`)]);
+  expect(warnings[0]).not.toMatch(/[\w+/]{40}|987/);
+  await reloads(5);
+  expect(await servedName(ip)).toBe(FIRST_NAME);
+  result = NEXT;
+  await reloads(1);
+  expect(await servedName(ip)).toBe(NEXT_NAME);
+  result = new Error('again');
+  await reloads(3);
+  expect(warnings).toHaveLength(2);
+});
+
+test.each([
+  ['validFrom', -60_000],
+  ['validTo', 0],
+] as const)('a certificate is refused outside its %s date', async (field, offsetMs) => {
+  const cert = pem('server-only.crt');
+  vi.setSystemTime(Date.parse(new X509Certificate(cert)[field]) + offsetMs);
+  const { ip, warnings } = await start({ reloadCallback: () => ({ ...NEXT, cert }) });
+  await reloads(2);
+  expect(warnings).toEqual([expect.stringContaining('valid only from')]);
+  expect(await servedName(ip)).toBe(FIRST_NAME);
+});
+
+test('calls never overlap, a result from before stop() is dropped, and stop() ends the calls', async () => {
+  let resolve = (_: SecureContextOptions): void => {};
+  const reloadCallback = vi.fn(() => new Promise<SecureContextOptions>((settle) => (resolve = settle)));
+  const { ip, transport, warnings, restart } = await start({ reloadCallback });
+  await reloads(3);
+  expect(warnings).toEqual([expect.stringContaining('still pending')]);
+  await restart();
+  expect(reloadCallback).toHaveBeenCalledTimes(1);
+  resolve(NEXT);
+  await reloads(1);
+  expect(await servedName(ip)).toBe(FIRST_NAME);
+  resolve(NEXT);
+  expect(await servedName(ip)).toBe(NEXT_NAME);
+  await transport.stop();
+  await reloads(3);
+  expect(reloadCallback).toHaveBeenCalledTimes(2);
+});
+
+test('a transport that failed to start stops reloading', async () => {
+  const reloadCallback = vi.fn(member);
+  const transport = new HttpTransport({ tls: { ...member(), reloadCallback } });
+  await expect(transport.start(await listening(createServer()), answerPeer)).rejects.toThrow('cannot listen');
+  await reloads(3);
+  expect(reloadCallback).toHaveBeenCalledTimes(1);
+});
+
+test("a reload leaves the application's server alone", async () => {
+  const server = createServer(member());
+  const ip = await listening(server);
+  const transport = new HttpTransport({ server, tls: { ...member(), reloadCallback: () => NEXT } });
+  cleanups.push(() => transport.stop());
+  await transport.start(ip, answerPeer);
+  expect(await servedName(ip)).toBe(FIRST_NAME);
+});
+
+test('a reloadCallback that is not a function is ignored with a warning', async () => {
+  const { warnings } = await start({ reloadCallback: Promise.resolve(NEXT) as never });
+  await reloads(3);
+  expect(warnings).toEqual([expect.stringMatching(/^SUSPICIOUS_VALUE: tls.reloadCallback/)]);
+});
+
+test.for<unknown>(['', Buffer.alloc(0), [], [''], '\n', null])(
+  'an empty ca gets a warning only with requestCert (%#)',
+  async (ca) => {
+    const { warnings } = await start({ ca: ca as never, requestCert: true });
+    expect(warnings).toEqual([expect.stringMatching(/^SUSPICIOUS_VALUE: tls.ca is empty/)]);
+    expect((await start({ ca: ca as never })).warnings).toEqual([]);
+    expect((await start({ requestCert: true })).warnings).toEqual([]);
+  },
+);
