@@ -31,12 +31,14 @@ export class RedisLink {
   readonly #listener: BrokerListener;
   readonly #timers: NodeJS.Timeout[] = [];
   #isEchoed = false;
-  /** The number of consecutive probes that were published but not received. */
+  /** The number of consecutive checks at which Redis had confirmed a probe, but none had arrived. */
   #lostEchoes = 0;
   /** The number of subscribers that PUBLISH reported for the latest probe, once it has replied. */
   #probeCount: number | null = null;
   /** Whether PUBLISH counts the subscriber: `never` if it did not at startup, and `lost` after a failover. */
   #counting: 'yes' | 'lost' | 'never' = 'never';
+  /** Whether a SUBSCRIBE has failed since the last echo. */
+  #hasSubscribeFailed = false;
   #checksRole = false;
   #isClosed = false;
 
@@ -66,9 +68,11 @@ export class RedisLink {
     if (server?.isReplica)
       throw new RaftError('BAD_OPTION', 'client must be connected to the Redis primary, not a replica');
     const count = await withTimeout(FIRST_ECHO_MS, (timeout) => this.#publishUntilEchoed(timeout));
-    if (count > 0 && !server?.isCluster) this.#counting = 'yes';
+    // Before Redis 6.2, a plain HELLO fails, so only the client knows of a Redis Cluster.
+    const isCluster = Object(this.#client).isCluster === true || server?.isCluster;
+    if (count > 0 && !isCluster) this.#counting = 'yes';
     // A proxy may punish a repeated unknown command. In a Redis Cluster, replicas pass messages on.
-    this.#checksRole = server !== null && !server.isCluster;
+    this.#checksRole = server !== null && !isCluster;
   }
 
   watch(): void {
@@ -82,6 +86,7 @@ export class RedisLink {
 
   onEcho(): void {
     this.#isEchoed = true;
+    this.#hasSubscribeFailed = false;
     this.#listener.onProbeEcho();
   }
 
@@ -127,23 +132,36 @@ export class RedisLink {
     this.#setClosed(status === 'end' || this.#client.status === 'end');
     if (this.#isClosed) return;
     if (this.#isEchoed || status !== 'ready') this.#lostEchoes = 0;
-    // After an outage, the replies to many probes arrive at once.
-    if (this.#lostEchoes >= MAX_LOST_ECHOES) {
-      this.#lostEchoes = 0;
-      this.#subscriber.disconnect?.(true);
-    }
-    if (this.#lostEchoes > 0) this.#resubscribe();
+    // After a stall, the replies to many probes arrive at once. They count as one, because the echoes may follow.
+    else if (this.#probeCount !== null) this.#lostEchoes++;
+    if (this.#lostEchoes >= MAX_LOST_ECHOES) this.#reconnect();
+    if (this.#lostEchoes > 0 && this.#mayBeUnsubscribed) this.#subscribe();
     if (this.#isEchoed && status === 'ready') this.#checkCount();
     await this.#sendProbe();
   }
 
   /**
-   * Restores the subscriptions if ioredis is set to forget them when it reconnects. Other subscribers get no
-   * command, because on a silent connection it starts a `socketTimeout` that also ends the next connection.
+   * ioredis forgets its channels if Redis once refuses to restore them. It queues a SUBSCRIBE that follows the
+   * disconnect for the next connection.
    */
-  #resubscribe(): void {
-    if (Object(this.#subscriber).options?.autoResubscribe === false)
-      this.#subscriber.subscribe(...this.#channels).catch(() => {});
+  #reconnect(): void {
+    this.#lostEchoes = 0;
+    this.#subscriber.disconnect?.(true);
+    this.#subscribe();
+  }
+
+  /**
+   * Whether the subscriber may have reconnected without its channels. Other subscribers get no command,
+   * because on a silent connection it starts a `socketTimeout` that also ends the next connection.
+   */
+  get #mayBeUnsubscribed(): boolean {
+    return this.#hasSubscribeFailed || Object(this.#subscriber).options?.autoResubscribe === false;
+  }
+
+  #subscribe(): void {
+    this.#subscriber.subscribe(...this.#channels).catch(() => {
+      this.#hasSubscribeFailed = true;
+    });
   }
 
   /** Reports a change. A closed client does not reconnect by itself, but the application can reconnect it. */
@@ -163,7 +181,7 @@ export class RedisLink {
    */
   #checkCount(): void {
     if (this.#counting === 'never' || this.#probeCount === null) return;
-    if (this.#probeCount === 0 && this.#counting === 'yes') this.#subscriber.disconnect?.(true);
+    if (this.#probeCount === 0 && this.#counting === 'yes') this.#reconnect();
     this.#counting = this.#probeCount === 0 ? 'lost' : 'yes';
   }
 
@@ -174,16 +192,16 @@ export class RedisLink {
     if (this.#client.status !== 'ready') return;
     await this.#publishProbe().then(
       (count) => {
-        this.#lostEchoes++;
         this.#probeCount = count;
       },
       () => {},
     );
   }
 
-  #publishProbe(): Promise<number> {
+  async #publishProbe(): Promise<number> {
     const [own] = this.#channels;
-    return this.#client.publish(own, this.probe);
+    // With the `stringNumbers` option of ioredis, the count is a string.
+    return Number(await this.#client.publish(own, this.probe));
   }
 }
 

@@ -22,16 +22,24 @@ export type { RedisTransportClient, RedisTransportSubscriber };
 /** Options for {@link RedisTransport}. */
 export interface RedisTransportOptions extends BusSecretOptions {
   /**
-   * The `ioredis` client used for publishing, connected to a single server or a Redis Cluster. It
-   * can be shared, and the transport never closes it. Set its `socketTimeout` so that it detects
-   * half-open connections. A Redis replica is rejected, because its messages would not reach other servers.
-   * If a failover demotes the server later, the node warns with `CUT_OFF`, and you must reconnect this client.
+   * The `ioredis` client used for publishing. The transport never closes it.
+   *
+   * Set `socketTimeout: 5000`, or the client stays on a primary that has lost power, even after Sentinel has
+   * replaced it. A `Cluster` needs `slotsRefreshInterval: 5000` instead. Use this client only for raftbeat,
+   * because `socketTimeout` can make your blocking commands hang, and your writes run twice.
+   *
+   * A Redis replica is rejected, because its messages would not reach other servers. If a failover demotes
+   * the server later, the node warns with `CUT_OFF`, and you must reconnect this client.
    */
   readonly client: RedisTransportClient;
 
   /**
-   * A dedicated client for subscribing, such as `client.duplicate()`. The transport never closes
-   * it, but forces a reconnect if the client stops receiving messages, or a failover leaves it on a replica.
+   * A second client that only raftbeat uses, such as `client.duplicate()`. The transport disconnects it if it
+   * stops receiving messages, or a failover leaves it on a replica. Its `retryStrategy` must then reconnect
+   * it, or it stays closed.
+   *
+   * Set `autoResubscribe: false`, so that the transport restores the subscriptions. If Redis refuses the
+   * client's own attempt, ioredis 5 ends the process with an unhandled rejection.
    */
   readonly subscriber: RedisTransportSubscriber;
 
@@ -51,14 +59,18 @@ export interface RedisTransportOptions extends BusSecretOptions {
  *
  * Without a `secret`, anyone who can publish to these channels can act as a cluster member.
  *
+ * With `channel: 'billing'`, an ACL user needs `&billing:* +publish +subscribe +unsubscribe +hello +info`.
+ * A `Cluster` client also needs `+cluster|slots +cluster|info`.
+ *
  * @example
  * ```ts
  * import { Redis } from 'ioredis';
  * import { secretsFromEnv } from 'raftbeat/env';
  * import { RedisTransport } from 'raftbeat/redis';
  *
- * const client = new Redis('redis://localhost');
- * const subscriber = client.duplicate();
+ * const client = new Redis('redis://localhost', { socketTimeout: 5_000, autoResubscribe: false });
+ * client.on('error', console.error);
+ * const subscriber = client.duplicate().on('error', console.error);
  * const transport = new RedisTransport({ client, subscriber, channel: 'billing', secret: secretsFromEnv() });
  * ```
  */

@@ -14,6 +14,8 @@ async function start(changes = {}, options?: object) {
     hasHello: true,
     delivers: true,
     counts: true,
+    isCluster: false,
+    stringNumbers: false,
     reply: Promise.resolve(),
     ...changes,
   };
@@ -25,6 +27,7 @@ async function start(changes = {}, options?: object) {
   });
   const client = {
     status: 'ready',
+    isCluster: redis.isCluster,
     call: vi.fn(async () => {
       if (!redis.hasHello) throw new Error('unknown command');
       return ['mode', redis.mode, 'role', redis.role];
@@ -33,7 +36,8 @@ async function start(changes = {}, options?: object) {
       const isDelivered = redis.delivers && !channel.endsWith(':b');
       if (isDelivered) subscriber.emit('message', channel, text);
       await redis.reply;
-      return Number(isDelivered && redis.counts);
+      const count = Number(isDelivered && redis.counts);
+      return redis.stringNumbers ? (String(count) as never) : count;
     },
   };
   const a = await new BusEndpoint(new RedisTransport({ client, subscriber })).start('a');
@@ -41,7 +45,7 @@ async function start(changes = {}, options?: object) {
   return { a, redis, client, subscribe: subscriber.subscribe, reconnect: subscriber.disconnect };
 }
 
-test('RedisTransport reconnects a deaf subscriber when many probes are answered at once', async () => {
+test('RedisTransport counts one lost probe when many are answered at once', async () => {
   const { a, redis, reconnect } = await start();
   const reply = gate();
   Object.assign(redis, { delivers: false, reply: reply.shut });
@@ -49,6 +53,8 @@ test('RedisTransport reconnects a deaf subscriber when many probes are answered 
   expect(a.codes).toEqual(['CUT_OFF']);
   expect(reconnect).not.toHaveBeenCalled();
   reply.open();
+  await advance(1_000);
+  expect(reconnect).not.toHaveBeenCalled();
   await advance(500);
   expect(reconnect.mock.calls).toEqual([[true]]);
   await advance(1_500);
@@ -68,29 +74,50 @@ test('RedisTransport subscribes again if ioredis does not', async () => {
 });
 
 test.each([undefined, { autoResubscribe: true }])(
-  'RedisTransport sends no command on a silent subscriber with the options %j',
+  'RedisTransport sends a silent subscriber a command only after it disconnects it, with the options %j',
   async (options) => {
-    const { redis, subscribe } = await start({}, options);
+    const { redis, subscribe, reconnect } = await start({}, options);
+    const calls: string[] = [];
+    subscribe.mockImplementation(async () => void calls.push('subscribe'));
+    reconnect.mockImplementation(() => calls.push('disconnect'));
     redis.delivers = false;
-    await advance(5_000);
-    expect(subscribe).toHaveBeenCalledOnce();
+    await advance(4_000);
+    expect(calls).toEqual(['disconnect', 'subscribe', 'disconnect', 'subscribe']);
   },
 );
 
-test('RedisTransport distrusts the count and reconnects once after each failover', async () => {
-  const { a, redis, reconnect } = await start();
-  for (const failovers of [1, 2]) {
-    redis.counts = false;
-    await advance(5_000);
-    expect(await a.ask('b', 0)).toBe('pending');
-    redis.counts = true;
-    await advance(1_000);
-    expect(await a.ask('b', 0)).toContain('b is not running');
-    expect(reconnect.mock.calls).toEqual(Array(failovers).fill([true]));
-  }
+test('RedisTransport repeats a SUBSCRIBE that could not be queued, until a probe arrives', async () => {
+  const { redis, subscribe, reconnect } = await start();
+  redis.delivers = false;
+  subscribe
+    .mockRejectedValueOnce(new Error('enableOfflineQueue is false'))
+    .mockImplementationOnce(async () => {
+      redis.delivers = true;
+    });
+  await advance(5_000);
+  expect(reconnect).toHaveBeenCalledOnce();
+  redis.delivers = false;
+  await advance(1_500);
+  expect(subscribe).toHaveBeenCalledTimes(3);
 });
 
-test.each([{ mode: 'cluster' }, { counts: false }])(
+test.each([{}, { stringNumbers: true }])(
+  'RedisTransport distrusts the count and reconnects once after each failover, with %j',
+  async (setup) => {
+    const { a, redis, reconnect } = await start(setup);
+    for (const failovers of [1, 2]) {
+      redis.counts = false;
+      await advance(5_000);
+      expect(await a.ask('b', 0)).toBe('pending');
+      redis.counts = true;
+      await advance(1_000);
+      expect(await a.ask('b', 0)).toContain('b is not running');
+      expect(reconnect.mock.calls).toEqual(Array(failovers).fill([true]));
+    }
+  },
+);
+
+test.each([{ mode: 'cluster' }, { counts: false }, { isCluster: true, hasHello: false }])(
   'RedisTransport never trusts the count with %j',
   async (setup) => {
     const { a, redis, reconnect } = await start(setup);
@@ -138,3 +165,12 @@ test.each(['reconnecting', 'end'])(
     expect(client.call).toHaveBeenCalledOnce();
   },
 );
+
+test('RedisTransport fails a request at once if it cannot publish, even where it distrusts the count', async () => {
+  const { a, client } = await start({ isCluster: true });
+  const publish = vi.spyOn(client, 'publish').mockRejectedValue(new Error('NOPERM'));
+  expect(await a.ask('b', 0)).toContain('UNREACHABLE');
+  client.status = 'reconnecting';
+  expect(await a.ask('b', 0)).toContain('UNREACHABLE');
+  expect(publish).toHaveBeenCalledOnce();
+});

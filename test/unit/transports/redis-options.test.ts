@@ -25,3 +25,13 @@ test.each(['client', 'subscriber'])(
     expect(methods.subscribe).not.toHaveBeenCalled();
   },
 );
+
+test('RedisTransport names an invalid option', () => {
+  const client = { publish() {}, subscribe() {} };
+  const invalid = { client: [undefined, {}], subscriber: [undefined, {}, client], channel: ['', 7] };
+  for (const [name, values] of Object.entries(invalid))
+    for (const value of values)
+      expect(() => new RedisTransport({ client, subscriber: { ...client }, [name]: value } as never)).toThrow(
+        `${name}: expected`,
+      );
+});

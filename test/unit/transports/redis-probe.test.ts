@@ -65,3 +65,29 @@ test('RedisTransport leaves no timer if it stops during startup', async () => {
   expect((await started).code).toBe('ABORTED');
   expect([vi.getTimerCount(), await countProbes()]).toEqual([0, 0]);
 });
+
+test('RedisTransport waits for the ready check of ioredis, and cleans up if SUBSCRIBE is refused', async () => {
+  const { transport, subscriber } = newTransport();
+  Object.assign(subscriber, { status: 'connect' }).subscribe.mockRejectedValue(new Error('NOPERM'));
+  const started = rejection(transport.start('a', answerPeer));
+  await vi.advanceTimersByTimeAsync(100);
+  expect(subscriber.subscribe).not.toHaveBeenCalled();
+  Object.assign(subscriber, { status: 'ready' });
+  expect((await started).code).toBe('UNREACHABLE');
+  expect(subscriber.listenerCount('message')).toBe(0);
+});
+
+test('RedisTransport uses only its own channels', async () => {
+  const { transport, subscriber, publish } = newTransport();
+  const receive = vi.fn(answerPeer);
+  await transport.start('a', receive);
+  expect(publish.mock.lastCall?.[0]).toBe('raftbeat:all');
+  for (const channel of ['mail:all', 'raftbeat:all'])
+    subscriber.emit(
+      'message',
+      channel,
+      JSON.stringify({ from: 'b', process: '1', to: null, frame: { q: 1, m: channel } }),
+    );
+  await transport.stop();
+  expect(receive.mock.calls.map(([request]) => request)).toEqual(['raftbeat:all']);
+});
