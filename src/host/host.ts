@@ -8,6 +8,7 @@ import type { StoredState } from '../core/outputs.js';
 import { notRunning } from '../runtime/errors.js';
 import { GATE } from '../runtime/gate/check-voters.js';
 import { DeployGate } from '../runtime/gate/gate.js';
+import { findBusLink, type StartCallbacks } from '../runtime/health/bus-link.js';
 import { HealthMonitor } from '../runtime/health/monitor.js';
 import { describeStopWait } from '../runtime/health/waits.js';
 import { emptyStoreText, noMembersText, type RaftWarning } from '../runtime/health/warnings.js';
@@ -371,16 +372,17 @@ export class RaftHost extends Emitter<RaftHostEvents> {
         (request, from) => driver.receive(request, from),
         OPERATIONS.of(this),
       );
-      await transport.start(
-        ip,
+      const callbacks: StartCallbacks = [
         this.#gate.wrap(receive),
         (error) => this.emit('error', error),
         (warning) => this.emit('warning', warning),
-      );
+      ];
+      await transport.start(ip, ...callbacks);
+      const busLink = findBusLink(transport, callbacks);
       if (!driver.isRunning) throw new RaftError('NOT_RUNNING', 'this host is not running');
-      this.#gate.start(receive, driver.asSender());
+      this.#gate.start(receive, driver.asSender(), busLink);
       driver.start(isEmpty);
-      driver.monitor.start(promisedMs);
+      driver.monitor.start(promisedMs, busLink);
     } catch (error) {
       this.#end(driver);
       await this.#close().catch(() => {});

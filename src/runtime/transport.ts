@@ -56,6 +56,9 @@ export interface Transport {
    * Starts accepting requests for the node `local`, and passes each one to `receive`. A transport that wraps
    * another should forward all four arguments.
    *
+   * If you wrap a bus, forward `warn` unchanged. The node finds the bus by that function, and can then tell a
+   * broken link from dead peers. If you later replace the bus, health gives no recovery advice until the node restarts.
+   *
    * @param failed reports a failure that needs an operator; the node emits it as `error`
    * @param warn reports a problem that does not stop the transport; the node emits it as `warning`
    * @throws if the transport cannot listen on this address

@@ -1,5 +1,6 @@
 import { decodeType } from '../../wire/decode.js';
 import type { RaftReply } from '../../wire/replies.js';
+import type { BusLink } from '../health/bus-link.js';
 import type { Receive } from '../transport.js';
 import type { VotersCheck } from './check-voters.js';
 import { GateClient, type GateOptions } from './client.js';
@@ -29,10 +30,10 @@ export class DeployGate {
   }
 
   /** Call this after the transport has started. */
-  start(receive: Receive, sender: Sender): void {
+  start(receive: Receive, sender: Sender, link: BusLink | undefined): void {
     const client = new GateClient(this.#options, this.wrap(receive), sender.members);
     this.#sendCheck = new SendCheck(this.#options, sender, client);
-    this.#rounds = new Rounds(this.#options, client);
+    this.#rounds = new Rounds(this.#options, client, link);
   }
 
   async check(): Promise<VotersCheck> {

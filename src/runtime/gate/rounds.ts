@@ -1,5 +1,5 @@
 import { isSameNodeId } from '../../core/node-id.js';
-import { BUS_LINK, type LinkDoubt } from '../health/bus-link.js';
+import type { BusLink, LinkDoubt } from '../health/bus-link.js';
 import { maskUrls } from '../short-error.js';
 import { type Finding, findingOf } from './agreement.js';
 import type { VotersCheck } from './check-voters.js';
@@ -15,13 +15,15 @@ export function stoppedResult(ip: string): VotersCheck {
 export class Rounds {
   readonly #options: GateOptions;
   readonly #client: GateClient;
+  readonly #link: BusLink | undefined;
   #last: Promise<unknown> = Promise.resolve();
   #next: Promise<VotersCheck> | null = null;
   #endDelay: (() => void) | null = null;
 
-  constructor(options: GateOptions, client: GateClient) {
+  constructor(options: GateOptions, client: GateClient, link: BusLink | undefined) {
     this.#options = options;
     this.#client = client;
+    this.#link = link;
   }
 
   /** Joins the next round. The running one may hold a reply that a peer gave before it was restarted. */
@@ -71,7 +73,7 @@ export class Rounds {
 
   #doubt(findings: readonly Finding[]): LinkDoubt | null {
     const silent = findings.filter(({ isSilent }) => isSilent).map(({ url }) => url);
-    return BUS_LINK.find(this.#options.transport)?.doubt(silent) ?? null;
+    return this.#link?.doubt(silent) ?? null;
   }
 
   async #delay(ms: number): Promise<void> {

@@ -1,4 +1,5 @@
 import { HiddenGetter } from '../hidden-getter.js';
+import type { Transport } from '../transport.js';
 
 /** A reason to believe that silent peers may be running. While there is one, health never advises recovery. */
 export interface LinkDoubt {
@@ -25,3 +26,22 @@ export interface BusLink {
 }
 
 export const BUS_LINK: HiddenGetter<BusLink> = new HiddenGetter('bus link');
+
+/** The arguments of `Transport.start` after the node id. */
+export type StartCallbacks = Parameters<Transport['start']> extends [string, ...infer Rest] ? Rest : never;
+
+/** An application's wrapper hides `BUS_LINK`, and may be frozen, but usually forwards a callback unchanged. */
+const LINKS_BY_CALLBACK = new WeakMap<object, BusLink>();
+
+/** A bus calls this when it starts, so that `findBusLink` can see through a wrapper. */
+export function recordBusLink(link: BusLink, callbacks: StartCallbacks): void {
+  // A wrapper in JavaScript may pass null, which is not a valid key.
+  for (const callback of callbacks) LINKS_BY_CALLBACK.set(Object(callback), link);
+}
+
+/** Returns the link of a transport that has started with `callbacks`, if it is a bus or wraps one. */
+export function findBusLink(transport: Transport, callbacks: StartCallbacks): BusLink | undefined {
+  return (
+    BUS_LINK.find(transport) ?? callbacks.map((each) => LINKS_BY_CALLBACK.get(Object(each))).find(Boolean)
+  );
+}

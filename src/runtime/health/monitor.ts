@@ -6,7 +6,7 @@ import { findMember, isSameNodeId } from '../../core/node-id.js';
 import type { Health } from '../../wire/metrics-reply.js';
 import { systemClock } from '../clock.js';
 import type { ResolvedRuntimeOptions } from '../options/options.js';
-import { BUS_LINK, type BusLink, type LinkDoubt } from './bus-link.js';
+import type { BusLink, LinkDoubt } from './bus-link.js';
 import type { ClusterView } from './cluster-view.js';
 import { DuplicateIdDetector } from './duplicate-id.js';
 import { EventLoopMonitor } from './event-loop.js';
@@ -43,7 +43,7 @@ export class HealthMonitor {
   readonly #poller: PeerPoller;
   readonly #duplicateId: DuplicateIdDetector;
   readonly #unknownPeers: UnknownPeerDetector;
-  readonly #link: BusLink | undefined;
+  #link: BusLink | undefined;
   #eventLoop: EventLoopMonitor | null = null;
   #isRunning = false;
   #startedAt: number | null = null;
@@ -52,7 +52,6 @@ export class HealthMonitor {
   constructor(options: MonitorOptions, owner: Monitored) {
     this.#options = options;
     this.#owner = owner;
-    this.#link = BUS_LINK.find(options.transport);
     this.#poller = new PeerPoller(options);
     this.#duplicateId = new DuplicateIdDetector(options, owner.error, owner.kind === 'host');
     this.#unknownPeers = new UnknownPeerDetector((message) => owner.warn({ code: 'STRANGER', message }));
@@ -80,11 +79,13 @@ export class HealthMonitor {
    *
    * @param promisedMs the longest time for which this node has promised a leader not to vote for another
    *   node. The value comes from the store. After startup, the node waits at least this long before it votes
+   * @param link the transport's link to its broker, if it has one
    */
-  start(promisedMs: number): void {
+  start(promisedMs: number, link?: BusLink): void {
     const { clock, timing } = this.#options;
     this.#isRunning = true;
-    this.#link?.setElectionTimeout(timing.leaderTimeoutMs);
+    this.#link = link;
+    link?.setElectionTimeout(timing.leaderTimeoutMs);
     this.#startedAt = clock.now();
     this.#startupWaitEnd =
       clock.now() + (this.#usesLeases ? Math.max(timing.leaderTimeoutMs, promisedMs) : 0);

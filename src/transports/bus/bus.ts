@@ -1,7 +1,7 @@
 import { RaftError } from '../../core/errors.js';
 import type { RaftRequest } from '../../core/messages.js';
 import { isSameNodeId, nodeIdKey } from '../../core/node-id.js';
-import { BUS_LINK, type BusLink } from '../../runtime/health/bus-link.js';
+import { BUS_LINK, type BusLink, recordBusLink } from '../../runtime/health/bus-link.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
 import type { BroadcastOptions, Receive, RequestOptions, Transport } from '../../runtime/transport.js';
 import { RpcChannel, stopped } from '../shared/rpc-channel.js';
@@ -116,6 +116,7 @@ export class BusTransport implements Transport {
   ): Promise<void> {
     if (this.#running !== null)
       throw new RaftError('INVALID_STATE', 'transport is already in use; create one per node');
+    if (this.#bus.link !== undefined) recordBusLink(this.#bus.link, [receive, failed, warn]);
     const process = String(crypto.getRandomValues(new Uint32Array(2)));
     const livenessTimer = setInterval(() => this.#checkLiveness(), TICK_MS);
     const running: Running = {

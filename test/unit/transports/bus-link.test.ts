@@ -1,4 +1,4 @@
-import { checkVoters, RaftNode, type RaftWarning } from 'raftbeat';
+import { checkVoters, RaftError, RaftNode, type RaftWarning, type Transport } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { PubSubTransport } from 'raftbeat/pubsub';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
@@ -128,14 +128,14 @@ describe.each(['node', 'host'])('a %s on a bus', (kind) => {
   const clock: Clock = { ...systemClock, afterMail: (run) => void setTimeout(run) };
   const BLAME = /is not running|raftbeat recover/;
 
-  async function start(ip: string, secret?: string) {
+  async function start(ip: string, secret?: string, wrap = (bus: Transport) => bus) {
     const options = {
       ip,
       members,
       clock,
       random,
       leaderTimeoutMs: 4_000,
-      transport: transportOf(ip, secret),
+      transport: wrap(transportOf(ip, secret)),
     };
     const warnings: RaftWarning[] = [];
     const record = (warning: RaftWarning) => warnings.push(warning);
@@ -155,8 +155,8 @@ describe.each(['node', 'host'])('a %s on a bus', (kind) => {
     return { raft, warnings, health, reports };
   }
 
-  async function startFollower(secret?: string) {
-    const [c] = await Promise.all([start('c', secret), start('a', secret), start('b', secret)]);
+  async function startFollower(secret?: string, wrap?: (bus: Transport) => Transport) {
+    const [c] = await Promise.all([start('c', secret, wrap), start('a', secret), start('b', secret)]);
     await advance(20_000);
     expect(c.health().ok).toBe(true);
     return c;
@@ -180,6 +180,25 @@ describe.each(['node', 'host'])('a %s on a bus', (kind) => {
       expect(c.health()).toMatchObject({ ok: true, text: expect.not.stringContaining('bus') });
     },
   );
+
+  test.each<[string, (bus: Transport) => Transport['start']]>([
+    ['receive', (bus) => (ip, receive) => bus.start(ip, receive, null as never)],
+    ['failed', (bus) => (ip, receive, failed) => bus.start(ip, receive.bind(null), failed)],
+    ['warn', (bus) => (ip, receive, _, warn) => bus.start(ip, receive.bind(null), undefined, warn)],
+  ])('names its own link through a frozen wrapper that forwards only %s', async (_, startOf) => {
+    const c = await startFollower(undefined, (bus) =>
+      Object.freeze({ start: startOf(bus), request: bus.request.bind(bus), stop: () => bus.stop() }),
+    );
+    delivers = (_, to) => to !== 'c';
+    await advance(30_000);
+    for (const text of await c.reports()) {
+      expect(text).toContain('c is cut off from the bus');
+      expect(text).not.toMatch(BLAME);
+    }
+    delivers = (from, to) => from === to;
+    await advance(30_000);
+    expect(c.health().text).toContain('raftbeat recover');
+  });
 
   test('does not advise recovery from the errors of an outage that has ended', async () => {
     const c = await startFollower();
@@ -227,6 +246,36 @@ describe.each(['node', 'host'])('a %s on a bus', (kind) => {
     delivers = (from, to) => from === to;
     await advance(30_000);
     expect(c.health().text).toContain('raftbeat recover');
+  });
+
+  test('explains only the silent peer in the deploy gate', async () => {
+    const [c] = await Promise.all([
+      start('c', SECRET),
+      start('a', SECRET),
+      start('b', 'the secret of another cluster'),
+    ]);
+    await advance(30_000);
+    const [, , gate] = await c.reports();
+    expect(gate).toMatch(/no reply from b, and .*another secret/);
+    expect(gate).not.toMatch(/no reply from [ac]/);
+  });
+
+  test.each([
+    ['TIMEOUT', ['b'], 'b may be running'],
+    ['UNAUTHORIZED', [], 'the original error'],
+  ] as const)('after %s, the deploy gate asks the link about the peers %j', async (code, silent, problem) => {
+    const bus = transportOf('c');
+    const c = await startFollower(undefined, () => bus);
+    const request = bus.request.bind(bus);
+    bus.request = (to, ...rest) =>
+      to === 'b' ? Promise.reject(new RaftError(code, 'the original error')) : request(to, ...rest);
+    vi.spyOn(BUS_LINK.of(bus), 'doubt').mockImplementation((peers) => ({
+      isCutOff: false,
+      sentences: [`silent: [${peers}]`],
+      describeSilence: (ip) => `${ip} may be running`,
+    }));
+    const [{ problems }] = await Promise.all([checkVoters(c.raft), advance(5_000)]);
+    expect(problems).toEqual([`silent: [${silent}]`, `b: ${problem}`, 'b did not respond']);
   });
 
   test.each([true, false])('names a wrong secret instead of its link (echo: %s)', async (hasEcho) => {
