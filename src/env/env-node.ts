@@ -4,6 +4,7 @@ import { type Clock, systemClock } from '../runtime/clock.js';
 import { notRunning } from '../runtime/errors.js';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import type { StopArgument } from '../runtime/options/stop-options.js';
+import { maskAssignment, maskError } from './merged-variables.js';
 import type { Settings } from './settings.js';
 import type { Wait } from './wait.js';
 
@@ -40,7 +41,7 @@ export class EnvNode extends RaftNode {
         return await super.start();
       } catch (error) {
         const wait = this.#wait;
-        if (wait === null || !isInUse(error) || this.#clock.now() >= since + wait.ms) throw error;
+        if (wait === null || !isInUse(error) || this.#clock.now() >= since + wait.ms) throw maskError(error);
         if (!hasWarned) this.emit('warning', waitingWarning(this.ip, wait, error));
         hasWarned = true;
       }
@@ -57,7 +58,7 @@ export class EnvNode extends RaftNode {
 
 function waitingWarning(ip: string, { ms, advice }: Wait, cause: RaftError): RaftWarning {
   const message = `waiting up to ${Math.round(ms / 1_000)} s for another process that runs as ${ip} to stop (${cause.message}). ${advice}`;
-  return { code: 'START_DELAYED', message };
+  return { code: 'START_DELAYED', message: maskAssignment(message) };
 }
 
 function isInUse(error: unknown): error is RaftError {

@@ -3,10 +3,13 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftNode } from '../node/node.js';
 import type { Logger } from '../runtime/reporting/logger.js';
+import { SECRET_WARNINGS } from '../transports/broker/secret-warnings.js';
 import { EnvNode } from './env-node.js';
+import { maskError, mergedVariableWarnings } from './merged-variables.js';
 import { checkEnvOptions, type EnvOptions } from './options.js';
 import { readSecrets } from './parse.js';
 import { readSettings } from './settings.js';
+import { secretVariableWarnings } from './transport.js';
 import { ignoredVariables } from './variables.js';
 import { chooseWait } from './wait.js';
 
@@ -60,14 +63,19 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
   checkEnvOptions(options);
   const { env } = process;
   const ignored = ignoredVariables(env);
+  const merged = mergedVariableWarnings(env);
   try {
     const settings = readSettings(env, options);
     return new EnvNode(
-      { ...settings, warnings: [...ignored, ...settings.warnings] },
+      { ...settings, warnings: [...merged, ...ignored, ...settings.warnings] },
       chooseWait(env, settings),
     );
-  } catch (error) {
-    if (!(error instanceof RaftError) || ignored.length === 0) throw error;
+  } catch (thrown) {
+    if (!(thrown instanceof RaftError)) throw thrown;
+    // A member list is split at quotes and spaces, so its error can quote the secret without the assignment.
+    if (merged[0] !== undefined) throw new RaftError(thrown.code, merged[0].message);
+    const error = maskError(thrown);
+    if (ignored.length === 0) throw error;
     // Add the warnings about ignored variables to the error message. An ignored variable is the likely cause
     // of the error, and no node exists that could emit the warnings.
     const notes = ignored.map(({ message }) => message).join('; ');
@@ -79,6 +87,9 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
  * Reads the cluster's secrets for the `secret` option of a transport on a message bus. It uses the first of
  * `RAFTBEAT_SECRETS` (a JSON array), `RAFTBEAT_SECRET` and `RAFTBEAT_SECRET_FILE` that is set.
  *
+ * Pass the list unchanged. The node then warns at startup about a likely mistake in the variable, such as an
+ * unexpanded reference or a stray space.
+ *
  * @returns undefined if none is set. The transport then warns, and runs without a secret
  * @throws RaftError `BAD_OPTION` naming the variable, if a secret is too short or its file cannot be read
  *
@@ -88,11 +99,13 @@ export function fromEnv(options: EnvOptions = {}): RaftNode {
  * import { fromEnv, secretsFromEnv } from 'raftbeat/env';
  * import { NatsTransport } from 'raftbeat/nats';
  *
- * const connection = await connect({ maxReconnectAttempts: -1, pingInterval: 5_000 });
+ * const connection = await connect({ maxReconnectAttempts: -1, ignoreAuthErrorAbort: true, pingInterval: 5_000 });
  * const raft = fromEnv({ transport: new NatsTransport({ connection, secret: secretsFromEnv() }) });
  * await raft.start();
  * ```
  */
 export function secretsFromEnv(): readonly string[] | undefined {
-  return readSecrets(process.env);
+  const secrets = readSecrets(process.env);
+  if (secrets !== undefined) SECRET_WARNINGS.set(secrets, secretVariableWarnings(process.env, secrets));
+  return secrets;
 }

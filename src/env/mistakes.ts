@@ -4,6 +4,7 @@
 import { resolve, sep } from 'node:path';
 import type { RaftWarning } from '../runtime/health/warnings.js';
 import { type Environment, hiddenVariables, isUnfinished } from './env-file.js';
+import { maskAssignment } from './merged-variables.js';
 
 type Mistake = readonly [pattern: RegExp, cause: string];
 
@@ -66,8 +67,7 @@ export function memberListWarnings(env: Environment): readonly RaftWarning[] {
 }
 
 export function dataDirectoryWarnings(directory: string): readonly RaftWarning[] {
-  // The next line may be the secret, which must not appear in a warning.
-  const path = resolve(NEXT_LINE[0].test(directory) ? directory.replace(/=.*/s, '=...') : directory);
+  const path = resolve(maskAssignment(directory));
   const cause = findMistake(PATH_MISTAKES, directory);
   // The standalone server of Next.js changes its working directory to `.next`, so a relative path ends up in
   // the build output.

@@ -4,6 +4,7 @@ import { checkOption, RaftError } from '../core/errors.js';
 import { checkMember, type Member } from '../core/membership.js';
 import { MAX_MS } from '../core/timing.js';
 import { type Environment, swallowedVariable } from './env-file.js';
+import { maskError } from './merged-variables.js';
 import { secretMistake } from './mistakes.js';
 
 export type { Environment };
@@ -100,7 +101,7 @@ export function readSecretFile(name: string, path: string): string {
   try {
     text = readFileSync(path, 'utf8');
   } catch (cause) {
-    throw new RaftError('BAD_OPTION', `${name}: ${(cause as Error).message}`, { cause });
+    throw maskError(new RaftError('BAD_OPTION', `${name}: ${(cause as Error).message}`, { cause }));
   }
   return checkSecret(name, text);
 }

@@ -45,16 +45,18 @@ export function newTransport(
   const secrets = http.secret === undefined ? readSecrets(env) : undefined;
   if (secrets === undefined) warnings.push(...variables.map((name) => ignored(name, 'http.secret is set')));
   else {
-    const [used = '', ...shadowed] = variables;
     options.secret = secrets;
-    warnings.push(
-      ...shadowed.map((name) => ignored(name, `${used} is also set`)),
-      ...secretWarnings(used, secrets),
-    );
+    warnings.push(...secretVariableWarnings(env, secrets));
   }
   const transport = new HttpTransport(options);
   requireAuthentication(options, own === null ? null : [own, ...peers]);
   return { transport, warnings };
+}
+
+/** Warns about likely mistakes in the `secrets` that were read from `env`, and about the variables they override. */
+export function secretVariableWarnings(env: Environment, secrets: readonly string[]): readonly RaftWarning[] {
+  const [used = '', ...shadowed] = secretVariables(env);
+  return [...shadowed.map((name) => ignored(name, `${used} is also set`)), ...secretWarnings(used, secrets)];
 }
 
 /**

@@ -71,6 +71,7 @@ export class BrokerBus implements Bus {
       warn: (warning) => this.#warn(listener, warning),
     });
     if (this.#openBusText !== null) listener.warn({ code: 'NO_AUTHENTICATION', message: this.#openBusText });
+    for (const warning of this.#signing?.warnings ?? []) listener.warn(warning);
   }
 
   send(message: BusMessage): void {

@@ -1,8 +1,10 @@
 import { checkOption, RaftError } from '../../core/errors.js';
+import type { RaftWarning } from '../../runtime/health/warnings.js';
 import { checkUnknownOptions } from '../../runtime/options/unknown-options.js';
 import { builtInModule } from '../../workarounds/built-in-modules.js';
 import { AUTH_WINDOW_MS, checkSecretOptions, secretsOf } from '../shared/secret.js';
 import type { BusSecretOptions } from './options.js';
+import { SECRET_WARNINGS } from './secret-warnings.js';
 
 /** The validated options of a bus that has a secret. */
 export interface SigningSettings {
@@ -12,6 +14,8 @@ export interface SigningSettings {
   readonly unsigned: BusSecretOptions['unsigned'];
   /** The subject or channel, so that a message cannot be copied to another. Empty if it is unknown. */
   readonly scope: string;
+  /** Likely mistakes in the variables that the secrets came from. */
+  readonly warnings: readonly RaftWarning[];
 }
 
 /** Reports the fields of `rest` that are not in `BusSecretOptions`. */
@@ -33,7 +37,8 @@ export function signingSettingsOf(options: BusSecretOptions, scope: string): Sig
       'BAD_OPTION',
       'secret: signing needs node:crypto from process.getBuiltinModule, which browsers and Node 21 to 22.2 lack',
     );
-  return { crypto, secrets: secretsOf(secret), windowMs: authWindowMs, unsigned, scope };
+  const warnings = SECRET_WARNINGS.get(Object(secret)) ?? [];
+  return { crypto, secrets: secretsOf(secret), windowMs: authWindowMs, unsigned, scope, warnings };
 }
 
 /** Returns a warning's text if the options ask for authentication, but the node accepts unsigned messages. */

@@ -1,9 +1,10 @@
 import { secretsFromEnv } from 'raftbeat/env';
-import { expect, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { SECRET_VARIABLES } from '../../../src/env/parse.js';
 import { readSettings } from '../../../src/env/settings.js';
 import { cleanups } from '../../support/cleanups.js';
-import { SECRET } from '../../support/transports/bus.js';
+import { BusEndpoint, SECRET } from '../../support/transports/bus.js';
+import { FAKE_BROKERS } from '../../support/transports/fake-brokers.js';
 import { Topic } from '../../support/transports/topic.js';
 
 const warningsOf = (env: Record<string, string>, options = {}) =>
@@ -25,4 +26,22 @@ test('secretsFromEnv returns a validated list, or undefined', () => {
   expect(secretsFromEnv()).toEqual([SECRET]);
   vi.stubEnv('RAFTBEAT_SECRETS', '["short"]');
   expect(secretsFromEnv).toThrow('RAFTBEAT_SECRETS[0]: expected');
+});
+
+describe.each(FAKE_BROKERS)('$name', ({ transportOn }) => {
+  const warningsWith = async (secret: readonly string[] | undefined) =>
+    (await new BusEndpoint(transportOn(new Topic(), { secret })).start('a')).warnings;
+
+  test.each<[Record<string, string>, string[]]>([
+    [{ RAFTBEAT_SECRET: SECRET }, []],
+    [{ RAFTBEAT_SECRET: `\${BILLING_CLUSTER_SECRET}` }, ['SUSPICIOUS_VALUE']],
+    [{ RAFTBEAT_SECRETS: `["${SECRET} "]`, RAFTBEAT_SECRET: SECRET }, ['UNKNOWN_OPTION', 'SUSPICIOUS_VALUE']],
+  ])('warns about %j as HTTP does, unless it has another secret', async (env, codes) => {
+    cleanups.push(() => vi.unstubAllEnvs());
+    for (const name of SECRET_VARIABLES) vi.stubEnv(name, env[name]);
+    const warnings = await warningsWith(secretsFromEnv());
+    expect(warnings.map(({ code }) => code)).toEqual(codes);
+    expect(warnings).toEqual(readSettings(env, { members: ['127.0.0.1:7001'] }).warnings);
+    expect(await warningsWith([SECRET])).toEqual([]);
+  });
 });
