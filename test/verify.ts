@@ -160,7 +160,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   brokers: {
     about: 'the NATS and Redis transports, PubSubTransport on four brokers, and DNS discovery',
     needs: 'nats-server, redis-server, mosquitto, postgresql, rabbitmq-server, dnsmasq-base',
-    minutes: 4,
+    minutes: 5,
     folders: ['integration/brokers'],
   },
   replicas: {

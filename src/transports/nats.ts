@@ -19,8 +19,12 @@ export interface NatsTransportOptions extends BusSecretOptions {
   /**
    * A NATS connection, for example from `@nats-io/transport-node`. The transport never closes it.
    *
-   * Connect with `maxReconnectAttempts: -1`. By default the client stops reconnecting after ten
-   * attempts, which isolates the node until it is restarted.
+   * Connect with `maxReconnectAttempts: -1` and `ignoreAuthErrorAbort: true`. By default the client stops
+   * reconnecting after ten attempts or two refused logins, which isolates the node until it is restarted.
+   * Also set `pingInterval: 5000`, or the client takes minutes to detect a dead connection.
+   *
+   * The node emits `error` if the connection closes for good, or the server denies a permission. With the
+   * older `nats` package, it emits no `error` for either.
    */
   readonly connection: NatsTransportConnection;
 
@@ -61,6 +65,8 @@ export interface NatsTransportMessage {
  * if there is a `secret`.
  *
  * Without a `secret`, anyone who can publish to these subjects can act as a cluster member.
+ *
+ * With `subject: 'billing'`, the NATS user needs permission to publish and subscribe to `billing.>`.
  */
 export class NatsTransport extends BusTransport {
   /** @throws RaftError `BAD_OPTION` */
@@ -142,7 +148,9 @@ class NatsBroker implements Broker {
     for await (const { type, error } of this.#connection.status())
       if (type === 'error' && error?.message.includes(`"${this.#subject}.`))
         fail(`NATS rejected an operation on a raftbeat subject: ${error.message}`, error);
-    fail('the NATS connection is permanently closed; connect with maxReconnectAttempts: -1');
+    fail(
+      'the NATS connection is permanently closed; the client gives up after refused logins unless it has ignoreAuthErrorAbort: true, and during an outage unless it has maxReconnectAttempts: -1',
+    );
   }
 
   /**

@@ -74,6 +74,11 @@ export class Server {
     return { [Symbol.dispose]: () => void this.#process.kill('SIGCONT') };
   }
 
+  /** Tells the server to read its configuration again. */
+  reload(): void {
+    this.#process.kill('SIGHUP');
+  }
+
   async end(): Promise<void> {
     if (this.#process.exitCode !== null || this.#process.signalCode !== null) return;
     const ended = once(this.#process, 'exit');

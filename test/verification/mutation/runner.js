@@ -18,12 +18,12 @@ const TESTS = {
   // Joining a cluster involves several nodes and restarts, so the joining rules are tested on whole nodes.
   // So is the choice of a successor, which depends on their jobs.
   core: /^unit\/(core\/(?!pure).*|scenarios\/.*|jobs\/(slow-successor|successor-rule)|node\/(failed-requests|first-election|membership-quorum|new-nodes|readmission|recovery-advice|sole-founder))\.test\.ts$/,
-  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/(message-size|replayed-writes)|core\/registry\/quorum-loss|schedule\/(alert-status|history-space|options|logs-and-metrics|proxies))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
+  node: /^(unit\/(node|jobs|runtime|wire)\/(?!exit-signals-).*|unit\/(transports\/(bus-link|message-size|replayed-writes)|core\/registry\/quorum-loss|schedule\/(alert-status|history-space|options|logs-and-metrics|proxies))|stress\/fuzz\/(controller|decode))\.test\.ts$/,
   jobs: /^unit\/(jobs\/.*|replicas\/successor-order|schedule\/(attempts|beside-a-poller|late-results|run-lease|stop-in-run))\.test\.ts$/,
   operations:
     /^unit\/(observe\/(dashboard-actions|page-reruns|unreadable-state)|transports\/schedules-command|wire\/time)\.test\.ts$/,
   auth: /^unit\/transports\/((http|websocket)-auth|replay-cache|secret-rotation)\.test\.ts$/,
-  bus: /^unit\/(transports\/(bus-link|bus-secret|nats-replies|pubsub|redis-link|silences)|env\/bus-secret)\.test\.ts$/,
+  bus: /^unit\/(transports\/(bus-link|bus-secret|nats-.*|pubsub|redis-.*|silences)|env\/bus-secret)\.test\.ts$/,
   schedule: /^unit\/(schedule\/(?!cost|copies).*|observe\/unreadable-state)\.test\.ts$/,
   // The service account tests need the real API client, which the fake server of the other files replaces.
   replicas:

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { transformSync } from 'esbuild';
 import type { checkVoters } from 'raftbeat';
 import { expect } from 'vitest';
@@ -14,15 +14,21 @@ import { makeDirectory } from '../../../support/temp-directory.js';
 
 export const MEMBERS: readonly string[] = ['a', 'b', 'c'];
 
+/** Puts the packed package and a broker's client library into a project. */
+export function installPackages(directory: string, client: string): void {
+  const modules = join(directory, 'node_modules');
+  mkdirSync(join(modules, 'raftbeat'), { recursive: true });
+  execFileSync('tar', ['-xzf', tarball(), '--strip-components=1', '-C', join(modules, 'raftbeat')]);
+  mkdirSync(dirname(join(modules, client)), { recursive: true });
+  for (const name of ['debug', 'eventemitter3', client])
+    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
+}
+
 /** Creates a project with the packed package and the service, and returns its directory. */
 export async function install(): Promise<string> {
   const [directory, remove] = await makeDirectory();
   cleanups.push(remove);
-  const modules = join(directory, 'node_modules');
-  mkdirSync(join(modules, 'raftbeat'), { recursive: true });
-  execFileSync('tar', ['-xzf', tarball(), '--strip-components=1', '-C', join(modules, 'raftbeat')]);
-  for (const name of ['debug', 'eventemitter3', 'mqtt'])
-    symlinkSync(join(ROOT, 'node_modules', name), join(modules, name));
+  installPackages(directory, 'mqtt');
   const source = readFileSync(new URL('service.ts', import.meta.url), 'utf8');
   writeFileSync(join(directory, 'main.mjs'), transformSync(source, { loader: 'ts' }).code);
   writeFileSync(join(directory, 'journal'), '');

@@ -6,6 +6,8 @@ import { makeDirectory } from '../../../support/temp-directory.js';
 
 export interface Broker {
   readonly url: string;
+  /** What each process prints for a stray message, if anything, and for a crash. @default as `PubSubTransport` */
+  readonly symptoms?: { readonly stray?: RegExp; readonly crash: RegExp };
   crash(): Promise<void>;
   recover(): Promise<void>;
   /** Publishes as another application would. */
@@ -20,16 +22,23 @@ export interface Outage {
   end(): unknown;
 }
 
+/** The name of a file in `examples/pubsub`, or a function that starts another program with the same output. */
+export type Example = string | ((env: NodeJS.ProcessEnv) => Run);
+
 const MEMBERS = ['a', 'b', 'c'];
 /** The examples wait for up to 5 s. This leaves room for a loaded machine, but not for mqtt.js's default of 30 s. */
 const MAX_HANDSHAKE_WAIT_MS = 25_000;
 
-/** Runs three processes of an example in `examples/pubsub` through stray or unsigned messages, and broker outages. */
-export async function expectToSurvive(example: string, broker: Broker): Promise<void> {
+/** Runs three processes of an example through stray or unsigned messages, and broker outages. */
+export async function expectToSurvive(example: Example, broker: Broker): Promise<void> {
+  const { stray, crash } = broker.symptoms ?? {
+    stray: /ignored a message/,
+    crash: /could not publish a message: \S|has settled/,
+  };
   const runs = await startCluster(example, () => broker.url);
 
   for (const text of ['hello', '', 'null', '{"order":1}']) await broker.publish('billing-raft', text);
-  await allSay(runs, /ignored a message/);
+  if (stray !== undefined) await allSay(runs, stray);
   for (const to of MEMBERS) {
     const unsigned = { from: 'd', process: '1', to: [to], frame: { q: 1, m: { type: 'resign' } } };
     await broker.publish('billing-raft', JSON.stringify(unsigned));
@@ -38,9 +47,9 @@ export async function expectToSurvive(example: string, broker: Broker): Promise<
   for (const { output } of runs) expect(output).not.toContain('NO_AUTHENTICATION');
 
   await broker.crash();
-  await allSay(runs, /could not publish a message: \S|has settled/);
+  await allSay(runs, crash);
   await allSay(runs, /NO_LEADER/);
-  const lastTerm = Math.max(...runs.map((run) => leaderOf(run).term));
+  const lastTerm = lastTermOf(runs);
   await broker.recover();
   const { ip, term } = await leaderAfter(lastTerm, runs);
 
@@ -54,12 +63,12 @@ export async function expectToSurvive(example: string, broker: Broker): Promise<
 }
 
 /** Checks that three processes of an example lose their leader in an outage, and all follow one after it. */
-export async function expectToRecover(example: string, outage: Outage): Promise<void> {
+export async function expectToRecover(example: Example, outage: Outage): Promise<void> {
   const runs = await startCluster(example, () => outage.url);
   await outage.begin();
   await allSay(runs, outage.symptom);
   await allSay(runs, /NO_LEADER/);
-  const lastTerm = Math.max(...runs.map((run) => leaderOf(run).term));
+  const lastTerm = lastTermOf(runs);
   await outage.end();
   await leaderAfter(lastTerm, runs);
   await Promise.all(runs.map(expectToStop));
@@ -68,11 +77,14 @@ export async function expectToRecover(example: string, outage: Outage): Promise<
 /**
  * Silences every connection of three processes of an example, and leaves the handshakes of their replacements
  * unanswered. Checks that all then follow a new leader. It can run in a concurrent test.
+ *
+ * @param idleConnections how many connections of a process are replaced only after the others work again
  */
 export async function expectToSurviveSilence(
-  example: string,
+  example: Example,
   url: string,
   context: TestContext,
+  idleConnections = 0,
 ): Promise<void> {
   const proxies = await Promise.all(MEMBERS.map(() => SilentProxy.start(url)));
   for (const proxy of proxies) context.onTestFinished(() => proxy[Symbol.dispose]());
@@ -80,7 +92,7 @@ export async function expectToSurviveSilence(
 
   await Promise.all(
     proxies.map((proxy, at) => {
-      const connections = proxy.silence();
+      const connections = proxy.silence() - idleConnections;
       return until(
         () => proxy.handshakeWaitsMs.length >= connections,
         () => `${connections} new connections from\n${runs[at]!.output}`,
@@ -88,7 +100,7 @@ export async function expectToSurviveSilence(
     }),
   );
   await allSay(runs, /NO_LEADER/);
-  const lastTerm = Math.max(...runs.map((run) => leaderOf(run).term));
+  const lastTerm = lastTermOf(runs);
   for (const proxy of proxies) proxy.resume();
   await leaderAfter(lastTerm, runs);
 
@@ -98,14 +110,16 @@ export async function expectToSurviveSilence(
 }
 
 /** Starts a process for each member, and waits for their first leader. */
-async function startCluster(
-  example: string,
+export async function startCluster(
+  example: Example,
   urlOf: (index: number) => string,
   addCleanup: (cleanup: () => Promise<void>) => void = (cleanup) => cleanups.push(cleanup),
 ): Promise<readonly Run[]> {
   const [directory, remove] = await makeDirectory();
+  const start: Example =
+    typeof example === 'string' ? (env) => runExample(`pubsub/${example}`, [], env) : example;
   const runs = MEMBERS.map((ip, at) =>
-    runExample(`pubsub/${example}`, [], {
+    start({
       BUS_URL: urlOf(at),
       RAFTBEAT_MEMBERS: MEMBERS.join(),
       RAFTBEAT_ADDRESS: ip,
@@ -120,8 +134,12 @@ async function startCluster(
   return runs;
 }
 
-async function allSay(runs: readonly Run[], what: RegExp): Promise<void> {
+export async function allSay(runs: readonly Run[], what: RegExp): Promise<void> {
   await Promise.all(runs.map((run) => run.says(what)));
+}
+
+export function lastTermOf(runs: readonly Run[]): number {
+  return Math.max(...runs.map((run) => leaderOf(run).term));
 }
 
 function leaderOf({ stdout }: Run): { readonly ip: string; readonly term: number } {
@@ -130,7 +148,7 @@ function leaderOf({ stdout }: Run): { readonly ip: string; readonly term: number
 }
 
 /** Waits until all processes name the same leader, in a term above `term`. */
-function leaderAfter(term: number, runs: readonly Run[]): Promise<ReturnType<typeof leaderOf>> {
+export function leaderAfter(term: number, runs: readonly Run[]): Promise<ReturnType<typeof leaderOf>> {
   return until(
     () => {
       const leader = leaderOf(runs[0]!);
@@ -140,7 +158,7 @@ function leaderAfter(term: number, runs: readonly Run[]): Promise<ReturnType<typ
   );
 }
 
-async function expectToStop(run: Run): Promise<void> {
+export async function expectToStop(run: Run): Promise<void> {
   run.signal('SIGTERM');
   expect(await run.ends(), run.output).toBeNull();
 }
