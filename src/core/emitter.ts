@@ -15,10 +15,71 @@ interface Registrations {
   readonly _events: Record<PropertyKey, Registration | Registration[] | undefined>;
 }
 
+// biome-ignore-start lint/suspicious/noExplicitAny: `unknown` would break test doubles that return a listener's result
+
+/**
+ * eventemitter3's listener type, except that the result is `any`, because typescript-eslint rejects an async
+ * function where `void` is expected. The type must stay conditional, or an override that takes
+ * `Parameters<RaftNode['on']>` does not compile.
+ */
+type Listener<
+  Events extends EventEmitter.ValidEventTypes,
+  Name extends EventEmitter.EventNames<Events>,
+> = Events extends string | symbol
+  ? (...args: any[]) => any
+  : (...args: EventEmitter.ArgumentMap<Exclude<Events, string | symbol>>[Extract<Name, keyof Events>]) => any;
+
+export interface Emitter<Events extends { error: (error: RaftError) => void }> {
+  /**
+   * Adds a listener. It may be async, but is not awaited, so its calls can overlap. If it throws or rejects,
+   * `error` is emitted with the code `LISTENER_FAILED`.
+   *
+   * @group Subscribing
+   */
+  on<T extends EventEmitter.EventNames<Events>>(event: T, fn: Listener<Events, T>, context?: any): this;
+
+  /**
+   * Like `on`, but the listener is called only once.
+   *
+   * @group Subscribing
+   */
+  once<T extends EventEmitter.EventNames<Events>>(event: T, fn: Listener<Events, T>, context?: any): this;
+
+  /**
+   * Removes the listener `fn`. Without `fn`, removes all listeners of the event.
+   *
+   * @group Subscribing
+   */
+  off<T extends EventEmitter.EventNames<Events>>(
+    event: T,
+    fn?: Listener<Events, T>,
+    context?: any,
+    once?: boolean,
+  ): this;
+
+  /** An alias of `on`. */
+  addListener<T extends EventEmitter.EventNames<Events>>(
+    event: T,
+    fn: Listener<Events, T>,
+    context?: any,
+  ): this;
+
+  /** An alias of `off`. */
+  removeListener<T extends EventEmitter.EventNames<Events>>(
+    event: T,
+    fn?: Listener<Events, T>,
+    context?: any,
+    once?: boolean,
+  ): this;
+}
+
+// biome-ignore-end lint/suspicious/noExplicitAny: see above
+
 /**
  * An emitter that isolates its listeners. If a listener throws or rejects, the other listeners still run, and
  * an `error` event reports the failure.
  */
+// biome-ignore lint/suspicious/noUnsafeDeclarationMerging: eventemitter3 implements the interface's methods
 export class Emitter<Events extends { error: (error: RaftError) => void }> extends EventEmitter<Events> {
   /**
    * Calls each listener with `this` set to the context it was registered with, or to the emitter. If a

@@ -1,11 +1,18 @@
-import type { RaftEvents } from '../core/events.js';
+import type { RaftError } from '../core/errors.js';
+import type {
+  LeaderElectFinishedEvent,
+  LeaderLostEvent,
+  MakeLeaderEvent,
+  RaftEvents,
+  StateChangeEvent,
+} from '../core/events.js';
 import type { PeerSnapshot, PeerState } from '../core/peer.js';
 import type { JobOptions, LeaderContext, WaitOptions } from './jobs/types.js';
 
 /**
  * Anything that takes part in an election: a `RaftNode`, a `RaftGroup` or a `Replica`. Use it as the type of
  * a parameter that accepts all three. For `start()`, `stop()` and `metrics()`, which a group leaves to its
- * host, use `RaftNode | Replica`.
+ * host, use `NodeOrReplica` from `raftbeat/replicas`.
  *
  * `isLeader()` is never true in two processes at once, provided that every clock runs within `clockDrift` of
  * real time, and that the stores or the shared record lose no acknowledged write.
@@ -48,7 +55,9 @@ export interface Elector {
   isLeader(): boolean;
 
   /**
-   * Resolves with the leader as soon as a leader is known.
+   * Resolves with the leader as soon as a leader is known. To limit the wait, pass
+   * `{ signal: AbortSignal.timeout(5_000) }`. Under `exactOptionalPropertyTypes`, pass a signal that may be
+   * undefined as `{ ...(signal && { signal }) }`.
    *
    * @throws RaftError `ABORTED` if `signal` is aborted, or `NOT_RUNNING` if the elector stops or the host
    *   leaves the group first
@@ -82,6 +91,8 @@ export interface Elector {
    * Runs `job` each time this process becomes the leader, and aborts the job's signal when leadership ends. A
    * new run never starts before the previous one has ended. Resolves when the elector stops, the host leaves
    * the group, or `options.signal` is aborted, which also ends the job.
+   *
+   * Nothing runs until you call `start()` on the node, replica or host.
    *
    * If the job throws, leadership is handed over and this call rejects. With `retry`, the elector emits
    * `error` instead and runs the job again. If the job throws after its signal was aborted, the error is only
@@ -117,7 +128,7 @@ export interface Elector {
    */
   resign(): Promise<unknown>;
 
-  /** Adds a listener for one of the events that all electors emit. */
+  /** Adds a listener for one of the events that all electors emit. It may be async, but is not awaited. */
   readonly on: ListenerMethod<this>;
 
   /** Adds a listener that is removed after its first call. */
@@ -129,9 +140,11 @@ export interface Elector {
 
 /** The signature of `on`, `once` and `off` on an {@link Elector}. {@link RaftEvents} describes each event. */
 export interface ListenerMethod<Self> {
-  (name: 'makeLeader', listener: RaftEvents['makeLeader']): Self;
-  (name: 'leaderLost', listener: RaftEvents['leaderLost']): Self;
-  (name: 'leaderElectFinished', listener: RaftEvents['leaderElectFinished']): Self;
-  (name: 'stateChange', listener: RaftEvents['stateChange']): Self;
-  (name: 'error', listener: RaftEvents['error']): Self;
+  // biome-ignore-start lint/suspicious/noExplicitAny: see `Listener` in core/emitter.ts
+  (name: 'makeLeader', listener: (event: MakeLeaderEvent) => any): Self;
+  (name: 'leaderLost', listener: (event: LeaderLostEvent) => any): Self;
+  (name: 'leaderElectFinished', listener: (event: LeaderElectFinishedEvent) => any): Self;
+  (name: 'stateChange', listener: (event: StateChangeEvent) => any): Self;
+  (name: 'error', listener: (error: RaftError) => any): Self;
+  // biome-ignore-end lint/suspicious/noExplicitAny: see above
 }
