@@ -1,5 +1,5 @@
 import { scheduleCampaign } from './election-timer.js';
-import type { RaftError } from './errors.js';
+import { type RaftError, unknownPeerText } from './errors.js';
 import { checkRejoined, joinPhase } from './joining/joining.js';
 import { stepDown } from './leader.js';
 import type { Beat, Vote } from './messages.js';
@@ -96,7 +96,7 @@ export function checkCandidate(core: Core, { peer, preVote, membersRevision }: V
 }
 
 function unknownPeer(core: Core, ip: string): RaftError {
-  return refusal(core, 'UNKNOWN_PEER', `can not find peer: ${ip}`);
+  return refusal(core, 'UNKNOWN_PEER', unknownPeerText(ip));
 }
 
 /** Rejects a heartbeat if its term already has another leader (D5). */

@@ -155,6 +155,8 @@ export class RaftCore {
 
   /**
    * Whether this node holds a valid lease at `now`. An expired lease stays expired for the rest of the term.
+   *
+   * @group Main methods
    */
   isLeader(now: number): boolean {
     this.#checkQueryTime(now);
@@ -180,6 +182,8 @@ export class RaftCore {
   /**
    * Returns the time by which `tick` must be called, in milliseconds on the caller's clock. Before the first
    * input, the result is -Infinity.
+   *
+   * @group Main methods
    */
   nextDeadline(): number {
     if (this.state.now === -Infinity) return -Infinity;
@@ -195,7 +199,11 @@ export class RaftCore {
     ageLease(this, ms);
   }
 
-  /** Sends heartbeats, starts an election or steps down, whichever is due at `now`. */
+  /**
+   * Sends heartbeats, starts an election or steps down, whichever is due at `now`.
+   *
+   * @group Main methods
+   */
   tick(now: number): void {
     runInput(this, now, () => {
       if (joiningDue(this) === null) this.elections.tick(this);
@@ -208,6 +216,7 @@ export class RaftCore {
    *
    * @returns this node's state, and whether the vote was granted
    * @throws RaftError `UNKNOWN_PEER`, `DUPLICATE_PEER`, `NOT_A_VOTER`, `REJOINING`
+   * @group Main methods
    */
   receivedVote(asked: Vote, now: number): VoteReply {
     const vote = this.peers.normalized(asked);
@@ -225,6 +234,7 @@ export class RaftCore {
    * @returns this node's state, and fields that identify the acknowledged heartbeat
    * @throws RaftError `INVALID_STATE`, `OUT_OF_DATE`, `CONFLICTING_LEADER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`,
    *   `REJOINING`
+   * @group Main methods
    */
   receivedBeat(beat: Beat, now: number): BeatReply {
     // Take a shortcut if the heartbeat changes nothing except the timers. The steps below would give the
@@ -261,6 +271,7 @@ export class RaftCore {
    *
    * @returns this node's state as a candidate
    * @throws RaftError `REFUSED_TRANSFER`, `UNKNOWN_PEER`, `DUPLICATE_PEER`, `REJOINING`
+   * @group Main methods
    */
   receivedTransfer(order: Transfer, now: number): PeerSnapshot {
     const { peer } = this.peers.normalized(order);
@@ -276,6 +287,8 @@ export class RaftCore {
   /**
    * Returns this node's state. A peer that is recovering from an empty store passes its recovery id as `id`
    * and its node id as `sender`.
+   *
+   * @group Main methods
    */
   getPeer(now: number, id?: number, sender?: string): PeerReply {
     this.#checkQueryTime(now);
@@ -286,6 +299,8 @@ export class RaftCore {
   /**
    * Handles a vote or pre-vote reply. The vote is attributed to `from`, even if the reply names an unlisted
    * id. Like any reply, it is ignored if it names another member (D6).
+   *
+   * @group Main methods
    */
   receivedVoteReply(from: string, given: VoteReply, now: number): void {
     const sender = this.peers.spelled(from);
@@ -296,7 +311,11 @@ export class RaftCore {
     });
   }
 
-  /** Handles a heartbeat acknowledgement, which extends the lease. */
+  /**
+   * Handles a heartbeat acknowledgement, which extends the lease.
+   *
+   * @group Main methods
+   */
   receivedBeatReply(from: string, given: BeatReply, now: number): void {
     const sender = this.peers.spelled(from);
     const reply = withNumericTerm(given);
@@ -320,6 +339,8 @@ export class RaftCore {
   /**
    * Handles the reply to a `fetchPeer` output. The core queries former leaders after a leader change (D14),
    * and queries all voters while this node recovers from an empty store or founds a cluster.
+   *
+   * @group Main methods
    */
   receivedPeer(from: string, given: PeerReply, now: number): void {
     const sender = this.peers.spelled(from);
@@ -334,6 +355,8 @@ export class RaftCore {
   /**
    * Reports that `to` rejected `request` or did not reply. A rejection with a higher term makes a leader step
    * down (D1).
+   *
+   * @group Main methods
    */
   requestFailed(to: string, request: RaftRequest, error: RaftError, now: number): void {
     const target = this.peers.spelled(to);
@@ -350,7 +373,11 @@ export class RaftCore {
     });
   }
 
-  /** Reports that `state` and `data` are on disk. */
+  /**
+   * Reports that `state` and `data` are on disk.
+   *
+   * @group Main methods
+   */
   saved(state: StoredState, now: number, data?: DataChanges): void {
     runInput(this, now, () => {
       markDurable(this, state);
@@ -503,6 +530,7 @@ export class RaftCore {
    *
    * @returns the target's node id
    * @throws RaftError in the same cases as `successor`. After an error, this node has not stepped down
+   * @group Main methods
    */
   resign(now: number, to?: string): string {
     return runInput(this, now, () => leader.handOver(this, this.successor(to)));
@@ -530,7 +558,11 @@ export class RaftCore {
     });
   }
 
-  /** Returns the outputs queued since the last call. Execute them in order. */
+  /**
+   * Returns the outputs queued since the last call. Execute them in order.
+   *
+   * @group Main methods
+   */
   takeOutputs(): readonly Output[] {
     return this.peers.takeOutputs();
   }

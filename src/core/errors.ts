@@ -103,6 +103,11 @@ export function shortText(value: unknown): string {
   return typeof value === 'bigint' ? `${value}n` : String(value);
 }
 
+/** Returns Nacos's text for an unknown peer. `ip` is undefined if a caller passed an id in place of a peer. */
+export function unknownPeerText(ip: string | undefined): string {
+  return `can not find peer: ${ip ?? 'expected { ip, state, term }, got a value without an ip'}`;
+}
+
 /**
  * Validates an option, with a message such as `port: expected an integer from 1 to 65535, got 0`.
  *

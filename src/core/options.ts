@@ -82,7 +82,7 @@ export interface RaftCoreOptions {
  * @throws RaftError `BAD_OPTION`
  */
 export function checkCoreOptions(options: RaftCoreOptions): void {
-  checkOption('peers', options?.peers?.self !== undefined, 'a RaftPeerSet', options?.peers);
+  checkOption('peers', options?.peers?.self !== undefined, 'a RaftPeerSet (or use RaftNode)', options?.peers);
   const { peers, random, registry, releaseOnDisconnect, nacosDatums } = options;
   checkOption(
     'random',

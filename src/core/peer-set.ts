@@ -1,4 +1,4 @@
-import { checkOption, RaftError } from './errors.js';
+import { checkOption, RaftError, unknownPeerText } from './errors.js';
 import { LeaderElectFinishedEvent, LeaderLostEvent, MakeLeaderEvent, StateChangeEvent } from './events.js';
 import {
   demote,
@@ -115,6 +115,7 @@ export class RaftPeerSet extends OutputBuffer {
    * Returns the local node.
    *
    * @throws RaftError `UNKNOWN_PEER` if the local node is not a member
+   * @group Main methods
    */
   local(): RaftPeer {
     if (this.#isMember) return this.self;
@@ -168,7 +169,11 @@ export class RaftPeerSet extends OutputBuffer {
     return this.#standpoint.otherVoters.length === 0 && this.isVoter(this.self.ip);
   }
 
-  /** Returns the member whose id is `ip`, or null. */
+  /**
+   * Returns the member whose id is `ip`, or null.
+   *
+   * @group Main methods
+   */
   get(ip: string): RaftPeer | null {
     return this.#table.find(ip) ?? null;
   }
@@ -191,13 +196,21 @@ export class RaftPeerSet extends OutputBuffer {
     return this.#standpoint.self !== null;
   }
 
-  /** Whether `ip` is the leader. */
+  /**
+   * Whether `ip` is the leader.
+   *
+   * @group Main methods
+   */
   isLeader(ip: string): boolean {
     const { leader } = this.state;
     return leader !== null && leader.ip === this.spelled(ip);
   }
 
-  /** Returns all members. */
+  /**
+   * Returns all members.
+   *
+   * @group Main methods
+   */
   allPeers(): readonly RaftPeer[] {
     return this.ips.map((ip) => this.#known(ip));
   }
@@ -237,7 +250,11 @@ export class RaftPeerSet extends OutputBuffer {
     return ip === this.self.ip ? this.#standpoint.self : this.#table.membership.member(ip);
   }
 
-  /** Returns the quorum size for n voters: `floor(n / 2) + 1`. */
+  /**
+   * Returns the quorum size for n voters: `floor(n / 2) + 1`.
+   *
+   * @group Main methods
+   */
   majorityCount(): number {
     return Math.floor(this.voters.length / 2) + 1;
   }
@@ -288,6 +305,10 @@ export class RaftPeerSet extends OutputBuffer {
 
   /** @internal Returns `message` with its sender's id and term normalized. */
   normalized<Message extends { readonly peer: PeerSnapshot }>(message: Message): Message {
+    if (message.peer === undefined || message.peer === null) {
+      const remedy = 'pass the whole request, with its sender in the peer field';
+      throw new TypeError(`peer: expected { ip, state, term }, got ${message.peer}; ${remedy}`);
+    }
     const peer = withNumericTerm(message.peer, 0); // Nacos reads a missing term as 0 too.
     const ip = this.spelled(peer.ip);
     return ip === peer.ip && peer === message.peer ? message : { ...message, peer: { ...peer, ip } };
@@ -320,6 +341,7 @@ export class RaftPeerSet extends OutputBuffer {
    * term.
    *
    * @throws RaftError `UNKNOWN_PEER` for an unknown peer, because a message never adds a member (D6)
+   * @group Main methods
    */
   update(peer: PeerSnapshot): RaftPeer {
     const known = this.#known(peer.ip);
@@ -343,6 +365,7 @@ export class RaftPeerSet extends OutputBuffer {
    * an election changes the local role and term.
    *
    * @throws RaftError `UNKNOWN_PEER`, in which case nothing has changed
+   * @group Main methods
    */
   makeLeader(candidate: PeerSnapshot): RaftPeer {
     const known = this.#known(candidate.ip);
@@ -398,6 +421,7 @@ export class RaftPeerSet extends OutputBuffer {
    *
    * @returns the leader, or null
    * @throws RaftError `UNKNOWN_PEER`
+   * @group Main methods
    */
   decideLeader(reply: PeerSnapshot): PeerSnapshot | null {
     const self = this.self;
@@ -459,6 +483,8 @@ export class RaftPeerSet extends OutputBuffer {
   /**
    * Emits `makeLeader` for the current leader. If this node won the election, call this method when the node
    * gains its first lease (D8).
+   *
+   * @group Main methods
    */
   announceLeader(): void {
     const { leader: known } = this.state;
@@ -533,7 +559,7 @@ export class RaftPeerSet extends OutputBuffer {
 
   #known(ip: string): RaftPeer {
     const known = this.#table.find(ip);
-    if (known === undefined) throw new RaftError('UNKNOWN_PEER', `can not find peer: ${ip}`, { ip });
+    if (known === undefined) throw new RaftError('UNKNOWN_PEER', unknownPeerText(ip), { ip });
     return known;
   }
 }

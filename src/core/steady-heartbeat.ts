@@ -16,7 +16,7 @@ export function isSteady(core: Core, { peer, leaderTimeoutMs = 0 }: Beat): boole
   const { state, term, voteFor } = core.self;
   return (
     state === 'FOLLOWER' &&
-    peer.state === 'LEADER' &&
+    peer?.state === 'LEADER' && // `RaftPeerSet.normalized` explains a missing peer.
     peer.term === term &&
     peer.ip === core.peers.leader?.ip &&
     voteFor !== null &&

@@ -145,3 +145,42 @@ test.each(['{"term":5}', Promise.resolve({ term: 5 }), {}, ''])(
 test.each([null, '', '0'])('a stored term of %o is read as 0', (term) => {
   expect(start({ stored: { term } }).core.peers.self.term).toBe(0);
 });
+
+test("a core that gets a node's options points to RaftNode", () => {
+  expect(() => new RaftCore({ ip: A, members: [A] } as never)).toThrow(
+    expect.objectContaining({
+      code: 'BAD_OPTION',
+      message: 'peers: expected a RaftPeerSet (or use RaftNode), got undefined',
+    }),
+  );
+});
+
+describe.each([B, { id: B, state: 'LEADER', term: 1 }] as never[])('given the peer %j', (peer) => {
+  test.each<[string, (core: RaftCore) => unknown]>([
+    ['makeLeader', ({ peers }) => peers.makeLeader(peer)],
+    ['decideLeader', ({ peers }) => peers.decideLeader(peer)],
+    ['update', ({ peers }) => peers.update(peer)],
+    ['receivedBeat', (core) => core.receivedBeat({ peer, datums: [] }, L)],
+    ['receivedVote', (core) => core.receivedVote({ peer }, L)],
+    ['receivedTransfer', (core) => core.receivedTransfer({ peer }, L)],
+  ])('%s names the fields that it expects', (_method, call) => {
+    expect(() => call(start({}).core)).toThrow(
+      expect.objectContaining({
+        code: 'UNKNOWN_PEER',
+        message: 'can not find peer: expected { ip, state, term }, got a value without an ip',
+      }),
+    );
+  });
+});
+
+describe.each(['receivedBeat', 'receivedVote', 'receivedTransfer'] as const)('%s', (method) => {
+  test.each([undefined, null])('says where the sender belongs if peer is %s, and changes nothing', (peer) => {
+    const { core } = start({});
+    expect(() => core[method]({ ...leaderOf(B, 1), peer } as never, L)).toThrow(
+      new TypeError(
+        `peer: expected { ip, state, term }, got ${peer}; pass the whole request, with its sender in the peer field`,
+      ),
+    );
+    expect(core.takeOutputs()).toEqual([]);
+  });
+});
