@@ -61,6 +61,8 @@ function newResolver(): DnsResolver {
  * Finds one peer per `A` or `AAAA` record of `name`. A peer's node id is its IP address plus `port`, so use
  * this function only where addresses are stable. For Kubernetes pods, use {@link bySrv}.
  *
+ * `name` is also looked up in the search domains of `/etc/resolv.conf`. A trailing dot skips them.
+ *
  * @throws RaftError `BAD_OPTION` unless `port` is an integer from 1 to 65535
  */
 export function byAddress(name: string, port: number, { resolver }: DnsOptions = {}): Find {
@@ -105,6 +107,8 @@ export function byAddress(name: string, port: number, { resolver }: DnsOptions =
  * Finds one peer per `SRV` record of `name`. The node id is the first label of the target, and the target is
  * resolved for each new connection. With the headless service of a Kubernetes StatefulSet,
  * `_raft._tcp.billing.default.svc.cluster.local` yields `billing-0`, `billing-1` and so on.
+ *
+ * `name` is also looked up in the search domains of `/etc/resolv.conf`. A trailing dot skips them.
  */
 export function bySrv(name: string, { resolver }: DnsOptions = {}): Find {
   const search = new DnsSearch(name);

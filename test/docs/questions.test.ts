@@ -1,9 +1,13 @@
-// Checks the manual's answers to common questions about schedules.
+// Checks the manual's answers to common questions.
+import { RaftNode } from 'raftbeat';
 import { startJobs } from 'raftbeat/jobs';
-import { inMemory } from 'raftbeat/replicas';
+import { inMemory, Replica } from 'raftbeat/replicas';
 import { schedule } from 'raftbeat/schedule';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { A, B, C, H, L } from '../support/constants.js';
+import { fakeTimers } from '../support/fake-timers.js';
 import { EVERY_MINUTE, elected } from '../support/schedules/service.js';
+import { electedCluster, NodeCluster, registryCluster } from '../support/virtual/node-cluster.js';
 
 const DEFAULTS = { leaderTimeoutMs: 5_000, handoverMs: 5_000 };
 const LEASED = { ...EVERY_MINUTE, runLeaseMs: 60_000 };
@@ -90,3 +94,75 @@ test.for([
     expect(codes).toEqual(expected);
   },
 );
+
+test('a listener of raftbeat:members hears of each membership change, on the leader and on a follower', async () => {
+  const { cluster, leader, followers } = await registryCluster({ durable: true });
+  const [{ ip }, other] = followers;
+  await cluster.advance(L);
+  const heard = [leader, other].map(({ node }) => {
+    const roles: string[] = [];
+    node.listen('raftbeat:members', () => {
+      const member = node.members.find((one) => one.ip === ip);
+      roles.push(member === undefined ? 'absent' : member.observer ? 'observer' : 'voter');
+    });
+    return roles;
+  });
+  for (const change of ['removePeer', 'addPeer', 'promote'] as const) {
+    await cluster.settle(leader.node[change](ip));
+    await cluster.advance(2 * L);
+  }
+  for (const roles of heard) expect(roles).toEqual(['voter', 'absent', 'observer', 'voter']);
+});
+
+test('members includes a node that is down', async () => {
+  const { cluster, leader, followers } = await electedCluster();
+  await cluster.settle(followers[0].node.stop());
+  await cluster.advance(5 * L);
+  expect(leader.node.members.map(({ ip }) => ip)).toEqual([A, B, C]);
+});
+
+test('a timeout signal ends the wait for a leader', async () => {
+  const node = new NodeCluster().node(A);
+  await node.start();
+  await expect(node.waitForLeader({ signal: AbortSignal.timeout(1) })).rejects.toMatchObject({
+    code: 'ABORTED',
+  });
+});
+
+test("a healthy follower's copy has a write within a heartbeat interval", async () => {
+  const { cluster, leader, followers } = await registryCluster({ durable: true });
+  await cluster.settle(leader.node.publish('limit', 10));
+  await cluster.advance(H);
+  expect(followers.map(({ node }) => node.getDatum('limit')?.value)).toEqual([10, 10]);
+});
+
+test('after waitForLeader(), readDatum returns a write that the local copy lacks', async () => {
+  const { cluster, leader, followers } = await registryCluster({ durable: true });
+  const [{ node }] = followers;
+  await cluster.settle(node.stop());
+  // The node misses more data than one heartbeat carries.
+  for (let key = 0; key < 40; key++) await cluster.settle(leader.node.publish(`${key}`, 'x'.repeat(60_000)));
+  await cluster.settle(leader.node.publish('limit', 10));
+  await cluster.advance(L);
+  await cluster.settle(node.start());
+  const reads = node
+    .waitForLeader()
+    .then(() => Promise.all([node.getDatum('limit'), node.readDatum('limit')]));
+  const [local, latest] = await cluster.settle(reads);
+  expect({ local, latest }).toMatchObject({ local: null, latest: { value: 10 } });
+});
+
+test.for([
+  ['node', () => new RaftNode({ ip: A })],
+  ['replica', () => new Replica({ record: inMemory({ warn: false }) })],
+] as const)('until start(), a %s runs no job, and its health says "stopped"', async ([, create]) => {
+  fakeTimers();
+  const [raft, job] = [create(), vi.fn()];
+  void raft.whileLeader(job);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(job).not.toHaveBeenCalled();
+  expect(raft.metrics().health.text).toContain('stopped');
+  await Promise.all([raft.start(), vi.advanceTimersByTimeAsync(10_000)]);
+  expect(job).toHaveBeenCalledOnce();
+  await Promise.all([raft.stop(), vi.advanceTimersByTimeAsync(10_000)]);
+});

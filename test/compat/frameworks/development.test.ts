@@ -94,6 +94,17 @@ describe.for(PACKAGES)('%s', (packages) => {
   });
 
   describe.runIf(withPostgres).concurrent('on PostgreSQL', () => {
+    test.concurrent('under nodemon, a save during a run does not stall the schedule', async ({ expect }) => {
+      await using postgres = await database();
+      await using session = new Session(project, 'nodemon', plainProgram(0), postgres.env);
+      await session.versionsSince(0);
+      const savedAt = performance.now();
+      session.save(plainProgram(1));
+      await session.versionsSince(1);
+      // The run lease of a killed process would last 60 s.
+      expect(performance.now() - savedAt).toBeLessThan(45_000);
+    });
+
     test.concurrent('without the recipe, Vite keeps running the old job, and raftbeat warns', async ({
       expect,
     }) => {

@@ -42,6 +42,12 @@ describe.each([
     },
   );
 
+  test('is unaffected if the name has a trailing dot', async () => {
+    const { found, asked } = lookUp('a.', { 'a.first': 'ESERVFAIL', 'a.': 1 });
+    expect(await found).toHaveLength(1);
+    expect(asked).toEqual(['a.']);
+  });
+
   test('does not replace the peers from a search domain with those of the name as given', async () => {
     const answers: Record<string, string | number> = { 'a.b.broken': 3, 'a.b': 1 };
     const { find, found } = lookUp('a.b', answers);

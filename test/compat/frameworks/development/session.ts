@@ -9,7 +9,7 @@ const TSCONFIG = { compilerOptions: { module: 'commonjs', target: 'es2020', esMo
 
 /** For each tool: the file that it watches, and its command. */
 const TOOLS = {
-  nodemon: ['main.mjs', 'nodemon', '--no-update-notifier', '--no-stdin', 'main.mjs'],
+  nodemon: ['main.mjs', 'nodemon', '--signal', 'SIGTERM', '--no-update-notifier', '--no-stdin', 'main.mjs'],
   'tsx watch': ['main.mts', 'tsx', 'watch', '--clear-screen=false', 'main.mts'],
   'ts-node-dev': ['main.ts', 'ts-node-dev', '--transpile-only', '--no-notify', 'main.ts'],
   // On Node 20, node-dev does not notice edits of an ES module.
