@@ -1,7 +1,11 @@
 // Compares the write performance of three-node raftbeat and etcd clusters on the same disk, with all nodes up
 // and with a follower down. With --datums N, measures follower catch-up with N keys instead.
+// With --against TARBALL, a lone writer also runs on that release, such as one in test/compat/upgrades.
+import { execFileSync } from 'node:child_process';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { directoryOfRun, limitRun } from './bounds.js';
 import { version } from './etcd.js';
@@ -11,8 +15,9 @@ import { Machine } from './report.js';
 
 const { values } = parseArgs({
   options: {
-    seconds: { type: 'string', default: '90' },
+    seconds: { type: 'string', default: '300' },
     json: { type: 'string', default: join(tmpdir(), 'raftbeat-bench-registry.json') },
+    against: { type: 'string' },
     datums: { type: 'string' },
     'cpu-prof': { type: 'string' },
   },
@@ -32,8 +37,16 @@ const result =
 machine.report(values.json, result);
 
 async function compared(): Promise<object> {
-  const samples = await rounds(directory, seconds, execArgv);
+  const samples = await rounds(directory, seconds, execArgv, values.against && unpack(values.against));
   const table = summary(samples);
   console.table(table);
   return { etcd: version(), seconds, table, samples };
+}
+
+/** Unpacks a release beside this program's bundle, where it finds its dependencies, and returns its folder. */
+function unpack(tarball: string): string {
+  const folder = mkdtempSync(fileURLToPath(new URL('release-', import.meta.url)));
+  process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+  execFileSync('tar', ['-xzf', tarball, '-C', folder]);
+  return join(folder, 'package');
 }

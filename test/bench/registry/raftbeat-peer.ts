@@ -1,12 +1,15 @@
 /** A raftbeat node with HTTP or WebSockets, a file store and an in-process load generator. */
+
+import { createRequire } from 'node:module';
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { setTimeout as delay } from 'node:timers/promises';
 import { RaftNode } from 'raftbeat';
 import { FileStore } from 'raftbeat/file';
+import { HttpTransport } from 'raftbeat/http';
 import { WebSocketTransport } from 'raftbeat/websocket';
 import { serve } from '../../support/worker.js';
 import { type Load, load, type Order, VALUE_BYTES } from './load.js';
-import { WatchedTransport } from './watched-transport.js';
+import { watchedTransport } from './watched-transport.js';
 
 const RESOLUTION_MS = 1;
 /** The number of concurrent writers that fill the registry. */
@@ -14,13 +17,17 @@ const FILLERS = 256;
 /** The backoff after a failed write. */
 const PAUSE_MS = 250;
 
-const [ip = '', members = '', directory = '', transport = ''] = process.argv.slice(2);
-const http = new WatchedTransport();
-const raft = new RaftNode({
+const [ip = '', members = '', directory = '', transport = '', release = ''] = process.argv.slice(2);
+const library = { RaftNode, FileStore, HttpTransport, WebSocketTransport };
+if (release !== '')
+  for (const subpath of ['', '/file', '/http', '/websocket'])
+    Object.assign(library, createRequire(`${release}/package.json`)(`raftbeat${subpath}`));
+const http = watchedTransport(library.HttpTransport);
+const raft = new library.RaftNode({
   ip,
   members: members === '' ? [] : members.split(','),
-  transport: transport === 'websocket' ? new WebSocketTransport() : http,
-  store: new FileStore(`${directory}/${ip.replace(':', '-')}`),
+  transport: transport === 'websocket' ? new library.WebSocketTransport() : http,
+  store: new library.FileStore(`${directory}/${ip.replace(':', '-')}`),
   registry: true,
 });
 raft.on('error', (error) => {

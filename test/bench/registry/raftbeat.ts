@@ -20,14 +20,24 @@ export class RaftbeatCluster {
   readonly #directory: string;
   readonly #execArgv: readonly string[];
   readonly #transport: TransportName;
+  readonly #release: string;
   readonly #peers: Peer[] = [];
   #members = '';
 
-  /** @param execArgv Command-line options for `node` in each process. */
-  constructor(directory: string, execArgv: readonly string[] = [], transport: TransportName = 'http') {
+  /**
+   * @param execArgv Command-line options for `node` in each process.
+   * @param release The folder of a release to run instead of the current source.
+   */
+  constructor(
+    directory: string,
+    execArgv: readonly string[] = [],
+    transport: TransportName = 'http',
+    release = '',
+  ) {
     this.#directory = directory;
     this.#execArgv = execArgv;
     this.#transport = transport;
+    this.#release = release;
   }
 
   /** Starts three nodes with empty stores, and resolves when each knows the leader. */
@@ -94,7 +104,11 @@ export class RaftbeatCluster {
   }
 
   #newWorker(ip: string, members: string): Worker<PeerCalls> {
-    return new Worker<PeerCalls>(PEER, [ip, members, this.#directory, this.#transport], this.#execArgv);
+    return new Worker<PeerCalls>(
+      PEER,
+      [ip, members, this.#directory, this.#transport, this.#release],
+      this.#execArgv,
+    );
   }
 }
 

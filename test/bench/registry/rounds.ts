@@ -10,17 +10,18 @@ import { RaftbeatCluster } from './raftbeat.js';
 
 const ALL_UP = ['leader', 'follower', 'leader, WebSocket', 'etcd'] as const;
 const ONE_DOWN = ['leader, one down', 'etcd, one down'] as const;
+const RELEASE = ['release', 'release, WebSocket'] as const;
 
 /** Where the writers run: on a raftbeat leader, on a follower, or in an etcd client. */
-type Side = (typeof ALL_UP | typeof ONE_DOWN)[number];
+type Side = (typeof ALL_UP | typeof ONE_DOWN | typeof RELEASE)[number];
 
 interface Variant {
   readonly side: Side;
   readonly writers: number;
   /** The etcd cluster that this variant is compared with. */
   readonly etcd: Side;
-  /** For a cluster with a follower down, the same system with all nodes up. */
-  readonly allUp?: Side;
+  /** The same system with all nodes up, or for an earlier release, with the current source. */
+  readonly base?: Side;
 }
 
 export interface Result extends Variant {
@@ -28,28 +29,53 @@ export interface Result extends Variant {
   readonly loads: readonly Load[];
 }
 
-const VARIANTS: readonly Variant[] = [
-  ...[1, 16, 256].flatMap((writers) => ALL_UP.map((side): Variant => ({ side, writers, etcd: 'etcd' }))),
-  // More writers could push the dead follower's backlog out of the leader's log, which would hide its cost.
-  { side: 'leader, one down', writers: 1, etcd: 'etcd, one down', allUp: 'leader' },
-  { side: 'etcd, one down', writers: 1, etcd: 'etcd, one down', allUp: 'etcd' },
-];
+const allUp = (writers: number): Variant[] => ALL_UP.map((side) => ({ side, writers, etcd: 'etcd' }));
 
-const ROUNDS = 8;
-/** The fractions of the time spent warming up and measuring. The rest is for setup and teardown. */
-const SHARES = { warmUp: 0.3, rounds: 0.6 };
+const ONE_WRITER: readonly Variant[] = [
+  ...allUp(1),
+  // More writers could push the dead follower's backlog out of the leader's log, which would hide its cost.
+  { side: 'leader, one down', writers: 1, etcd: 'etcd, one down', base: 'leader' },
+  { side: 'etcd, one down', writers: 1, etcd: 'etcd, one down', base: 'etcd' },
+];
+const OF_RELEASE: readonly Variant[] = [
+  { side: 'release', writers: 1, etcd: 'etcd', base: 'leader' },
+  { side: 'release, WebSocket', writers: 1, etcd: 'etcd', base: 'leader, WebSocket' },
+];
+const MANY_WRITERS: readonly Variant[] = [16, 256].flatMap(allUp);
+
+/** Each phase takes a share of the time. The rest is for setup and teardown. */
+interface Phase {
+  readonly share: number;
+  readonly rounds: number;
+}
+
+/** V8 needs thousands of writes to optimize their path, and a lone writer makes only hundreds a second. */
+const WARM_UP: Phase = { share: 0.35, rounds: 4 };
+/** Many short rounds cancel out changes in the speed of the disk and the CPU. */
+const LONE: Phase = { share: 0.45, rounds: 80 };
+/** This phase comes last, because it leaves garbage and compactions that would disturb a lone writer. */
+const CONCURRENT: Phase = { share: 0.15, rounds: 8 };
 const ETCD = fileURLToPath(new URL('registry/etcd-side.mjs', import.meta.url));
 
-/** Runs a load test of each variant in each round. All tests together take about `seconds`. */
+/**
+ * Runs a load test of each variant in each round. All tests together take about `seconds`.
+ *
+ * @param release the folder of an earlier release to measure too
+ */
 export async function rounds(
   directory: string,
   seconds: number,
   execArgv: readonly string[],
+  release?: string,
 ): Promise<readonly Result[]> {
   const newEtcd = (): Worker<EtcdCalls> => new Worker(ETCD, [mkdtempSync(join(directory, 'etcd-'))]);
   const http = new RaftbeatCluster(directory, execArgv);
   const webSocket = new RaftbeatCluster(directory, execArgv, 'websocket');
   const httpDown = new RaftbeatCluster(directory, execArgv);
+  const releaseHttp = new RaftbeatCluster(directory, execArgv, 'http', release);
+  const releaseWebSocket = new RaftbeatCluster(directory, execArgv, 'websocket', release);
+  const clusters = [http, webSocket, httpDown, ...(release ? [releaseHttp, releaseWebSocket] : [])];
+  const lone = [...ONE_WRITER, ...(release ? OF_RELEASE : [])];
   const [etcd, etcdDown] = [newEtcd(), newEtcd()];
   const sides: Readonly<Record<Side, (order: Order) => Promise<Load>>> = {
     leader: (order) => http.load('leader', order),
@@ -58,25 +84,31 @@ export async function rounds(
     etcd: (order) => etcd.ask('load', order),
     'leader, one down': (order) => httpDown.load('leader', order),
     'etcd, one down': (order) => etcdDown.ask('load', order),
+    release: (order) => releaseHttp.load('leader', order),
+    'release, WebSocket': (order) => releaseWebSocket.load('leader', order),
+  };
+  const measure = async (variants: readonly Variant[], phase: Phase): Promise<Result[]> => {
+    const ms = (phase.share * seconds * 1_000) / (phase.rounds * variants.length);
+    const loads = await alternate(variants, phase.rounds, ({ side, writers }) =>
+      sides[side]({ writers, ms }),
+    );
+    return variants.map((variant, at) => ({ ...variant, loads: loads[at] ?? [] }));
   };
   try {
     // The clusters start one at a time, so that no two of them choose the same free port.
     for (const cluster of [etcd, etcdDown]) await cluster.ask('start');
-    for (const cluster of [http, webSocket, httpDown]) await cluster.start();
+    for (const cluster of clusters) await cluster.start();
     await Promise.all([httpDown.killFollower(), etcdDown.ask('killFollower')]);
-    const warmUpMs = (SHARES.warmUp * seconds * 1_000) / (ALL_UP.length + ONE_DOWN.length);
-    for (const load of Object.values(sides)) await load({ writers: 1, ms: warmUpMs });
-    const ms = (SHARES.rounds * seconds * 1_000) / (ROUNDS * VARIANTS.length);
-    const loads = await alternate(VARIANTS, ROUNDS, ({ side, writers }) => sides[side]({ writers, ms }));
-    return VARIANTS.map((variant, at) => ({ ...variant, loads: loads[at] ?? [] }));
+    await measure(lone, WARM_UP);
+    return [...(await measure(lone, LONE)), ...(await measure(MANY_WRITERS, CONCURRENT))];
   } finally {
-    await Promise.all([http, webSocket, httpDown, etcd, etcdDown].map((cluster) => cluster.end()));
+    await Promise.all([...clusters, etcd, etcdDown].map((cluster) => cluster.end()));
   }
 }
 
-/** Returns the medians across rounds, and the ratios to etcd and to a cluster with all nodes up. */
+/** Returns the medians across rounds, and the ratios to etcd and to each variant's base. */
 export function summary(results: readonly Result[]): readonly Record<string, string | number>[] {
-  return results.map(({ side, writers, etcd, allUp }) => {
+  return results.map(({ side, writers, etcd, base }) => {
     const all = (field: keyof Load, of: Side = side): number[] =>
       results.find((it) => it.writers === writers && it.side === of)?.loads.map((it) => it[field]) ?? [];
     const ratio = (field: keyof Load, to: Side = side): string =>
@@ -89,7 +121,8 @@ export function summary(results: readonly Result[]): readonly Record<string, str
       'p99 ms': median(all('p99')).toFixed(2),
       'ops/s : etcd': ratio('opsPerSecond', etcd),
       'p99 : etcd': ratio('p99', etcd),
-      'ops/s : all up': ratio('opsPerSecond', allUp),
+      base: base ?? '',
+      'ops/s : base': ratio('opsPerSecond', base),
       "writers' cores": median(all('cores')).toFixed(2),
       errors: sum(all('errors')),
     };

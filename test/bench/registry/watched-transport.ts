@@ -1,5 +1,5 @@
 import type { RaftReply, RaftRequest, Receive } from 'raftbeat';
-import { HttpTransport } from 'raftbeat/http';
+import type { HttpTransport } from 'raftbeat/http';
 
 /** Statistics of incoming requests. */
 export interface Traffic {
@@ -9,27 +9,30 @@ export interface Traffic {
   readonly dataBeats: number;
 }
 
-/** An HTTP transport that records incoming traffic. */
-export class WatchedTransport extends HttpTransport {
-  #traffic: Traffic = { beatBytes: 0, dataBeats: 0 };
+/** Creates an HTTP transport that records incoming traffic. */
+export function watchedTransport(Base: typeof HttpTransport): HttpTransport & { takeTraffic(): Traffic } {
+  class WatchedTransport extends Base {
+    #traffic: Traffic = { beatBytes: 0, dataBeats: 0 };
 
-  override start(local: string, receive: Receive): Promise<void> {
-    return super.start(local, (request, from): Promise<RaftReply> => {
-      this.#note(request as RaftRequest);
-      return receive(request, from);
-    });
-  }
+    override start(local: string, receive: Receive): Promise<void> {
+      return super.start(local, (request, from): Promise<RaftReply> => {
+        this.#note(request as RaftRequest);
+        return receive(request, from);
+      });
+    }
 
-  takeTraffic(): Traffic {
-    const traffic = this.#traffic;
-    this.#traffic = { beatBytes: 0, dataBeats: 0 };
-    return traffic;
-  }
+    takeTraffic(): Traffic {
+      const traffic = this.#traffic;
+      this.#traffic = { beatBytes: 0, dataBeats: 0 };
+      return traffic;
+    }
 
-  #note(request: RaftRequest): void {
-    if (request.type !== 'beat') return;
-    const { beatBytes, dataBeats } = this.#traffic;
-    if ((request.data?.batches.length ?? 0) > 0) this.#traffic = { beatBytes, dataBeats: dataBeats + 1 };
-    else this.#traffic = { beatBytes: Math.max(beatBytes, JSON.stringify(request).length), dataBeats };
+    #note(request: RaftRequest): void {
+      if (request.type !== 'beat') return;
+      const { beatBytes, dataBeats } = this.#traffic;
+      if ((request.data?.batches.length ?? 0) > 0) this.#traffic = { beatBytes, dataBeats: dataBeats + 1 };
+      else this.#traffic = { beatBytes: Math.max(beatBytes, JSON.stringify(request).length), dataBeats };
+    }
   }
+  return new WatchedTransport();
 }
