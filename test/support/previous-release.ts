@@ -17,6 +17,7 @@ export const RELEASED = [
   '0.7.0',
   '0.8.0',
   '0.9.0',
+  '1.0.0-rc.1',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
