@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
-import type { ScheduleAction, SchedulesRequest } from '../wire/schedules.js';
+import type { RaftError } from '../core/errors.js';
+import { CANCEL_ADVICE, type ScheduleAction, type SchedulesRequest } from '../wire/schedules.js';
 import { parseTime } from '../wire/time.js';
 import { rejectCredentials } from './address.js';
 import { type Command, usageError } from './command.js';
@@ -15,12 +16,13 @@ import { askDashboard, checkToken } from './schedules/dashboard-client.js';
 import { describeAction, describeList, describeSchedule, jsonOf } from './schedules/format.js';
 import { readHeaders } from './schedules/headers.js';
 import { askNode } from './schedules/node-client.js';
-import { readActionReply, readReport } from './schedules/replies.js';
+import { readActionReply, readReport, withAdvice } from './schedules/replies.js';
 
 const OPTIONS = {
   ...CLIENT_FLAGS,
   'run-now': { type: 'boolean' },
   'run-again': { type: 'string', multiple: true },
+  cancel: { type: 'string', multiple: true },
   pause: { type: 'boolean' },
   resume: { type: 'boolean' },
   header: { type: 'string', multiple: true },
@@ -35,13 +37,16 @@ const REPLY_LIMIT_BYTES = 64 * 2 ** 20;
 
 export const schedules: Command = {
   usage: 'schedules URL [NAME]',
-  summary: "Lists schedules, shows a schedule's recent attempts and errors, or runs, pauses or resumes it.",
+  summary:
+    "Lists schedules, shows a schedule's recent attempts and errors, runs, pauses or resumes it, or cancels a run.",
   details: `With the cluster's secret, URL is the address of any node or host, as for \`raftbeat state\`.
 With a token or --header, URL is that of a dashboard, such as https://example.com/jobs. Actions then require \`controls: true\`.
 
   --run-now         request an extra run of NAME
   --run-again TIME  request the run of NAME that was due at TIME, such as 2026-01-10T03:00:00Z; the time zone is required
                     With either, another run that waits for a retry gets its remaining attempts first, without their long delays.
+  --cancel TIME     abort the signal of the run of NAME that was due at TIME, and do not retry it
+                    This also drops a waiting retry or request. Later runs start as usual, so use --pause first.
   --pause           stop new runs of NAME
   --resume          end the pause of NAME
   --token-file FILE a file with the dashboard's token (default: the environment variable RAFTBEAT_UI_TOKEN)
@@ -60,9 +65,11 @@ Exit codes: 0: the schedules were listed, or the action was stored; 1: the comma
       throw usageError(
         'schedules: expected a URL and at most one name; quote a name, time or header that contains spaces',
       );
-    const reply = await ask(url, request, values);
+    const reply = await ask(url, request, values).catch((error: RaftError) => {
+      throw request.cancel && error.code === 'BAD_REQUEST' ? withAdvice(error, CANCEL_ADVICE) : error;
+    });
     if (request.action !== undefined) {
-      const done = readActionReply(reply, request.action);
+      const done = readActionReply(reply, request.action, request.cancel);
       console.log(values.json ? jsonOf(done) : describeAction(done));
       return 0;
     }
@@ -75,17 +82,21 @@ Exit codes: 0: the schedules were listed, or the action was stored; 1: the comma
 
 function readRequest(flags: Flags, schedule: string | undefined): SchedulesRequest {
   const times = (flags['run-again'] ?? []).map((time) => parseTime('--run-again', time, 'BAD_OPTION'));
+  const cancels = (flags.cancel ?? []).map((time) => parseTime('--cancel', time, 'BAD_OPTION'));
   const given: readonly (ScheduleAction | false | undefined)[] = [
     ...times.map(() => 'runNow' as const),
+    ...cancels.map(() => 'pause' as const),
     flags['run-now'] && 'runNow',
     flags.pause && 'pause',
     flags.resume && 'resume',
   ];
   const [action, another] = given.filter((each) => typeof each === 'string');
   if (another !== undefined)
-    throw usageError('schedules: give only one of --run-now, --run-again, --pause and --resume');
+    throw usageError('schedules: give only one of --run-now, --run-again, --cancel, --pause and --resume');
   if (action !== undefined && !schedule)
     throw usageError("schedules: an action requires the schedule's name");
+  if (cancels.length > 0)
+    return { type: 'schedules', schedule, action, scheduledAtMs: cancels[0], cancel: true };
   return { type: 'schedules', schedule, action, scheduledAtMs: times[0] };
 }
 

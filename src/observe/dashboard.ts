@@ -50,7 +50,8 @@ export interface DashboardOptions<FrameworkRequest = IncomingMessage> {
     | undefined;
 
   /**
-   * Whether clients may run, pause and resume schedules.
+   * Whether clients may run, pause and resume schedules, and cancel runs. A cancel is sent as `action=pause` with
+   * `cancel=1`, so whoever may pause may also cancel.
    *
    * @default false
    */

@@ -2,7 +2,7 @@ import { checkOption, RaftError, shortText } from '../core/errors.js';
 import { isBuiltIn } from '../runtime/built-in.js';
 import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { checkUnknownOptions } from '../runtime/options/unknown-options.js';
-import { findRegistration, type Registration, type ScheduleTarget } from './registration.js';
+import { checkTarget, findRegistration, type Registration, type ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
 import { decodeState, manualRunTime, type State } from './state/state.js';
 
@@ -46,13 +46,17 @@ export interface ScheduleControl {
    * @throws RaftError `BUSY` if an earlier request has not started yet
    */
   runNow(options?: RunNowOptions): Promise<Date>;
-  /** Stops new runs until `resume`. A run that has begun still finishes, with its retries. Idempotent. */
+  /**
+   * Stops new runs until `resume`. A run that has begun still finishes, with its retries, unless you call
+   * {@link cancelRun}. Idempotent.
+   */
   pause(): Promise<void>;
   /** Ends a pause. The `catchUp` option decides which of the missed runs still execute. Idempotent. */
   resume(): Promise<void>;
   /**
    * Deletes the stored state, which ends a pause and withdraws a manual run that has not started. A run that is
-   * waiting for a retry is reported as lost. An attempt in progress continues, with its retries.
+   * waiting for a retry is reported as lost. An attempt in progress continues, with its retries, unless a cancel has
+   * already reached its job.
    *
    * A leader that still has the schedule stores the state again, and so does a leased attempt on a former leader.
    * To remove the state permanently, first abort the schedule on every instance, and let that attempt end. If its
@@ -84,9 +88,7 @@ export interface ScheduleControl {
  * ```
  */
 export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleControl {
-  checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');
-  const found = typeof name === 'string' ? findRegistration(raft, name) : undefined;
-  if (found === undefined) throw notRegistered(raft, name);
+  const found = registrationOf(raft, name);
   const current = (): Registration => findRegistration(raft, name) ?? found;
   const now = (): number => Math.floor(current().clock.wallNow());
   const change = (edit: (state: State) => State): Promise<void> =>
@@ -101,6 +103,14 @@ export function controlSchedule(raft: ScheduleTarget, name: string): ScheduleCon
       ),
     deleteState: () => update(current(), () => undefined),
   };
+}
+
+/** @throws RaftError `BAD_OPTION` if `raft` has no such schedule */
+export function registrationOf(raft: ScheduleTarget, name: string): Registration {
+  checkTarget(raft);
+  const found = typeof name === 'string' ? findRegistration(raft, name) : undefined;
+  if (found === undefined) throw notRegistered(raft, name);
+  return found;
 }
 
 function notRegistered(raft: ScheduleTarget, name: unknown): RaftError {

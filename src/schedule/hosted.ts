@@ -2,6 +2,7 @@
 import type { HostedSchedule, RerunOptions } from '../runtime/jobs/schedule-host.js';
 import type { JobFault, ScheduleAttempt, ScheduleStatus } from '../wire/metrics-reply.js';
 import type { UnreadableState } from '../wire/schedules.js';
+import { storeCancel } from './cancel.js';
 import type { ScheduleControl } from './control.js';
 import type { Registration } from './registration.js';
 import { statusOf, unreadableOf } from './reporting/status.js';
@@ -43,6 +44,10 @@ export class Hosted implements HostedSchedule {
 
   get control(): HostedSchedule['control'] {
     return { ...this.#control(), runNow: (options) => this.#runNow(options) };
+  }
+
+  cancelRun(scheduledAtMs: number): Promise<void> {
+    return storeCancel(this.#schedule, scheduledAtMs);
   }
 
   async #runNow({ scheduledAt, ifIncomplete = false }: RerunOptions = {}): Promise<Date> {

@@ -1,12 +1,11 @@
 /** @module raftbeat/schedule */
 
-import { checkOption } from '../core/errors.js';
-import { SCHEDULING } from '../runtime/jobs/schedule-host.js';
 import { resolveSchedule } from './options.js';
-import type { ScheduleTarget } from './registration.js';
+import { checkTarget, type ScheduleTarget } from './registration.js';
 import { startSchedule } from './start.js';
 import type { ScheduleContext, ScheduleOptions } from './types.js';
 
+export { cancelRun } from './cancel.js';
 export { controlSchedule, type RunNowOptions, type ScheduleControl } from './control.js';
 export type { ScheduleTarget } from './registration.js';
 export type { ScheduleContext, ScheduleOptions } from './types.js';
@@ -44,6 +43,6 @@ export async function schedule(
   options: ScheduleOptions,
   job: (context: ScheduleContext) => unknown,
 ): Promise<void> {
-  checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');
+  checkTarget(raft);
   await startSchedule(raft, options, resolveSchedule(options), job);
 }

@@ -180,6 +180,11 @@ export function register(
   return registration;
 }
 
+/** @throws RaftError `BAD_OPTION` */
+export function checkTarget(raft: ScheduleTarget): void {
+  checkOption('raft', SCHEDULING.isOn(raft), 'a RaftNode, RaftGroup or Replica');
+}
+
 export function findRegistration(raft: ScheduleTarget, name: string): Registration | undefined {
   const { host, namePrefix = '' } = SCHEDULING.of(raft);
   return sharedByHost.get(host)?.registrations.get(namePrefix + name);

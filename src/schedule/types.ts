@@ -148,6 +148,8 @@ export interface ScheduleContext {
    *
    * With `runLeaseMs`, only `timeoutMs`, a lost run lease and `stop({ crashed: true })` abort it. Each of
    * them also ends the wait in `stop()`.
+   *
+   * In either case, {@link cancelRun} aborts it too, with the code `ABORTED`. The run is then not retried.
    */
   readonly signal: AbortSignal;
   /**

@@ -3,7 +3,7 @@ import type { ScheduleAttempt, ScheduleRunStatus } from './metrics-reply.js';
 import type { ScheduleReport } from './schedules.js';
 
 export type Outcome = Pick<ScheduleRunStatus | ScheduleAttempt, 'result'> &
-  Pick<ScheduleAttempt, 'wasAborted' | 'isSuperseded'>;
+  Pick<ScheduleAttempt, 'wasAborted' | 'wasCanceled' | 'isSuperseded'>;
 
 /** What a report or a stored state says about a schedule's runs. */
 interface Runs extends Pick<ScheduleReport, 'attempts' | 'lastRun'> {
@@ -13,6 +13,20 @@ interface Runs extends Pick<ScheduleReport, 'attempts' | 'lastRun'> {
 /** Whether the attempt has ended, and may have left work undone. */
 export function isIncomplete({ result, wasAborted }: Outcome): boolean {
   return wasAborted === true || !['succeeded', 'running', 'pending'].includes(result);
+}
+
+/** Tells how far a cancel of the attempt has got. Returns null without a cancel, or if the job may have succeeded. */
+export function cancelStateOf({ result, wasCanceled }: Outcome): 'canceling' | 'canceled' | null {
+  if (wasCanceled !== true || result === 'succeeded' || result === 'unknown') return null;
+  return result === 'running' ? 'canceling' : 'canceled';
+}
+
+/** Returns the time of the run that is in progress or waits for a retry, unless it is being canceled. */
+export function cancelableRunOf(runs: Runs): number | undefined {
+  const { lastRun } = runs;
+  if (!lastRun) return undefined;
+  const isRunning = lastRun.result === 'running' && lastAttemptOf(runs)?.wasCanceled !== true;
+  return isRunning || typeof lastRun.retryAtMs === 'number' ? lastRun.scheduledAtMs : undefined;
 }
 
 /** Returns the attempt that `lastRun` describes, unless the history lacks it. */

@@ -289,6 +289,8 @@ export interface ScheduleAttempt {
   readonly isManual?: boolean;
   /** Set if the job returned after its signal was aborted. It succeeded, but its work may be incomplete. */
   readonly wasAborted?: boolean;
+  /** Set if an operator canceled the run during this attempt, or before its retry. It may still have succeeded. */
+  readonly wasCanceled?: boolean;
   /** Set if this attempt left its run incomplete, and a later attempt completed it. */
   readonly isSuperseded?: boolean;
   /** The error, shortened to 200 characters, with the credentials and query strings of URLs masked. */

@@ -18,6 +18,10 @@ const MAX_NAME_LENGTH = 2_000;
 /** How many `whileLeader` jobs an instance lists. A host can have thousands, too many for a reply. */
 export const MAX_LISTED_JOBS = 100;
 
+/** What to tell an operator whose cancel is rejected with `BAD_REQUEST`. */
+export const CANCEL_ADVICE: string =
+  'an instance of an older release cannot cancel a run, so ask an upgraded instance';
+
 export type ScheduleAction = 'runNow' | 'pause' | 'resume';
 
 /** Asks for a report or, with `action`, changes a schedule. */
@@ -26,10 +30,15 @@ export interface SchedulesRequest {
   /** Limits the report to this schedule. An action requires it. */
   readonly schedule?: string | undefined;
   readonly action?: ScheduleAction | undefined;
-  /** The `scheduledAt` for `runNow`. */
+  /** The `scheduledAt` for `runNow` or `cancel`. */
   readonly scheduledAtMs?: number | undefined;
   /** Refuses to repeat the run for `scheduledAtMs`, unless the stored state still shows it as incomplete. */
   readonly ifIncomplete?: boolean | undefined;
+  /**
+   * Makes the action `pause` cancel the run for `scheduledAtMs`, instead of pausing. An action of its own would
+   * pass an `authorize` function that denies actions by name. Older releases reject a pause that has a time.
+   */
+  readonly cancel?: boolean | undefined;
 }
 
 /** Says that an instance cannot read a schedule's state. */
@@ -75,8 +84,10 @@ export interface JobsReport {
 export interface ActionReply {
   readonly action: ScheduleAction;
   readonly schedule: string;
-  /** The `scheduledAt` of the run that `runNow` requested. */
+  /** The `scheduledAt` of the run that `runNow` requested, or that was canceled. */
   readonly scheduledAtMs?: number;
+  /** Set if a run was canceled. `action` is then `pause`, but the schedule has not been paused. */
+  readonly cancel?: boolean;
 }
 
 export type SchedulesReply = JobsReport | ActionReply | ErrorReply;
@@ -89,12 +100,15 @@ export function decodeSchedulesRequest(raw: unknown): SchedulesRequest {
   const scheduledAtMs = fields.has('scheduledAtMs') ? fields.integer('scheduledAtMs') : undefined;
   if (action !== undefined && schedule === undefined)
     throw new RaftError('BAD_REQUEST', `the action ${action} requires the name of a schedule`);
-  if (scheduledAtMs !== undefined && action !== 'runNow')
-    throw new RaftError('BAD_REQUEST', 'scheduledAt applies only to the action runNow');
+  const cancel = fields.has('cancel') ? fields.boolean('cancel') : undefined;
+  if (cancel && (action !== 'pause' || scheduledAtMs === undefined))
+    throw new RaftError('BAD_REQUEST', 'cancel requires the action pause and scheduledAt');
+  if (scheduledAtMs !== undefined && action !== 'runNow' && !cancel)
+    throw new RaftError('BAD_REQUEST', 'scheduledAt applies only to the action runNow, or to a cancel');
   const ifIncomplete = fields.has('ifIncomplete') ? fields.boolean('ifIncomplete') : undefined;
   if (ifIncomplete && scheduledAtMs === undefined)
     throw new RaftError('BAD_REQUEST', 'ifIncomplete requires scheduledAt');
-  return { type: 'schedules', schedule, action, scheduledAtMs, ifIncomplete };
+  return { type: 'schedules', schedule, action, scheduledAtMs, ifIncomplete, cancel };
 }
 
 /** @throws RaftError `BAD_REQUEST` */

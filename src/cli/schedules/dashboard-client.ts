@@ -102,8 +102,9 @@ async function find(
 async function act(address: Address, send: Send, path: string, request: SchedulesRequest): Promise<Answer> {
   const { action, schedule, scheduledAtMs } = request;
   const scheduledAt = scheduledAtMs === undefined ? undefined : new Date(scheduledAtMs).toISOString();
+  const cancel = request.cancel ? '1' : undefined;
   try {
-    const answer = await send('POST', path, queryOf({ action, schedule, scheduledAt }));
+    const answer = await send('POST', path, queryOf({ action, schedule, scheduledAt, cancel }));
     if (isFromDashboard(answer)) return answer;
     throw new RaftError(
       'BAD_REPLY',

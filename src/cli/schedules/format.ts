@@ -2,6 +2,7 @@
 
 import { withoutColors } from '../../runtime/color-codes.js';
 import {
+  cancelStateOf,
   canRunAgain,
   elapsedMsOf,
   lastAttemptOf,
@@ -25,8 +26,12 @@ export function jsonOf(value: object): string {
   return JSON.stringify(value).replaceAll(UNPRINTABLE, (run) => [...run].map(escaped).join(''));
 }
 
-export function describeAction({ action, schedule, scheduledAtMs }: ActionReply): string {
+export function describeAction({ action, schedule, scheduledAtMs, cancel }: ActionReply): string {
   const name = JSON.stringify(schedule);
+  if (cancel)
+    return sanitize(
+      `Canceled the run of ${name} for ${time(scheduledAtMs)}. Repeat the command without the action to see whether its job has ended.`,
+    );
   if (action === 'pause') return sanitize(`Paused ${name}. A run that has begun still finishes.`);
   if (action === 'resume') return sanitize(`Resumed ${name}.`);
   return sanitize(
@@ -120,10 +125,11 @@ function lastResultOf(schedule: ScheduleReport): string {
   return attempt === undefined ? resultOf(lastRun) : `${resultOf(attempt)} on ${attempt.instance}`;
 }
 
-function resultOf({ result, wasAborted, isSuperseded }: Outcome): string {
+function resultOf(outcome: Outcome): string {
+  const { result, wasAborted, isSuperseded } = outcome;
   const sequel = isSuperseded ? ', completed later' : '';
   if (wasAborted) return `returned after abort${sequel}`;
-  return (result === 'timedOut' ? 'timed out' : result) + sequel;
+  return (cancelStateOf(outcome) ?? (result === 'timedOut' ? 'timed out' : result)) + sequel;
 }
 
 /**
@@ -156,7 +162,7 @@ function durationOf(attempt: ScheduleAttempt, nowMs: number): string {
   return ms < 120_000 ? `${(ms / 1_000).toFixed(1)} s` : `${Math.round(ms / 60_000)} min`;
 }
 
-/** Keeps any milliseconds, so that the result can be passed to `--run-again`. */
+/** Keeps any milliseconds, so that the result can be passed to `--run-again` or `--cancel`. */
 function time(ms: number | null | undefined): string {
   return new Date(ms ?? Number.NaN).toJSON()?.replace('.000Z', 'Z') ?? '-';
 }

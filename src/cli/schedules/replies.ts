@@ -47,9 +47,10 @@ export function readReport(raw: unknown): Report {
 }
 
 /** @throws RaftError `BAD_REPLY` */
-export function readActionReply(raw: unknown, action: ScheduleAction): ActionReply {
+export function readActionReply(raw: unknown, action: ScheduleAction, cancel: boolean = false): ActionReply {
   const fields = new Fields(raw, 'reply', 'BAD_REPLY');
   const schedule = fields.text('schedule', ANY);
+  if (cancel) return { action, schedule, scheduledAtMs: fields.integer('scheduledAtMs'), cancel };
   return { action, schedule, ...(action === 'runNow' && { scheduledAtMs: fields.integer('scheduledAtMs') }) };
 }
 

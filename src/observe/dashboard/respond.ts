@@ -125,11 +125,15 @@ function readActionQuery(query: URLSearchParams): SchedulesRequest {
   const action = readAction(single(query, 'action') ?? '');
   const time = single(query, 'scheduledAt');
   const scheduledAtMs = time === undefined ? undefined : parseTime('scheduledAt', time, 'BAD_REQUEST');
+  const cancel = single(query, 'cancel');
+  if (cancel !== undefined && cancel !== '1')
+    throw new RaftError('BAD_REQUEST', `cancel must be 1, got ${shortText(cancel)}`);
   return {
     ...readReportQuery(query),
     action,
     scheduledAtMs,
     ...(query.has('ifIncomplete') && { ifIncomplete: true }),
+    ...(cancel !== undefined && { cancel: true }),
   };
 }
 

@@ -1,11 +1,11 @@
 import { outcomeOfRun } from '../../wire/attempts.js';
-import type { ScheduleReport } from '../../wire/schedules.js';
+import { CANCEL_ADVICE, type ScheduleReport } from '../../wire/schedules.js';
 import { ABORTED } from './diagnosis.js';
 import { find, show } from './dom.js';
 import { moment } from './format.js';
 import { post } from './server.js';
 
-export type Action = 'runNow' | 'runAgain' | 'pause' | 'resume';
+export type Action = 'runNow' | 'runAgain' | 'stopRun' | 'pause' | 'resume';
 
 interface Wording {
   readonly verb: string;
@@ -21,18 +21,16 @@ const dialog = find<HTMLDialogElement>('confirm');
 /**
  * Asks for confirmation, sends the action once, and shows the result. Resolves with whether it was accepted.
  *
- * @param atMs the `scheduledAt` of the run, for `runAgain`
+ * @param atMs the `scheduledAt` of the run, for `runAgain` and `stopRun`
  */
 export async function perform(action: Action, schedule: ScheduleReport, atMs: number): Promise<boolean> {
   const { verb, question, effect, done } = wordingOf(action, schedule, atMs);
   if (!(await confirm(question, effect, verb))) return false;
   showResult('Sending the request…');
-  const query =
-    action === 'runAgain'
-      ? { action: 'runNow', scheduledAt: new Date(atMs).toISOString(), ifIncomplete: '1' }
-      : { action };
-  const reply = await post({ ...query, schedule: schedule.name });
+  const reply = await post({ ...queryOf(action, atMs), schedule: schedule.name });
   if (reply.ok) showResult(done);
+  else if (action === 'stopRun' && reply.code === 'BAD_REQUEST')
+    showResult(`“${verb}” failed: ${reply.message}; ${CANCEL_ADVICE}.`, 'bad');
   // raftbeat's own errors say whether the action may still take effect.
   else if (reply.code !== undefined || reply.kind === 'signIn' || (reply.status >= 400 && reply.status < 500))
     showResult(`“${verb}” failed: ${reply.message}.`, 'bad');
@@ -42,6 +40,14 @@ export async function perform(action: Action, schedule: ScheduleReport, atMs: nu
       'bad',
     );
   return reply.ok;
+}
+
+function queryOf(action: Action, atMs: number): Record<string, string> {
+  if (action !== 'runAgain' && action !== 'stopRun') return { action };
+  const scheduledAt = new Date(atMs).toISOString();
+  return action === 'runAgain'
+    ? { action: 'runNow', scheduledAt, ifIncomplete: '1' }
+    : { action: 'pause', scheduledAt, cancel: '1' };
 }
 
 function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Wording {
@@ -68,6 +74,19 @@ function wordingOf(action: Action, schedule: ScheduleReport, atMs: number): Word
         question: `Run ${name} again?`,
         effect: `${aborted}The job receives ${time} as its scheduled time. Work that an earlier attempt has done may be repeated.${caution}`,
         done: `Requested the run of ${name} for ${time}.`,
+      };
+    }
+    case 'stopRun': {
+      const run = `the run of ${name} for ${moment(atMs, schedule.timeZone)}`;
+      const later =
+        schedule.pausedAtMs === undefined
+          ? ' Later runs start as usual, unless you pause the schedule first.'
+          : '';
+      return {
+        verb: 'Stop run',
+        question: `Stop ${run}?`,
+        effect: `If the job is running, its signal is aborted. The run gets no further attempt. A job that ignores its signal keeps running.${later}`,
+        done: `Canceled ${run}.`,
       };
     }
     case 'pause':

@@ -1,6 +1,6 @@
 // What a schedule's report means for an operator.
 
-import { isIncomplete, type Outcome, outcomeOfRun } from '../../wire/attempts.js';
+import { cancelStateOf, isIncomplete, type Outcome, outcomeOfRun } from '../../wire/attempts.js';
 import { describeRecentLoss } from '../../wire/recent-loss.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
 import type { Label } from './format.js';
@@ -18,7 +18,10 @@ const OUTCOMES: Readonly<Record<Outcome['result'], Label>> = {
   unknown: ['unknown', 'neutral'],
 };
 
-export function outcomeOf({ result, wasAborted }: Outcome): Label {
+export function outcomeOf(outcome: Outcome): Label {
+  const { result, wasAborted } = outcome;
+  const cancelState = cancelStateOf(outcome);
+  if (cancelState !== null) return [cancelState, 'fair'];
   return wasAborted ? ['aborted', 'fair'] : (OUTCOMES[result] ?? OUTCOMES.unknown);
 }
 

@@ -1,4 +1,10 @@
-import { canRunAgain, elapsedMsOf, runningAttemptOf, troubledRunsOf } from '../../wire/attempts.js';
+import {
+  cancelableRunOf,
+  canRunAgain,
+  elapsedMsOf,
+  runningAttemptOf,
+  troubledRunsOf,
+} from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { describeRecentLoss } from '../../wire/recent-loss.js';
 import type { ScheduleReport } from '../../wire/schedules.js';
@@ -161,6 +167,7 @@ function drawDetails(schedule: ScheduleReport, options: RowOptions): Element {
         'quiet',
         `Last success: ${lastSuccessAtMs === null ? 'never' : moment(lastSuccessAtMs, timeZone)}`,
       ),
+      ...(options.controls ? stopButtons(schedule) : []),
       options.controls && button('runNow', 'Run now'),
       options.controls && (pausedAtMs === undefined ? button('pause', 'Pause') : button('resume', 'Resume')),
     ),
@@ -206,6 +213,13 @@ function runAgainButton(schedule: ScheduleReport, atMs: number): Child {
   return (
     canRunAgain(schedule, atMs) && button('runAgain', 'Run again', { 'data-at': atMs, 'aria-label': label })
   );
+}
+
+/** Each button has a key, so that it never turns into another button under the user's focus. */
+function stopButtons(schedule: ScheduleReport): readonly Child[] {
+  const stop = (text: string, atMs: number | undefined): Child =>
+    atMs !== undefined && button('stopRun', text, { 'data-at': atMs, 'data-key': `${text} ${atMs}` });
+  return [stop('Stop requested run', schedule.requestedRunAtMs), stop('Stop run', cancelableRunOf(schedule))];
 }
 
 function button(action: Action, text: string, attributes: Record<string, string | number> = {}): Element {

@@ -66,7 +66,7 @@ export interface RaftWarning {
    * - `SCHEDULE_CONFLICT`: another service has a schedule of the same name in the same record, and took a
    *   run.
    * - `SCHEDULE_INTERRUPTED`: a scheduled run was cut short by a shutdown or failover. It will be retried,
-   *   unless the job returned instead of throwing.
+   *   unless the job returned instead of throwing. The code also reports a canceled run, which is not retried.
    * - `SCHEDULE_KEEPS_FAILING`: three scheduled runs in a row have failed on this instance, which keeps leading.
    * - `SCHEDULE_OVERDUE`: a due run has not started although there is a leader.
    * - `SCHEDULE_SKIPPED`: missed runs will not be made up, usually because of `catchUp`.

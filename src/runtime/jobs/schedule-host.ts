@@ -29,6 +29,8 @@ export interface HostedSchedule {
   fault(): JobFault | null;
   /** Returns why the state cannot be read, which may quote an error. An older copy of the package lacks it. */
   unreadable?(): UnreadableState | null;
+  /** See `cancelRun` in `raftbeat/schedule`. An older copy of the package lacks it. */
+  cancelRun?(scheduledAtMs: number): Promise<void>;
   /** See `ScheduleControl`. */
   readonly control: {
     runNow(options?: RerunOptions): Promise<Date>;

@@ -67,7 +67,7 @@ export function createOperations(target: Target, view: () => InstanceView): Oper
 async function handle(
   target: Target,
   view: InstanceView,
-  { schedule: name, action, scheduledAtMs, ifIncomplete }: SchedulesRequest,
+  { schedule: name, action, scheduledAtMs, ifIncomplete, cancel }: SchedulesRequest,
   client: Client,
 ): Promise<SchedulesReply> {
   const nowMs = Math.floor(target.host.options.clock.wallNow());
@@ -78,7 +78,12 @@ async function handle(
     throw new RaftError('NOT_RUNNING', `${view.instance} is not running`);
   if (schedule === undefined) throw unknownSchedule(name, view.instance, [...schedules.keys()]);
   if (action === undefined) return reportOf(view, [schedule], nowMs, client.errors);
-  if (scheduledAtMs !== undefined && scheduledAtMs > nowMs) {
+  if (cancel && schedule.cancelRun === undefined)
+    throw new RaftError(
+      'UNSUPPORTED',
+      'the schedule comes from an older copy of raftbeat, which cannot cancel a run',
+    );
+  if (!cancel && scheduledAtMs !== undefined && scheduledAtMs > nowMs) {
     const times = `${iso(scheduledAtMs)} is in the future; the time on ${view.instance} is ${iso(nowMs)}`;
     throw new RaftError('BAD_REQUEST', `only a past run can be run again, but ${times}`);
   }
@@ -88,13 +93,13 @@ async function handle(
     const reply = {
       action,
       schedule: name,
-      ...(await perform(schedule, action, { scheduledAtMs, ifIncomplete })),
+      ...(await perform(schedule, action, { scheduledAtMs, ifIncomplete, cancel })),
     };
     log(describe(reply));
     return reply;
   } catch (cause) {
     const error = actionError(cause);
-    log(`requested ${action}, which failed: ${error.message}`);
+    log(`requested ${cancel ? 'a cancel' : action}, which failed: ${error.message}`);
     throw error;
   }
 }
@@ -121,17 +126,27 @@ function unknownSchedule(name: string, instance: string, known: readonly string[
 }
 
 async function perform(
-  { control }: HostedSchedule,
+  schedule: HostedSchedule,
   action: ScheduleAction,
-  { scheduledAtMs, ifIncomplete }: Pick<SchedulesRequest, 'scheduledAtMs' | 'ifIncomplete'>,
-): Promise<Pick<ActionReply, 'scheduledAtMs'>> {
+  {
+    scheduledAtMs,
+    ifIncomplete,
+    cancel,
+  }: Pick<SchedulesRequest, 'scheduledAtMs' | 'ifIncomplete' | 'cancel'>,
+): Promise<Pick<ActionReply, 'scheduledAtMs' | 'cancel'>> {
+  if (cancel && scheduledAtMs !== undefined) {
+    await schedule.cancelRun?.(scheduledAtMs);
+    return { scheduledAtMs, cancel };
+  }
+  const { control } = schedule;
   if (action !== 'runNow') return control[action]().then(() => ({}));
   const options = scheduledAtMs === undefined ? {} : { scheduledAt: new Date(scheduledAtMs), ifIncomplete };
   return { scheduledAtMs: (await control.runNow(options)).getTime() };
 }
 
-function describe({ action, scheduledAtMs }: ActionReply): string {
-  if (scheduledAtMs !== undefined) return `requested a run for ${iso(scheduledAtMs)}`;
+function describe({ action, scheduledAtMs, cancel }: ActionReply): string {
+  if (scheduledAtMs !== undefined)
+    return `${cancel ? 'canceled the' : 'requested a'} run for ${iso(scheduledAtMs)}`;
   return action === 'pause' ? 'paused it' : 'resumed it';
 }
 

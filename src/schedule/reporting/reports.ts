@@ -7,7 +7,7 @@ import { maskUrls } from '../../runtime/short-error.js';
 import type { AttemptCounts, JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { type AttemptNotes, entryOf, recentOf } from '../state/recent.js';
 import { RECENT_LOSS_MS } from '../state/seen-loss.js';
-import type { Loss, Run, Runs, State } from '../state/state.js';
+import { isCanceled, type Loss, type Run, type Runs, type State } from '../state/state.js';
 import type { FailedRuns } from './failed-runs.js';
 
 export const iso = (ms: number): string => new Date(ms).toISOString();
@@ -111,6 +111,34 @@ export class Reports {
     );
   }
 
+  /** The job may only be between two checks of its signal, so the advice to kill it is conditional. */
+  ignoredCancelFault({ scheduledAtMs }: Run): JobFault {
+    return this.#fault(
+      'hung',
+      `is blocked, because the run for ${iso(scheduledAtMs)} was canceled, but its job has not ended. If the job cannot be left to finish, kill its process with SIGKILL. The run is not retried, but the other jobs of that process are interrupted`,
+    );
+  }
+
+  cancelStored(scheduledAtMs: number): void {
+    this.warn(
+      'SCHEDULE_INTERRUPTED',
+      `is canceling the run for ${iso(scheduledAtMs)} at an operator's request`,
+    );
+  }
+
+  /** Reports the end of a canceled run, wherever its last attempt ran. */
+  canceled(run: Run, what: string): void {
+    const message = this.#message(
+      `will not retry the run for ${iso(run.scheduledAtMs)}, because it was canceled; attempt ${run.attempt} ${what}`,
+    );
+    this.#sinks.warn(this.#about(run, { code: 'SCHEDULE_INTERRUPTED', message }));
+  }
+
+  /** Reports that this node's attempt of a canceled run threw or timed out. */
+  announceCanceled(run: Run, cause: unknown): void {
+    this.canceled(run, `ended: ${maskUrls(reasonOf(cause))} (after ${durationOf(run)} ms)`);
+  }
+
   hung({ message }: JobFault): void {
     this.#sinks.warn({ code: 'JOB_NOT_RUNNING', message });
   }
@@ -195,7 +223,7 @@ export class Reports {
     // Also remember the failed run in memory, so that `health` shows it. The outage that made the run fail
     // may also prevent the failure from being stored.
     const isCleared = (state: State): boolean =>
-      state.loss !== undefined || (state.lastSuccessAtMs ?? 0) > startedAtMs;
+      state.loss !== undefined || isCanceled(state, run) || (state.lastSuccessAtMs ?? 0) > startedAtMs;
     if (retryAtMs === null) {
       this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
       this.#noteLoss(scheduledAtMs);

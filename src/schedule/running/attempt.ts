@@ -7,13 +7,14 @@ import type { JobFault } from '../../wire/metrics-reply.js';
 import type { Registration } from '../registration.js';
 import { withOutcome, withRun } from '../state/outcomes.js';
 import { type AttemptNotes, withLateEntry } from '../state/recent.js';
-import type { Run, State } from '../state/state.js';
+import { isCanceled, type Run, type State } from '../state/state.js';
 import type { Transition } from './planner.js';
 import { restoredState } from './restore.js';
 import { attemptLimit, failedRun } from './retries.js';
 import { RunLease } from './run-lease.js';
 
 const TIMEOUT_REMEDY = 'make the job throw when the signal is aborted, or raise timeoutMs';
+const CANCEL_REMEDY = 'make the job throw when the signal is aborted';
 const LEASE_REMEDY =
   'make the job throw when the signal is aborted, or raise runLeaseMs and set it on every instance';
 const BLOCKED_REMEDY =
@@ -21,6 +22,13 @@ const BLOCKED_REMEDY =
 
 interface Failure {
   readonly cause: unknown;
+}
+
+/** What to report if the job function is still running at the time `from`, after its signal was aborted. */
+interface Hang {
+  readonly from: number;
+  readonly fault: JobFault;
+  readonly remedy: string;
 }
 
 export interface AttemptOptions {
@@ -45,10 +53,15 @@ export class Attempt {
   readonly #controller = new LeaseAbortController(() => this.checkLeadership());
   #leader: LeaderContext | null = null;
   readonly #since: number;
-  #hang: { readonly from: number; readonly fault: JobFault; readonly remedy: string } | null = null;
+  /** Set by any abort but a cancel. The run lease and the timer of the timeout have then ended. */
+  #hang: Hang | null = null;
+  /** Set once this instance has read an operator's cancel. */
+  #canceled: Hang | null = null;
   #cancelTimeout: () => void = () => {};
   /** Makes a handover stop waiting for the job function. */
   #release: () => void = () => {};
+  /** Makes `stop()` stop waiting for a leased job function. */
+  #releaseStop: () => void = () => {};
   /** The run as it was claimed, without the note of a handover. */
   readonly #claim: Run;
   /** Null without `runLeaseMs`, and after a crash. */
@@ -69,12 +82,20 @@ export class Attempt {
    * wait.
    */
   get fault(): JobFault | null {
-    return !this.isSettled && this.msUntilHung <= 0 ? (this.#hang?.fault ?? null) : null;
+    return !this.isSettled && this.msUntilHung <= 0 ? (this.#aborted?.fault ?? null) : null;
   }
 
   /** The time left until the attempt counts as hung. It is Infinity while the signal has not been aborted. */
   get msUntilHung(): number {
-    return (this.#hang?.from ?? Infinity) - this.#options.hooks.options.clock.now();
+    return (this.#aborted?.from ?? Infinity) - this.#options.hooks.options.clock.now();
+  }
+
+  get isCanceled(): boolean {
+    return this.#canceled !== null;
+  }
+
+  get #aborted(): Hang | null {
+    return this.#canceled ?? this.#hang;
   }
 
   /** Whether the rules of `runLeaseMs` apply to this attempt and its result. */
@@ -93,7 +114,7 @@ export class Attempt {
 
   /** Null unless a handover would abort the job function. */
   get running(): RunningAttempt | null {
-    if (this.isSettled || this.#hang !== null || this.isLeased) return null;
+    if (this.isSettled || this.#aborted !== null || this.isLeased) return null;
     const isCritical = this.#run.attempt > 1 || this.#options.schedule.maxAttempts === 1;
     return { since: this.#since, isCritical };
   }
@@ -115,7 +136,7 @@ export class Attempt {
     // A run lease has kept every instance from starting a later run, so those runs are still due.
     const cursorMs = Math.min(resetAtMs ?? Infinity, this.isLeased ? beforeReset.cursorMs : Infinity);
     const base = resetAtMs === null ? state : restoredState(schedule, state, cursorMs);
-    return { state: withRun(base, this.#run, schedule.calendar) };
+    return { state: withRun(this.#withCancel(base), this.#run, schedule.calendar) };
   }
 
   /** Returns the details for the history if `run` describes this attempt, and null otherwise. */
@@ -137,10 +158,25 @@ export class Attempt {
    * Changes the attempt from `running` to `pending` without calling the job function. The attempt does not
    * count toward `maxAttempts`.
    */
-  cancel(): void {
+  giveBack(): void {
     const run = this.#run;
     this.isSettled = true;
     this.#record({ ...run, result: 'pending', attempt: run.attempt - 1, retryAtMs: run.startedAtMs });
+    if (this.isCanceled) this.#options.schedule.reports.canceled(run, 'did not start');
+  }
+
+  /**
+   * Aborts the job's signal if `state` cancels this attempt. The run lease, the timeout and the wait in `stop()`
+   * continue, or a job that ignores its signal would overlap with the next run.
+   */
+  observe(state: State): void {
+    if (this.isCanceled || !isCanceled(state, this.#run)) return;
+    const { schedule, onChange } = this.#options;
+    const fault = schedule.reports.ignoredCancelFault(this.#run);
+    this.#canceled = { from: this.#hang?.from ?? this.#hungFrom(), fault, remedy: CANCEL_REMEDY };
+    if (this.isSettled) return;
+    this.#controller.abort(new RaftError('ABORTED', 'an operator canceled the run'));
+    onChange();
   }
 
   /**
@@ -166,7 +202,8 @@ export class Attempt {
   save(state: State): Transition | null {
     if (this.unsaved === null) return null;
     const { calendar } = this.#options.schedule;
-    const next = withOutcome(state, this.unsaved, calendar, this.#notes.wasAborted);
+    const base = state.run?.attemptId === this.#run.attemptId ? this.#withCancel(state) : state;
+    const next = withOutcome(base, this.unsaved, calendar, this.#notes.wasAborted);
     const isResult = this.unsaved.result !== 'running';
     if (next !== null) return { state: next, report: () => isResult && this.announce(state) };
     const late = withLateEntry(state, this.unsaved, this.#notes);
@@ -230,12 +267,17 @@ export class Attempt {
     const { seen, reports } = this.#options.schedule;
     const run = this.unsaved;
     if (run === null || run.result === 'running' || !seen.takeUnfinished(run)) return;
-    if (run.retryAtMs !== null)
+    if (run.retryAtMs !== null && !this.isCanceled)
       reports.attemptEnded(
         { ...run, retryAtMs: null },
         run.attempt,
         'cannot be retried, because the state was deleted',
       );
+  }
+
+  /** A cancel that has reached the job must outlast a deletion or a restore of the state. */
+  #withCancel(state: State): State {
+    return this.isCanceled ? { ...state, canceled: this.#run.attemptId } : state;
   }
 
   #callJob({ fencingToken }: LeaderContext): Promise<void> {
@@ -277,16 +319,18 @@ export class Attempt {
     clock.afterMail(() => shared.runners.get(name)?.update());
   }
 
-  /** Calls the job, and makes `stop()` wait until it has ended or is aborted. */
+  /** Calls the job, and makes `stop()` wait until it has ended or has lost its run lease. */
   #callLeasedJob(leader: LeaderContext, runLeaseMs: number): Promise<void> {
     const { schedule, hooks, onChange } = this.#options;
     this.#lease = new RunLease(runLeaseMs, hooks, () => {
       this.checkLeadership();
       if (this.needsRenewal) onChange();
     });
-    const aborted = new Promise((resolve) => this.#controller.signal.addEventListener('abort', resolve));
+    const released = new Promise<void>((resolve) => {
+      this.#releaseStop = resolve;
+    });
     return schedule.shared.leasedRuns.run(
-      () => Promise.race([this.#callJob(leader), aborted]),
+      () => Promise.race([this.#callJob(leader), released]),
       () => this.#onCrash(),
       schedule.reports.subject,
     );
@@ -319,16 +363,21 @@ export class Attempt {
   }
 
   #abort(reason: unknown, remedy: string = this.isLeased ? LEASE_REMEDY : OVERLAP_REMEDY): void {
-    const { schedule, hooks, onChange } = this.#options;
-    const { clock, handoverMs, timing } = hooks.options;
-    const from = clock.now() + Math.max(handoverMs, timing.leaderTimeoutMs);
-    this.#hang = { from, remedy, fault: schedule.reports.hungFault(this.#run, remedy) };
+    const { schedule, onChange } = this.#options;
+    this.#hang = { from: this.#hungFrom(), remedy, fault: schedule.reports.hungFault(this.#run, remedy) };
     // Cancel the job's timeout. If the job hangs, that timer would otherwise keep the process alive after a
     // shutdown.
     this.#cancelTimeout();
     this.#lease?.end();
+    this.#releaseStop();
     this.#controller.abort(reason);
     onChange();
+  }
+
+  /** Returns when a job whose signal is aborted now begins to count as hung. */
+  #hungFrom(): number {
+    const { clock, handoverMs, timing } = this.#options.hooks.options;
+    return clock.now() + Math.max(handoverMs, timing.leaderTimeoutMs);
   }
 
   #settle(failure: Failure | null): void {
@@ -337,14 +386,14 @@ export class Attempt {
     this.#lease?.end();
     this.isSettled = true;
     if (this.#run.result === 'timedOut') this.#options.onChange();
-    else if (failure !== null) this.#fail(this.#hang === null ? 'failed' : 'interrupted', failure.cause);
+    else if (failure !== null) this.#fail(this.#aborted === null ? 'failed' : 'interrupted', failure.cause);
     else this.#succeed();
   }
 
   /** A job that returns after an abort has succeeded too, because it may have finished its work. */
   #succeed(): void {
     const { schedule, hooks } = this.#options;
-    const hang = this.#hang;
+    const hang = this.#aborted;
     this.#notes = { ...this.#notes, wasAborted: hang !== null };
     this.#record({ ...this.#run, result: 'succeeded', finishedAtMs: hooks.options.clock.wallNow() });
     schedule.reports.attemptSucceeded(this.#run);
@@ -363,7 +412,9 @@ export class Attempt {
     this.#record(failedRun(schedule, run, result, { now, nextDueMs }));
     schedule.reports.attemptFailed(this.#run, this.#notes);
     const announce = (stored: Run | null): void =>
-      schedule.reports.announceFailure(this.#run, stored, limit, cause);
+      this.isCanceled
+        ? schedule.reports.announceCanceled(this.#run, cause)
+        : schedule.reports.announceFailure(this.#run, stored, limit, cause);
     // If another leader may have made an attempt too, only the stored state can tell what follows.
     if (run.attempt === 1 && this.#leader?.signal.aborted === false) announce(null);
     else this.#announce = (state) => announce(schedule.seen.resetAtMs === null ? state.run : null);

@@ -8,6 +8,7 @@ import { iso } from '../reporting/reports.js';
 import { withRun } from '../state/outcomes.js';
 import { withClaim } from '../state/recent.js';
 import {
+  isCanceled,
   isUnfinished,
   type Loss,
   manualRunTime,
@@ -181,12 +182,15 @@ export class Planner {
     const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
     const end = (ended: Run, what: string): Transition => ({
       state: withRun(state, ended, calendar),
-      report: () => reports.attemptEnded(ended, limit, what),
+      report: () =>
+        isCanceled(state, run) ? reports.canceled(ended, what) : reports.attemptEnded(ended, limit, what),
     });
     if (run.retryAtMs === null)
       return end(failedRun(this.#schedule, run, 'interrupted', { now, nextDueMs }), 'has no recorded result');
-    // Give up if the attempt limit has been lowered since the retry was planned.
-    if (run.attempt >= limit) return end({ ...run, retryAtMs: null }, 'did not succeed');
+    // Give up if the attempt limit has been lowered since the retry was planned, or if an older release has
+    // planned it despite a cancel.
+    if (run.attempt >= limit || isCanceled(state, run))
+      return end({ ...run, retryAtMs: null }, 'did not succeed');
     const isRequested = state.requestedRunAtMs !== undefined;
     const waitMs = this.#backoffLeftMs(run, run.retryAtMs - now, isRequested ? 0 : nextDueMs - now);
     if (waitMs > 0) return { untilMs: now + Math.ceil(waitMs) };

@@ -5,9 +5,9 @@
 //                                 └──── after backoff ────┘
 //
 // If leadership ends after an attempt is recorded but before it starts, the attempt becomes `pending` and
-// does not count.
+// does not count. A run that an operator cancels gets no further attempt.
 //
-// Every due run either completes, or is reported by an event and in `health.jobFaults`:
+// Every other due run either completes, or is reported by an event and in `health.jobFaults`:
 // - The leader reports failed and skipped runs, and stores their times so that every node's health shows them
 //   (`Planner`, `Attempt`).
 // - Any node reports a run that does not start (`OverdueWatch`, `AdoptionWatch`).
@@ -367,6 +367,7 @@ export class Runner implements Task, ActiveRunner {
   #observe(state: State): void {
     this.#schedule.seen.observe(state, this.#planner?.hasSeenAll === true);
     this.#schedule.startupRun?.observe(state);
+    this.#attempt?.observe(state);
   }
 
   async #write(next: Transition): Promise<void> {
@@ -409,8 +410,10 @@ export class Runner implements Task, ActiveRunner {
       this.#sleeper.wake();
     };
     this.#attempt = new Attempt(claim, { schedule, hooks: this.#hooks, onChange });
-    if (leader !== null && leader.fencingToken === claim.term) this.#attempt.start(leader);
-    else this.#attempt.cancel();
+    this.#attempt.observe(schedule.seen.state);
+    if (leader !== null && leader.fencingToken === claim.term && !this.#attempt.isCanceled)
+      this.#attempt.start(leader);
+    else this.#attempt.giveBack();
   }
 
   /** Wakes the loop if someone else, such as an operator, has changed the state. */
@@ -464,7 +467,7 @@ export class Runner implements Task, ActiveRunner {
     const { reports, seen } = this.#schedule;
     this.#hasGivenUp = true;
     this.#attempt?.announce(seen.state);
-    // A claim that is in doubt, or was canceled, has never called the job.
+    // A claim that is in doubt, or was given back, has never called the job.
     const result = this.#attempt?.unsaved?.result ?? 'pending';
     if (result !== 'pending') reports.outcomeNotRecorded(cause);
   }

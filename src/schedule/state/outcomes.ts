@@ -1,15 +1,16 @@
 // How an attempt changes the state of its schedule, and in particular which runs count as lost.
 import type { Calendar } from '../calendar/calendar.js';
-import type { Loss, Run, State } from './state.js';
+import { isCanceled, type Loss, type Run, type State } from './state.js';
 
 /**
  * Records the latest attempt. Also updates `loss` if the run has succeeded, or has failed for good. Runs that
- * are lost in a row form one range.
+ * are lost in a row form one range. A canceled run is neither retried nor lost.
  */
 export function withRun(state: State, run: Run, calendar: Calendar): State {
   const { loss } = state;
   if (run.result === 'succeeded')
     return { ...state, run, lastSuccessAtMs: run.finishedAtMs, loss: loss && stillLost(loss, run, calendar) };
+  if (isCanceled(state, run)) return { ...state, run: withoutRetry(run) };
   if (run.result === 'running' || run.retryAtMs !== null) return { ...state, run };
   if (loss !== undefined && wouldHide(run, loss)) return { ...state, run };
   const ms = run.scheduledAtMs;
@@ -40,9 +41,23 @@ export function withOutcome(
   if (outcome.result === 'succeeded') return withRun(state, { ...outcome, term: run.term }, calendar);
   if (run.attemptId !== outcome.attemptId || (outcome.result === 'running' && run.term === null)) return null;
   // Let `pending` replace `interrupted`. The next leader records an unfinished attempt as `interrupted`,
-  // because that leader cannot know that the job never started.
-  const isOpen = run.result === 'running' || (run.result === 'interrupted' && outcome.result === 'pending');
+  // because that leader cannot know that the job never started. A canceled run stays `interrupted`.
+  const isCorrection =
+    run.result === 'interrupted' && outcome.result === 'pending' && !isCanceled(state, run);
+  const isOpen = run.result === 'running' || isCorrection;
   return isOpen ? withRun(state, outcome, calendar) : null;
+}
+
+/** A run that stayed `pending` would seem to be in progress, so an operator could not run it again. */
+function withoutRetry(run: Run): Run {
+  if (run.result !== 'pending') return { ...run, retryAtMs: null };
+  return {
+    ...run,
+    result: 'interrupted',
+    attempt: run.attempt + 1,
+    finishedAtMs: run.startedAtMs,
+    retryAtMs: null,
+  };
 }
 
 /** Returns the runs that remain lost after a success. A range can shrink only at its ends. */

@@ -5,7 +5,7 @@
 import { isIncomplete } from '../../wire/attempts.js';
 import type { ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { rankAttempts } from './history-ranking.js';
-import { isTime, isUnfinished, type Run, type State } from './state.js';
+import { isCanceled, isTime, isUnfinished, type Run, type State } from './state.js';
 
 /** How many successes a schedule keeps. It separately keeps as many attempts that did not succeed. */
 const KEPT = 5;
@@ -51,7 +51,18 @@ export function withRecent(state: State, mode: HistoryMode, own: AttemptNotes | 
   const { run } = state;
   const entries =
     run === null ? recentOf(state) : trimmed(withSuperseded(updated(recentOf(state), run, own), run), run);
-  return withEntries(state, mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry));
+  const kept = mode === 'full' ? entries : entries.map(({ error: _, ...entry }) => entry);
+  return withCanceledEntry(withEntries(state, kept));
+}
+
+/** Marks the entry of the state's current attempt, if its run has been canceled. */
+export function withCanceledEntry(state: State): State {
+  const { run } = state;
+  if (run === null || !isCanceled(state, run)) return state;
+  const marked = recentOf(state).map((entry) =>
+    isEntryOf(run, entry) ? { ...entry, wasCanceled: true } : entry,
+  );
+  return withEntries(state, marked);
 }
 
 /**
@@ -66,11 +77,12 @@ export function withLateEntry(state: State, outcome: Run, notes: AttemptNotes): 
 }
 
 /**
- * Replaces the state's attempt with `claim`. First it notes in the history whether the replaced attempt completed
- * its run, because an older release may have stored that success.
+ * Replaces the state's attempt with `claim`, and forgets its cancel. First it notes in the history whether the
+ * replaced attempt completed its run, because an older release may have stored that success.
  */
 export function withClaim(state: State, claim: Run): State {
-  return { ...withEntries(state, withSuperseded(recentOf(state), state.run)), run: claim };
+  const { canceled: _, ...rest } = withEntries(state, withSuperseded(recentOf(state), state.run));
+  return { ...rest, run: claim };
 }
 
 export function withEntries(state: State, recent: readonly ScheduleAttempt[]): State {

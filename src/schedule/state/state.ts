@@ -34,6 +34,11 @@ export interface State {
   readonly resumedAtMs?: number | undefined;
   /** The `scheduledAt` of a manual run that has yet to start. */
   readonly requestedRunAtMs?: number | undefined;
+  /**
+   * The `attemptId` that was current when an operator canceled its run. The next claim removes it. An older
+   * release leaves it behind, so read it with `isCanceled`.
+   */
+  readonly canceled?: string | undefined;
   readonly loss?: Loss | undefined;
   /** The history, which `isState` does not validate. Read it with `recentOf`. */
   readonly recent?: unknown;
@@ -168,9 +173,17 @@ export function isUnfinished(run: Run | null): run is Run {
   return run !== null && (run.result === 'running' || run.retryAtMs !== null);
 }
 
+/** Whether an operator has canceled the run during or after this attempt. */
+export function isCanceled({ canceled }: State, { attemptId }: Run): boolean {
+  return canceled !== undefined && canceled === attemptId;
+}
+
 /** Whether two copies of the state come from the same write. */
 export function isSameWrite(a: State, b: State): boolean {
   return (
-    a.writeId === b.writeId && a.pausedAtMs === b.pausedAtMs && a.requestedRunAtMs === b.requestedRunAtMs
+    a.writeId === b.writeId &&
+    a.pausedAtMs === b.pausedAtMs &&
+    a.requestedRunAtMs === b.requestedRunAtMs &&
+    a.canceled === b.canceled
   );
 }

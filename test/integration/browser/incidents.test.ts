@@ -5,6 +5,7 @@ import type { Page } from 'playwright-core';
 import { dashboard } from 'raftbeat/dashboard';
 import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { listen } from '../../support/dashboard/proxy.js';
+import { PATIENCE_MS } from '../../support/patience.js';
 import { fail } from '../../support/schedules/schedule-cluster.js';
 import { elected, type Instance } from '../../support/schedules/service.js';
 import { closeBrowser, openPage } from '../../support/servers/chromium.js';
@@ -230,3 +231,29 @@ test.each(["default-src 'self'", "connect-src 'none'"])(
     expect(await page.innerText('body')).not.toContain('connecting');
   },
 );
+
+test('stops a requested run and the run in progress, and then offers to run it again', async () => {
+  const service = (await elected('replicas')).add({}, (_, on) => on.work(5_000).then(fail));
+  await service.runTo(11.5);
+  const [follower] = service.followers;
+  await service.finish(follower.control.runNow());
+  const { page } = await open(handlerOf(follower));
+  const stop = async (name: string, isStored: () => unknown) => {
+    await page.locator('#schedules').getByRole('button', { name }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Stop run' }).click();
+    await vi.waitUntil(() => service.world.advance(2).then(isStored), PATIENCE_MS);
+    await until(page, '#result', 'Canceled the run of “report” for');
+  };
+  await page.getByRole('button', { name: /^report/ }).click();
+  await expectToFit(page, 'stop-run');
+  await stop('Stop requested run', () => follower.status.requestedRunAtMs === undefined);
+  expect(follower.attempts[0]?.wasCanceled).toBeUndefined();
+  await stop('Stop run', () => follower.attempts[0]?.wasCanceled);
+  await until(page, '.status', 'canceling');
+  expect(await texts(page, '.details button')).toEqual(['Run now', 'Pause']);
+  await service.runTo(19);
+  await until(page, '.trouble', 'attempt 1 canceled');
+  expect(await texts(page, '.status, .trouble button')).toEqual(['canceled', 'Run again']);
+  expect(service.ticks).toEqual([10]);
+  await expectToFit(page, 'canceled');
+});

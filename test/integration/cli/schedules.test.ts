@@ -342,3 +342,57 @@ describe('raftbeat schedules with --header', () => {
     );
   });
 });
+
+describe('raftbeat schedules --cancel', () => {
+  const CANCEL = ['report', '--cancel', DUE];
+
+  test.each([
+    ['the secret', WITH_SECRET],
+    ['a token', WITH_TOKEN],
+  ])('cancels a run with %s, and shows its progress', async (_, env) => {
+    const ip = await freeAddress();
+    const transport = new HttpTransport({ secret: SECRET, ui: { token: TOKEN, controls: true } });
+    const node = new RaftNode({ ip, members: [ip], transport, logger });
+    cleanups.push(() => node.stop());
+    await node.start();
+    let end: (() => void) | undefined;
+    void schedule(
+      node,
+      { ...RARELY, record: new MemoryRecord() },
+      ({ signal }) =>
+        new Promise((_, reject) => {
+          end = () => reject(signal.reason);
+        }),
+    );
+    await controlSchedule(node, 'report').runNow({ scheduledAt: new Date(DUE) });
+    await vi.waitUntil(() => end, PATIENCE_MS);
+    const run = async (...args: string[]) => (await schedules([ip, ...args], env)).stdout;
+    expect(await schedules([ip, 'report', '--cancel', '2024-02-29T04:00Z'], env)).toEqual(
+      failure(1, 'nothing was canceled'),
+    );
+    expect(await run(...CANCEL)).toContain(`Canceled the run of "report" for ${DUE}.`);
+    expect(await run()).toContain(`canceling on ${ip}`);
+    end?.();
+    expect(await run('report')).toMatch(/: ok\n.* canceled +.*an operator canceled the run.*--run-again/s);
+    expect(JSON.parse(await run(...CANCEL, '--json'))).toMatchObject({
+      cancel: true,
+      scheduledAtMs: Date.parse(DUE),
+    });
+  });
+
+  test('explains that an older release cannot cancel', async () => {
+    using old = new Previous('0.9.0');
+    const { RaftNode: OldNode } = await old.import<typeof import('raftbeat')>('.');
+    const { HttpTransport: OldTransport } = await old.import<typeof import('raftbeat/http')>('./http');
+    const ip = await loneNode({ secret: SECRET }, OldNode, OldTransport);
+    expect(await schedules([ip, ...CANCEL], WITH_SECRET)).toEqual(failure(1, 'ask an upgraded instance'));
+  });
+
+  test('rejects a second action, and a time without a zone', async () => {
+    const ip = await freeAddress();
+    expect(await schedules([ip, ...CANCEL, '--pause'])).toEqual(failure(2, 'give only one of'));
+    expect(await schedules([ip, 'report', '--cancel', '2024-02-29T03:00'])).toEqual(
+      failure(2, 'no time zone'),
+    );
+  });
+});

@@ -4,11 +4,17 @@ import { Registry } from 'prom-client';
 import { exportToOpenTelemetry } from 'raftbeat/opentelemetry';
 import { exportToPrometheus } from 'raftbeat/prometheus';
 import { Replica } from 'raftbeat/replicas';
-import { controlSchedule, type ScheduleOptions, schedule } from 'raftbeat/schedule';
+import {
+  cancelRun,
+  controlSchedule,
+  type ScheduleContext,
+  type ScheduleOptions,
+  schedule,
+} from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { describe, expect, test } from 'vitest';
 import { isInstalled } from '../../support/debian.js';
-import { fail } from '../../support/schedules/schedule-cluster.js';
+import { fail, untilAborted } from '../../support/schedules/schedule-cluster.js';
 import { World } from '../../support/virtual/time.js';
 import { Collector } from './collector.js';
 import { Scrapes } from './scrapes.js';
@@ -51,7 +57,7 @@ class Service {
   schedule(
     name: string,
     cron: string,
-    job: () => unknown = ignore,
+    job: (context: ScheduleContext) => unknown = ignore,
     options: Partial<ScheduleOptions> = {},
   ): void {
     void schedule(this.raft, { name, cron, timeZone: 'UTC', record: this.#record, ...options }, job);
@@ -64,10 +70,15 @@ class Service {
     }
   }
 
-  /** @param expected the schedules for which each alert has fired */
+  async cancel(name: string): Promise<void> {
+    const { lastRun } = this.raft.metrics().schedules!.find((each) => each.name === name)!;
+    await this.world.settle(cancelRun(this.raft, name, new Date(lastRun!.scheduledAtMs)), HOUR);
+  }
+
+  /** @param expected the schedules for which each alert has fired. An alert about the instance has the name '' */
   async expectAlerts(expected: Record<string, readonly string[]>): Promise<void> {
     const labels = Object.entries(expected).flatMap(([alert, names]) =>
-      names.map((name) => `alertname="${alert}",schedule="${name}"`),
+      names.map((name) => `alertname="${alert}"${name && `,schedule="${name}"`}`),
     );
     for (const scrapes of this.#scrapes) await scrapes.expectAlerts(labels, '40d');
   }
@@ -108,6 +119,19 @@ describe.skipIf(!(await isInstalled('promtool', 'prometheus')))(
       }
       expect(succeeded.size).toBe(4);
       await service.expectAlerts({});
+    });
+
+    test.each([
+      ['only as undone work', untilAborted, {}],
+      ['as hung too, if its job ignores the signal', hang, { JobHung: [''] }],
+    ])('report a canceled run %s', async (_, job, alerts) => {
+      const service = new Service();
+      await service.run(1);
+      service.schedule('mail', '0 3 * * 3', job);
+      await service.run(4);
+      await service.cancel('mail');
+      await service.run(4 * 24);
+      await service.expectAlerts({ ScheduleNotSucceeding: ['mail'], ...alerts });
     });
 
     test('fire for each kind of failure, and only report a removed schedule as missing', async () => {

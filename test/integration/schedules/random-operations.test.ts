@@ -1,6 +1,7 @@
 import { describe, test } from 'vitest';
 import { seedCount } from '../../support/brief.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
+import { Cancels } from '../../support/schedules/cancels.js';
 import { LongRuns } from '../../support/schedules/long-runs.js';
 import { Operations } from '../../support/schedules/operations.js';
 import { KINDS } from '../../support/schedules/service.js';
@@ -31,5 +32,10 @@ describe.each(KINDS)('when the schedule runs on %s,', (kind) => {
   test.each(SEEDS)(
     'with runLeaseMs, a job that ignores its signal never overlaps, and its result is stored (seed %d)',
     (seed) => new LongRuns(kind, seed).check(),
+  );
+
+  test.each(SEEDS)(
+    'amid crashes, handovers and outages, a cancel stops only its own run, for good (seed %d)',
+    (seed) => new Cancels(kind, seed).check(),
   );
 });

@@ -5,10 +5,11 @@ import {
   type ScheduleContext,
   type ScheduledMethodOptions,
 } from 'raftbeat/nestjs';
+import { cancelRun } from 'raftbeat/schedule';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, test, vi } from 'vitest';
 import { findRegistration } from '../../../src/schedule/registration.js';
-import { fail, START } from '../../support/schedules/schedule-cluster.js';
+import { fail, START, untilAborted } from '../../support/schedules/schedule-cluster.js';
 import { Application, EVERY_TEN_SECONDS, reports } from './application.js';
 
 async function registered(options?: ScheduledMethodOptions, schedules?: RaftbeatOptions['schedules']) {
@@ -192,4 +193,14 @@ test.each([
   const app = new Application();
   await app.boot({ providers: [reports([LeaderCron(given)])] });
   expect(app.raft.metrics().schedules).toMatchObject([{ cron }]);
+});
+
+test('a run can be canceled by the name of its class and method', async () => {
+  const job = vi.fn(untilAborted);
+  const app = new Application();
+  await app.boot({ providers: [reports([LeaderCron(EVERY_TEN_SECONDS, { maxAttempts: 3 })], job)] });
+  await app.advance(11_000);
+  await app.world.settle(cancelRun(app.raft, 'Reports.send', new Date(START + 10_000)), 1_000);
+  await app.advance(5_000);
+  expect(job.mock.calls.map(([{ signal }]) => signal.reason.code)).toEqual(['ABORTED']);
 });

@@ -2,9 +2,10 @@ import { type Dashboard, dashboard } from 'raftbeat/dashboard';
 import type { RaftHost } from 'raftbeat/host';
 import { schedule } from 'raftbeat/schedule';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { SCHEDULING } from '../../../src/runtime/jobs/schedule-host.js';
 import { A } from '../../support/constants.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
-import { fail, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
+import { fail, hang, iso, ScheduleCluster, wallMs } from '../../support/schedules/schedule-cluster.js';
 import { EVERY_MINUTE, elected, type Kind } from '../../support/schedules/service.js';
 
 const OPEN = { authorize: () => true, controls: true };
@@ -30,7 +31,7 @@ async function afterFailure(kind: Kind) {
   const jobs = dashboard(follower.raft, OPEN);
   const name = kind === 'groups' ? 'jobs/report' : 'report';
   const post = (query: string) => service.finish(call(jobs, query.replace('NAME', name), 'POST'));
-  return { service, follower, jobs, name, post };
+  return { service, job, follower, jobs, name, post };
 }
 
 describe.each(kindsOr('groups'))('on %s, the dashboard of a follower', (kind) => {
@@ -59,6 +60,31 @@ describe.each(kindsOr('groups'))('on %s, the dashboard of a follower', (kind) =>
     });
     expect(body.metrics?.ip).toBe(kind === 'groups' ? undefined : follower.ip);
     expect(body.metrics?.schedules).toBeUndefined();
+  });
+
+  test('cancels a run without pausing, and logs who asked', async () => {
+    const { service, job, follower, name, post } = await afterFailure(kind);
+    job.mockImplementationOnce(hang);
+    await post(`action=runNow&schedule=NAME&scheduledAt=${iso(40)}`);
+    await service.runTo(50);
+    const cancel = (seconds: number) =>
+      post(`action=pause&cancel=1&schedule=NAME&scheduledAt=${iso(seconds)}`);
+    expect(await cancel(100)).toMatchObject({ status: 409, body: { code: 'BUSY' } });
+    expect(console.error).toHaveBeenLastCalledWith(
+      expect.stringContaining('requested a cancel, which failed'),
+    );
+    expect((await cancel(40)).body).toEqual({
+      action: 'pause',
+      schedule: name,
+      scheduledAtMs: wallMs(40),
+      cancel: true,
+    });
+    expect(console.error).toHaveBeenLastCalledWith(
+      expect.stringContaining(`the dashboard canceled the run for ${iso(40)}`),
+    );
+    await service.runTo(55);
+    expect(service.starts[1]?.signal.aborted).toBe(true);
+    expect(follower.status.pausedAtMs).toBeUndefined();
   });
 
   test('runs it again with its original time', async () => {
@@ -110,6 +136,9 @@ test.each([
   ['action=pause&action=resume&schedule=NAME', 400, 'action is given more than once'],
   ['action=pause&schedule=reprot', 404, 'has no schedule named "reprot"; it has "report"'],
   ['action=pause&schedule=NAME&scheduledAt=2020-01-01T00:00Z', 400, 'applies only to the action runNow'],
+  ['action=pause&schedule=NAME&cancel=1', 400, 'cancel requires the action pause and scheduledAt'],
+  ['action=runNow&schedule=NAME&scheduledAt=2020-01-01T00:00Z&cancel=1', 400, 'cancel requires'],
+  ['action=pause&schedule=NAME&scheduledAt=2020-01-01T00:00Z&cancel=0', 400, 'cancel must be 1, got "0"'],
   ['action=runNow&schedule=NAME&scheduledAt=', 400, 'is not a date'],
   ['action=runNow&schedule=NAME&scheduledAt=2020-01-01T00:00', 400, 'has no time zone'],
   [
@@ -233,4 +262,12 @@ test('a node that has not started shows its schedule, but refuses actions', asyn
   const jobs = dashboard(cluster.node(A), OPEN);
   expect((await call(jobs, 'json&schedule=report')).status).toBe(200);
   expect((await call(jobs, 'action=pause&schedule=report', 'POST')).body.code).toBe('NOT_RUNNING');
+});
+
+test('a schedule from an older copy of the package rejects a cancel, but can be paused', async () => {
+  const { follower, post } = await afterFailure('replicas');
+  Object.assign(SCHEDULING.of(follower.raft).host.schedules.get('report')!, { cancelRun: undefined });
+  const { body } = await post(`action=pause&cancel=1&schedule=NAME&scheduledAt=${iso(40)}`);
+  expect(body).toEqual({ code: 'UNSUPPORTED', message: expect.stringContaining('older copy') });
+  expect((await post('action=pause&schedule=NAME')).status).toBe(200);
 });
