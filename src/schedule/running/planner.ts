@@ -37,6 +37,10 @@ export interface Transition {
   readonly claim?: Run;
 }
 
+interface Claim extends Transition {
+  readonly claim: Run;
+}
+
 /** A decision to wait until a wall-clock time. Nothing is due before that time, unless the state changes. */
 export interface Wait {
   readonly untilMs: number;
@@ -50,7 +54,7 @@ export interface Wait {
  * - `#wasDueInFailover`: no leader could start it. Otherwise any deploy could cost a run.
  * - `#isQueuedByFailover`: it waited for such a run. This extends the failover, so that the first excuse applies.
  * - `#extraAttemptEndMs`: it waited for a manual run or a delayed retry, which must not displace a regular run.
- *   This matters only for `catchUp: 'none'`.
+ *   This matters only for `catchUp: 'none'`. `#skipMissed` first removes the runs that did not wait.
  */
 export class Planner {
   readonly leader: LeaderContext;
@@ -119,11 +123,13 @@ export class Planner {
     if (after === null) return this.#redefine(state, now);
     const { run, requestedRunAtMs } = state;
     if (isUnfinished(run)) return this.#resume(state, run, now);
-    if (requestedRunAtMs !== undefined)
-      return this.#claim(
+    if (requestedRunAtMs !== undefined) {
+      const write = this.#claim(
         { ...state, requestedRunAtMs: undefined },
         { scheduledAtMs: requestedRunAtMs, attempt: 0, isManual: true },
       );
+      return this.#skipMissed(write, state, now);
+    }
     return state.pausedAtMs === undefined ? this.#nextTick(state, after, now) : { untilMs: Infinity };
   }
 
@@ -196,7 +202,8 @@ export class Planner {
     if (waitMs > 0) return { untilMs: now + Math.ceil(waitMs) };
     // An operator who asks for the run that waits for a configured delay means this retry, not a further run.
     const isSameRun = this.#schedule.retryDelaysMs.length > 0 && state.requestedRunAtMs === run.scheduledAtMs;
-    return this.#claim(isSameRun ? { ...state, requestedRunAtMs: undefined } : state, run);
+    const write = this.#claim(isSameRun ? { ...state, requestedRunAtMs: undefined } : state, run);
+    return this.#skipMissed(write, state, now);
   }
 
   /**
@@ -229,10 +236,7 @@ export class Planner {
     const isDueToFailover = this.#wasDueInFailover(state, first);
     const tick = isDueToFailover ? first : await this.#backlog.oldest(first, now);
     const advanced = { ...state, cursorMs: tick };
-    const advice =
-      tick <= (state.resumedAtMs ?? 0)
-        ? 'the schedule was paused, and catchUp allows no more'
-        : 'raise catchUp to run more of them';
+    const advice = skipAdvice(state, tick);
     if (!isDueToFailover && this.#isTooLate(state, tick, now))
       return this.#skip({ state: advanced }, first, tick, advice);
     return this.#skip(this.#claim(advanced, { scheduledAtMs: tick, attempt: 0 }), first, tick - 1, advice);
@@ -264,20 +268,40 @@ export class Planner {
     return wasDelayed && wasShort && now - tick <= this.#schedule.failoverMs;
   }
 
+  /** Whether `run` is a manual run, or a retry after a configured delay, which can last until the next run is due. */
+  #isExtra({ attempt, result, isManual }: Run): boolean {
+    // A pending run has given back the attempt that it claimed.
+    const isRetry = attempt > (result === 'pending' ? 0 : 1);
+    return isManual === true || (isRetry && this.#schedule.retryDelaysMs.length > 0);
+  }
+
+  /** Returns until when an extra attempt and its backoff kept other runs waiting, or 0 if `run` is not extra. */
+  #extraAttemptEndMs(run: Run | null, now: number): number {
+    if (run === null || !this.#isExtra(run)) return 0;
+    const endMs = run.finishedAtMs ?? run.startedAtMs;
+    if (run.retryAtMs === null) return endMs;
+    // After a timeout, this leader has also waited for its job to return.
+    return run.result === 'timedOut' && this.#isOwn(run) ? now : endMs + defaultDelayMs(run);
+  }
+
   /**
-   * Returns when `run` ended if it was a manual run or a retry after a configured delay, and otherwise 0. Such a
-   * delay can last until the next run is due.
+   * Extends the claim of an extra attempt to skip the runs that are already too late in `state`. They did not wait
+   * for that attempt, but its end would excuse them.
    */
-  #extraAttemptEndMs(run: Run | null): number {
-    if (run === null) return 0;
-    const isDelayedRetry = run.attempt > 1 && this.#schedule.retryDelaysMs.length > 0;
-    return run.isManual === true || isDelayedRetry ? (run.finishedAtMs ?? 0) : 0;
+  #skipMissed(write: Claim, state: State, now: number): Transition {
+    const { calendar, seen } = this.#schedule;
+    const first = seen.nextDueMs;
+    if (first > now || !this.#isExtra(write.claim) || this.#wasDueInFailover(state, first)) return write;
+    const [tick = first] = calendar.backwards(first, now);
+    if (!this.#isTooLate(state, tick, now)) return write;
+    const advanced = { ...write, state: { ...write.state, cursorMs: tick } };
+    return this.#skip(advanced, first, tick, skipAdvice(state, tick));
   }
 
   /** Whether the run scheduled for the time `tick` is too late to start under `catchUp: 'none'`. */
   #isTooLate({ run, resumedAtMs = 0 }: State, tick: number, now: number): boolean {
     const { maxCatchUp, failoverMs } = this.#schedule;
-    const couldStartAt = Math.max(tick, this.#extraAttemptEndMs(run));
+    const couldStartAt = Math.max(tick, this.#extraAttemptEndMs(run, now));
     return maxCatchUp === 0 && (tick <= resumedAtMs || now - couldStartAt > failoverMs);
   }
 
@@ -322,10 +346,7 @@ export class Planner {
   }
 
   /** Returns the write that marks the attempt after `previous` as running on this leader. */
-  #claim(
-    state: State,
-    previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>,
-  ): Transition {
+  #claim(state: State, previous: Pick<Run, 'scheduledAtMs' | 'attempt' | 'handovers' | 'isManual'>): Claim {
     const claim: Run = {
       ...previous,
       attemptId: `${this.#id}:${++this.#claims}`,
@@ -342,4 +363,10 @@ export class Planner {
   #isOwn({ attemptId }: Run): boolean {
     return String(attemptId).startsWith(this.#id);
   }
+}
+
+function skipAdvice({ resumedAtMs = 0 }: State, tick: number): string {
+  return tick <= resumedAtMs
+    ? 'the schedule was paused, and catchUp allows no more'
+    : 'raise catchUp to run more of them';
 }
