@@ -134,6 +134,7 @@ export class RaftHost extends Emitter<RaftHostEvents> {
       failure: () => this.#failure,
       schedules: new ScheduleHost(this.#options, (warning) => this.emit('warning', warning)),
       scheduleLog: this.#reporter.scheduleLog,
+      isStarted: () => this.#lifecycle.isStarted,
       pendingStart: (group) => {
         const rejoined = this.#rejoinIfLookedUp(group);
         return this.#lifecycle.pendingStart ?? rejoined;

@@ -27,6 +27,7 @@ export interface GroupHost {
   readonly schedules: ScheduleHost;
   readonly scheduleLog: Scheduling['log'];
   readonly pendingStart: (group: HostedGroup) => Waiters<void> | null;
+  readonly isStarted: () => boolean;
   readonly onJobFault: (group: HostedGroup) => void;
   readonly peerHasFailedJob: (group: HostedGroup, ip: string) => boolean;
   readonly leave: (group: HostedGroup) => Promise<void>;
@@ -85,6 +86,7 @@ export class HostedGroup implements GroupBackend, GroupCallbacks, ViewOwner {
       host: this.#host.schedules,
       runTask: (signal, create) => this.runner.runTask(signal, create),
       generation: () => this.runner.generation,
+      isStarted: this.#host.isStarted,
       log: this.#host.scheduleLog,
       instance: this.#host.ip,
       namePrefix: `${this.name}/`,

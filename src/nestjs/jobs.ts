@@ -3,7 +3,10 @@ import type { ModulesContainer } from '@nestjs/core';
 import { checkOption } from '../core/errors.js';
 import { outsideJob } from '../runtime/jobs/running-jobs.js';
 import { reasonOf } from '../runtime/reason.js';
-import { type ScheduleOptions, schedule } from '../schedule/index.js';
+import { resolveSchedule } from '../schedule/options.js';
+import { checkTarget } from '../schedule/registration.js';
+import { startSchedule } from '../schedule/start.js';
+import type { ScheduleOptions } from '../schedule/types.js';
 import { scheduleOptionsOf } from './cron-options.js';
 import { findJobMethods, invalidJob, type JobMethod } from './discovery.js';
 import { LOG_CONTEXT, type ModuleElector, type Settings } from './elector.js';
@@ -60,7 +63,7 @@ export class Jobs {
       for (const job of jobs) {
         const own = ownRecordOf(job);
         running.push(this.#run(job, own ?? record));
-        // `schedule` has already rejected if it has nowhere to keep its state. Otherwise it stays pending.
+        // `#schedule` has already rejected if it has nowhere to keep its state. Otherwise it stays pending.
         await Promise.race([running.at(-1), null]).catch((error: unknown) => {
           throw invalidJob(
             job.place,
@@ -96,7 +99,13 @@ export class Jobs {
   #run({ options, call, type, key }: Job, record: ScheduleOptions['record']): Promise<void> {
     return options === undefined
       ? this.#elector.whileLeader(call, { retry: true, name: `${type.name}.${String(key)}` })
-      : schedule(this.#elector, { ...options, record }, call);
+      : this.#schedule({ ...options, record }, call);
+  }
+
+  /** Like `schedule`, but its log line does not ask for `start()`, which this module calls. */
+  async #schedule(options: ScheduleOptions, call: Job['call']): Promise<void> {
+    checkTarget(this.#elector);
+    await startSchedule(this.#elector, options, resolveSchedule(options), call, { startsElector: true });
   }
 }
 

@@ -24,6 +24,11 @@ export class Lifecycle {
     return this.#pendingStart;
   }
 
+  /** Whether a start has been requested, and has neither failed nor been followed by a stop. */
+  get isStarted(): boolean {
+    return this.#starting !== null;
+  }
+
   /**
    * Starts the node or host by running `work`, after any stop in progress has finished. If a start has
    * already been requested or completed, returns the promise of that start instead.

@@ -11,9 +11,9 @@ export type { ScheduleTarget } from './registration.js';
 export type { ScheduleContext, ScheduleOptions } from './types.js';
 
 /**
- * Runs `job` on the leader at each time that matches `cron`. Call `schedule` on every node. Requires `croner`
- * 11.0.1 or later. Resolves when the node stops or `signal` aborts. A failing job is reported by an `error` event
- * and does not affect leadership.
+ * Runs `job` on the leader at each time that matches `cron`. Call `schedule` on every node. Nothing runs until you
+ * call `start()`. Requires `croner` 11.0.1 or later. Resolves when the node stops or `signal` aborts. A failing job
+ * emits an `error` event and does not affect leadership.
  *
  * An asynchronous job must return its promise, not an Observable, or it counts as completed at once. Without
  * `runLeaseMs`, a deploy aborts the job's signal immediately. A job that ignores it has `handoverMs` to finish

@@ -16,6 +16,7 @@ import type { ScheduleOptions } from './types.js';
  * Registers a schedule, and runs it until it ends.
  *
  * @param options the options as the application gave them, for warnings
+ * @param startsElector whether the caller starts `raft` next, so that the application need not call `start()`
  * @throws RaftError `BAD_OPTION` synchronously. The promise rejects only if the elector fails
  */
 export function startSchedule(
@@ -23,10 +24,12 @@ export function startSchedule(
   options: ScheduleOptions,
   resolved: ResolvedSchedule,
   job: Registration['job'],
+  { startsElector = false }: { readonly startsElector?: boolean } = {},
 ): Promise<void> {
   checkOption('job', typeof job === 'function', 'a function', job);
   const control = (): ScheduleControl => controlSchedule(raft, resolved.name);
-  return run(raft, options, register(raft, resolved, job), control);
+  const needsStart = !startsElector && SCHEDULING.of(raft).isStarted?.() === false;
+  return run(raft, options, register(raft, resolved, job), control, needsStart);
 }
 
 async function run(
@@ -34,6 +37,7 @@ async function run(
   options: ScheduleOptions,
   registration: Registration,
   control: () => ScheduleControl,
+  needsStart: boolean,
 ): Promise<void> {
   const { name, shared, store, signal } = registration;
   const { host, runTask, namePrefix } = SCHEDULING.of(raft);
@@ -41,7 +45,7 @@ async function run(
   const fault = (): JobFault | null => runner?.fault() ?? runner?.runFault() ?? null;
   host.schedules.set(name, new Hosted(registration, { namePrefix, fault, control }));
   try {
-    announce(raft, registration);
+    announce(raft, registration, needsStart);
     warnOfOptions(options, registration);
     await runTask(signal, (hooks) => {
       runner = new Runner(registration, hooks);
@@ -78,7 +82,11 @@ function warnOfOptions(
  * Logs the next run, and warns about likely mistakes. A valid but unintended expression or time zone would
  * otherwise go unnoticed.
  */
-function announce(raft: ScheduleTarget, { name, calendar, clock, reports, signal }: Registration): void {
+function announce(
+  raft: ScheduleTarget,
+  { name, calendar, clock, reports, signal }: Registration,
+  needsStart: boolean,
+): void {
   const upcoming = (count: number): string => calendar.upcoming(clock.wallNow(), count).map(iso).join(', ');
   // An aborted signal is the way to check an expression, or to get the controls of a removed schedule.
   const willRun = signal?.aborted !== true;
@@ -87,8 +95,9 @@ function announce(raft: ScheduleTarget, { name, calendar, clock, reports, signal
     reports.warn('SCHEDULE_AMBIGUOUS', `${misread}. As written, it ${runs} at ${upcoming(3)}`);
   if (!willRun) return;
   const definition = `${JSON.stringify(calendar.cron)} in ${calendar.timeZone}`;
+  const wait = needsStart ? 'waits for start(); once started, it ' : '';
   SCHEDULING.of(raft).log?.(
     name,
-    `schedule ${JSON.stringify(name)} (${definition}) next runs at ${upcoming(1)}`,
+    `schedule ${JSON.stringify(name)} (${definition}) ${wait}next runs at ${upcoming(1)}`,
   );
 }

@@ -78,6 +78,8 @@ export interface Scheduling {
   readonly runTask: (signal: AbortSignal | undefined, create: (hooks: TaskHooks) => Task) => Promise<void>;
   /** See `JobRunner.generation`. */
   readonly generation: () => number;
+  /** See `Lifecycle.isStarted`. An older copy of the package lacks it. */
+  readonly isStarted?: (() => boolean) | undefined;
   /** Writes a line about a schedule to the logger. It is undefined if there is no logger. */
   readonly log: ScheduleLog | undefined;
   /** A prefix for schedule names, so that the schedules of different groups on one host do not collide. */

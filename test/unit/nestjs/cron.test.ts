@@ -1,3 +1,4 @@
+import { RaftNode } from 'raftbeat';
 import {
   LeaderCron,
   LeaderInterval,
@@ -203,4 +204,12 @@ test('a run can be canceled by the name of its class and method', async () => {
   await app.world.settle(cancelRun(app.raft, 'Reports.send', new Date(START + 10_000)), 1_000);
   await app.advance(5_000);
   expect(job.mock.calls.map(([{ signal }]) => signal.reason.code)).toEqual(['ABORTED']);
+});
+
+test('the log does not ask for start(), which the module calls', async () => {
+  const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
+  const app = new Application();
+  const elector = () => new RaftNode({ ip: 'a', registry: true, clock: app.world.host(), logger });
+  await app.boot({ providers: [reports([LeaderCron(EVERY_TEN_SECONDS)])] }, { elector });
+  expect(logger.info).toHaveBeenCalledWith(expect.anything(), expect.stringContaining(') next runs at'));
 });

@@ -56,9 +56,9 @@ describe('the check for a misleading cron expression or time zone', () => {
 
 test.each([
   ['report', (options: object) => new RaftNode({ ip: 'a', ...options })],
-  ['jobs/report', (options: object) => new RaftHost({ ip: 'a', ...options }).group('jobs')],
+  ['jobs/report', (options: object) => new RaftHost({ ip: 'a', ...options })],
   ['report', (options: object) => new Replica({ label: 'a', record: new MemoryRecord(), ...options })],
-])('registering the schedule %s logs the time of its next run', (name, create) => {
+])('registering the schedule %s logs its next run, and whether it waits for start()', (name, create) => {
   const logger = { info: vi.fn(), warn: vi.fn(), error: vi.fn() };
   const options = {
     name: 'report',
@@ -66,8 +66,16 @@ test.each([
     timeZone: 'Europe/Berlin',
     record: new MemoryRecord(),
   };
-  void schedule(create({ logger, clock: new World().host() }), options, () => {});
+  for (const isStarted of [false, true]) {
+    const owner = create({ logger, clock: new World().host() });
+    if (isStarted) void owner.start();
+    void schedule(owner instanceof RaftHost ? owner.group('jobs') : owner, options, () => {});
+  }
   expect(logger.info.mock.calls).toEqual([
+    [
+      { node: 'a', event: 'schedule', schedule: name },
+      `raftbeat: schedule "${name}" ("0 3 * * *" in Europe/Berlin) waits for start(); once started, it next runs at 2023-11-15T02:00:00.000Z`,
+    ],
     [
       { node: 'a', event: 'schedule', schedule: name },
       `raftbeat: schedule "${name}" ("0 3 * * *" in Europe/Berlin) next runs at 2023-11-15T02:00:00.000Z`,
