@@ -62,6 +62,30 @@ test.skipIf(!(await hasPostgres())).concurrent.for(snippetsOfKind('postgres'))(
   },
 );
 
+test
+  .skipIf(!(await hasPostgres()))
+  .concurrent(
+    'the blue-green program leaves no connection waiting for a locked table',
+    async ({ expect, onTestFinished }) => {
+      const snippet = snippetsOfKind('postgres').find(({ code }) => code.includes('live_stack')) as Snippet;
+      const postgres = await startPostgres();
+      onTestFinished(() => postgres.end());
+      const admin = new pg.Client(postgres.url).on('error', () => {});
+      await admin.connect();
+      await admin.query(setupOf(snippet));
+      await admin.query('BEGIN; LOCK live_stack');
+      await using workspace = await Workspace.create();
+      const run = workspace.run([workspace.add(snippet)], { DATABASE_URL: postgres.url, COLOR: 'blue' });
+      await until(
+        () => run.stderr.split('keeping the last color').length > 2,
+        () => `two failed reads in\n${run.output}`,
+      );
+      const { rowCount } = await admin.query('SELECT FROM pg_locks WHERE NOT granted');
+      await admin.end();
+      expect(rowCount, 'only the next read may be waiting').toBeLessThanOrEqual(1);
+    },
+  );
+
 test.concurrent.for(snippetsOfKind('service', 'cluster'))(
   '$name runs its job as a single node and shuts down cleanly',
   (snippet, { expect }) => {
