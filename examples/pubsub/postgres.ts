@@ -10,10 +10,12 @@ const topic = 'billing-raft';
 
 const config = { connectionString: url, connectionTimeoutMillis: 2_000, query_timeout: 2_000 };
 const pool = new pg.Pool({ ...config, max: 1, idleTimeoutMillis: 0 }).on('error', console.error);
+// NOTIFY waits for a lock. query_timeout acts only in the client, and would leave each waiting connection behind.
+const notify = "select set_config('lock_timeout', '1s', true), pg_notify($1, $2)";
 const transport = new PubSubTransport({
   secret: secretsFromEnv(), // set the same RAFTBEAT_SECRET on every node
   maxMessageBytes: 7_999, // the limit of NOTIFY
-  publish: (text) => pool.query('select pg_notify($1, $2)', [topic, text]),
+  publish: (text) => pool.query(notify, [topic, text]),
   async subscribe(onMessage) {
     const listener = new pg.Pool({ ...config, max: 1 }).on('error', console.error);
     listener.on('connect', (client) => client.on('notification', ({ payload = '' }) => onMessage(payload)));
