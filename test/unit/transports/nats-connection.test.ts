@@ -83,7 +83,7 @@ test('NatsTransport reports errors on its own subjects, and both remedies for a 
   const { a, statuses } = newEndpoint();
   await a.start('a');
   const error = new Error('Permissions Violation for Publish to "raftbeat.all"');
-  statuses.write({ type: 'reconnect', error });
+  statuses.write({ type: 'reconnect', error: new Error('not an error on "raftbeat.all"') });
   statuses.write({ type: 'error' });
   statuses.write({ type: 'error', error: new Error('Permissions Violation for Publish to "mail.all"') });
   statuses.end({ type: 'error', error });
