@@ -245,3 +245,11 @@ test('a schedule that has never run has nothing to cancel', async () => {
     /nothing was canceled$/,
   );
 });
+
+test('after its waiting retry is canceled, a leader starts the next run without a write conflict', async () => {
+  const { service, holder, cancel } = await duringRun('nodes', fail, { retryDelaysMs: [60_000] });
+  await cancel();
+  await service.runTo(21);
+  expect(service.ticks).toEqual([10, 20]);
+  expect(holder.process.metrics()).not.toHaveProperty('writes.CONFLICT');
+});

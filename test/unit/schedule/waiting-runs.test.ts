@@ -17,6 +17,7 @@ const manual = (change: object) => ({ run: storedRun(1, { isManual: true, ...cha
 test.each<[string, number, Partial<State>, Partial<ScheduleOptions>, number[]]>([
   ['a request', 17, REQUEST, {}, [1]],
   ['a request', 27, REQUEST, {}, [1]],
+  ['a manual run that ended too long ago', 17, manual({ attempt: 3, finishedAtMs: wallMs(11) }), {}, []],
   ['a request', 12, REQUEST, {}, [1, 10]],
   ['a request', 22, REQUEST, {}, [1, 20]],
   ['a request, with catch-up', 17, REQUEST, { catchUp: 'latest' }, [1, 10]],
@@ -101,3 +102,27 @@ test.each(
     expect(service.ticks).toEqual([1, 1, 40]);
   },
 );
+
+test('a run that an outage made late is skipped, although its leader then retries a manual run', async () => {
+  const job = vi.fn<Job>().mockImplementationOnce(fail);
+  const service = (await elected('replicas')).add({ ...DELAYS, catchUp: 'none' }, job);
+  await service.finish(service.leader.control.runNow({ scheduledAt: new Date(wallMs(1)) }));
+  await service.runTo(9);
+  service.isRecordDown = true;
+  await service.runTo(15.5);
+  service.isRecordDown = false;
+  await service.runTo(21);
+  expect(service.ticks).toEqual([1, 1, 20]);
+});
+
+test('an ordinary retry leaves a late run due, so that it still ends the excuse for handovers', async () => {
+  const stored = new ScheduleRecord().edit({
+    run: storedRun(0, { ...failedAt(1), attempt: 2, handovers: 2 }),
+  });
+  const job = vi.fn(fail);
+  const { cluster } = singleNode({ catchUp: 'none' }, job, stored);
+  await cluster.advance(16_000);
+  await cluster.start();
+  await cluster.advance(3_500);
+  expect(job).toHaveBeenCalledOnce();
+});
