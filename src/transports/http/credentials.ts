@@ -1,9 +1,12 @@
 // Reads and checks TLS credentials. Node accepts several broken ones, and then fails or trusts the wrong peers.
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 import { createSecureContext, type SecureContextOptions } from 'node:tls';
+import type { HttpTlsOptions } from './options.js';
 
 const FIELDS = ['key', 'cert', 'ca', 'crl', 'pfx', 'passphrase'] as const;
-const PEM_BLOCK = /-----BEGIN ([A-Z\d ]+)-----[^-]*-----END \1-----/g;
+const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
+/** OpenSSL skips a block whose markers are not on their own lines. The headers of an encrypted key have hyphens. */
+const PEM_BLOCK = /^\uFEFF?-----BEGIN ([A-Z\d ]+)-----[^-]*(?:-[^-]+)*-----END \1-----(?=[ \t]*$)/gm;
 /** A marker, or the start of a marker at the end of the text. */
 const PEM_FRAGMENT = /-----(?:BEGIN|END)|\n-[-A-Z]*$/;
 
@@ -24,17 +27,25 @@ export function isEmpty(value: unknown): boolean {
 }
 
 /** @throws Error with the reason if the credentials in `changes` cannot replace those in `current` */
-export function checkCredentials(current: SecureContextOptions, changes: SecureContextOptions): void {
+export function checkCredentials(current: HttpTlsOptions, changes: SecureContextOptions): void {
   const empty = FIELDS.find((field) => field !== 'passphrase' && isEmpty(changes[field]));
   if (empty !== undefined) throw new Error(`${empty} is empty`);
-  if (![changes.ca ?? []].flat().map(String).every(isCompleteBundle))
-    throw new Error('ca is not a complete list of PEM certificates');
+  for (const field of ['ca', 'cert'] as const)
+    if (![changes[field] ?? []].flat().map(String).every(isCompleteBundle))
+      throw new Error(
+        `${field} is not a complete list of PEM certificates, with each marker on its own line`,
+      );
+  // An omitted field keeps its value, so the old form would stay in use beside the new one.
+  if ((changes.cert && !current.cert && current.pfx) || (changes.pfx && !current.pfx && current.cert))
+    throw new Error('a switch between cert and pfx needs a restart');
   const options = { ...current, ...changes };
   createSecureContext(options);
   const certificate = readCertificate(options);
   if (certificate === null) return;
   // OpenSSL keeps one key per algorithm, so it does not compare an RSA key with an ECDSA certificate.
   if (!hasKeyFor(certificate, options)) throw new Error('key does not belong to cert');
+  if (options.requestCert && options.rejectUnauthorized !== false && !isForClients(certificate))
+    throw new Error('cert is not valid for clients (it lacks clientAuth)');
   const { validFrom, validTo } = certificate;
   if (Date.now() < Date.parse(validFrom) || hasExpired(certificate))
     throw new Error(`cert is valid only from ${validFrom} to ${validTo}`);
@@ -55,6 +66,11 @@ function hasKeyFor(certificate: X509Certificate, options: SecureContextOptions):
       typeof key === 'object' && 'pem' in key ? key : { pem: key };
     return certificate.checkPrivateKey(createPrivateKey({ key: pem, passphrase }));
   });
+}
+
+export function isForClients({ keyUsage }: X509Certificate): boolean {
+  // Without an extended key usage, a certificate is valid for every purpose.
+  return keyUsage?.includes(CLIENT_AUTH) ?? true;
 }
 
 export function hasExpired({ validTo }: X509Certificate): boolean {

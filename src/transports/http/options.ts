@@ -119,7 +119,8 @@ export interface HttpTransportOptions {
    * outgoing requests.
    *
    * The `CERTIFICATE_EXPIRED` warning covers a single `cert`, even if only `server` still presents it. It does not
-   * cover a `pfx`, a CA or your server's other certificates.
+   * cover a `pfx`, a CA or your server's other certificates. With `listen: false`, it cannot tell that your server
+   * has missed a renewal.
    *
    * @default plain HTTP, unless `server` is an HTTPS server
    */
@@ -158,8 +159,8 @@ export interface HttpTlsOptions extends SecureContextOptions {
    * A change applies to new connections; open ones stay. Renew a shared `server` yourself.
    *
    * An error, a pending call, or an empty, truncated, mismatched or expired result changes nothing. The third in
-   * a row causes a `CERTIFICATE_NOT_RELOADED` warning. The dates in a `pfx` are not checked. A bundle that is cut
-   * between two certificates looks complete, and is used until the next call.
+   * a row causes a `CERTIFICATE_NOT_RELOADED` warning. The dates of a `pfx`, an intermediate or a CRL are not
+   * checked. A bundle that is cut between two certificates is used until the next call.
    *
    * @default none
    */

@@ -2,10 +2,9 @@ import type { X509Certificate } from 'node:crypto';
 import type { SecureContextOptions } from 'node:tls';
 import { RaftError } from '../../core/errors.js';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { hasExpired, readCertificate } from './credentials.js';
+import { hasExpired, isForClients, readCertificate } from './credentials.js';
 import type { HttpTlsOptions } from './options.js';
 
-const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 /** The expiry is polled, because one long timer would miss a clock correction or a suspend. */
 const EXPIRY_CHECK_MS = 5_000;
 
@@ -103,9 +102,8 @@ export class OwnCertificate {
   #defect(): string | null {
     const expiry = this.#expiry();
     if (expiry !== null) return `expired at ${expiry.at}`;
-    // Without an extended key usage, a certificate is valid for every purpose.
-    const isForClients = this.#current?.keyUsage?.includes(CLIENT_AUTH) ?? true;
-    return isForClients ? null : 'is not valid for clients (it lacks clientAuth)';
+    if (this.#current === null || isForClients(this.#current)) return null;
+    return 'is not valid for clients (it lacks clientAuth)';
   }
 }
 

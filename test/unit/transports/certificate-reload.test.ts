@@ -126,6 +126,20 @@ test.each<[string, SecureContextOptions]>([
   ['an encrypted key', { key: ENCRYPTED_KEY, passphrase: 'open' }],
   ['a key object', { key: [{ pem: ENCRYPTED_KEY, passphrase: 'open' }] }],
   ['one of several keys', { key: [OTHER_KEY, NEXT.key] }],
+  ['a key and a certificate in one file', { cert: Buffer.concat([NEXT.key, NEXT.cert]) }],
+  [
+    'an encrypted key with headers in that file',
+    {
+      cert:
+        createPrivateKey(NEXT.key).export({
+          type: 'sec1',
+          format: 'pem',
+          cipher: 'aes-128-cbc',
+          passphrase: 'open',
+        }) + NEXT.cert.toString(),
+    },
+  ],
+  ['a byte order mark', { ca: `\uFEFF${CA}` }],
   ['several certificates', { cert: [NEXT.cert, NEXT.cert] }],
 ])('a reload accepts %s', async (_, fields) => {
   const { ip } = await start({ reloadCallback: () => ({ ...NEXT, ...fields }) });
@@ -146,6 +160,11 @@ test.each<[string, unknown, string]>([
   ['a path as ca', { ...NEXT, ca: 'ca.crt' }, 'ca is not'],
   ['half a bundle', { ...NEXT, ca: CA + CA.slice(0, 200) }, 'ca is not'],
   ['a bundle that ends within a marker', { ...NEXT, ca: CA + CA.slice(0, 8) }, 'ca is not'],
+  ['CAs joined without a line break', { ...NEXT, ca: CA.trim() + CA }, 'ca is not'],
+  ['an indented CA', { ...NEXT, ca: `${CA}  ${CA}` }, 'ca is not'],
+  ['text after a marker', { ...NEXT, ca: `${CA.trim()}"` }, 'ca is not'],
+  ['a chain that ends within a marker', { ...NEXT, cert: NEXT.cert + CA.slice(0, 10) }, 'cert is not'],
+  ['a pfx in place of a cert', { pfx: 'archive' }, 'needs a restart'],
   ['a damaged CA', { ...NEXT, ca: CA + CA.replace(/\n.*/, '') }, 'ca is not'],
   ['half a certificate', { ...NEXT, cert: NEXT.cert.subarray(0, 200) }, 'PEM'],
   ['the old key', { cert: NEXT.cert }, 'mismatch'],
@@ -183,6 +202,16 @@ test.each([
   await reloads(2);
   expect(warnings).toEqual([expect.stringContaining('valid only from')]);
   expect(await servedName(ip)).toBe(FIRST_NAME);
+});
+
+test.each([
+  [{ requestCert: true }, FIRST_NAME],
+  [{ requestCert: true, rejectUnauthorized: false }, 'server-only'],
+  [{}, 'server-only'],
+])('a certificate without clientAuth is refused only if peers would reject it (%j)', async (tls, name) => {
+  vi.setSystemTime('2100-01-01');
+  const { ip } = await start({ ...tls, reloadCallback: () => ({ ...NEXT, cert: pem('server-only.crt') }) });
+  expect(await servedName(ip)).toBe(name);
 });
 
 test('calls never overlap, a result from before stop() is dropped, and stop() ends the calls', async () => {
