@@ -6,7 +6,7 @@
 // `dist/cjs` is for loaders that cannot require an ES module, such as Jest. All other loaders get the ES
 // modules, so that a process loads only one copy. package.json arranges this with export conditions that
 // precede `require`: `module` for bundlers, and `module-sync` for Node.
-import { readFileSync, writeFileSync } from 'node:fs';
+import { chmodSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, posix } from 'node:path';
 import { build } from 'rolldown';
@@ -22,6 +22,9 @@ await Promise.all([
   bundle([...libraries, ...programs], 'esm', 'dist', '.js'),
   bundle(libraries, 'cjs', 'dist/cjs', '-build.cjs'),
 ]);
+
+// npx sets this mode only when it first links to a clone, and not after a rebuild.
+chmodSync(bin.raftbeat, 0o755);
 
 for (const name of libraries) {
   const esm = `${'../'.repeat(name.split('/').length)}${name}.js`;

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, readFileSync, statSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { basename, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -102,8 +102,10 @@ test.each(Object.keys(exports).filter((name) => name !== './package.json'))(
 );
 
 test('the CLI is executable from a shell', () => {
-  for (const path of Object.values(bin as Record<string, string>))
+  for (const path of Object.values(bin as Record<string, string>)) {
     expect(readFileSync(root + path, 'utf8')).toMatch(/^#!\/usr\/bin\/env node\n/);
+    expect(() => accessSync(root + path, constants.X_OK)).not.toThrow();
+  }
 });
 
 test.each(paths.filter((path) => path.endsWith('.md')))('%s links only to files in the package', (path) => {
