@@ -3,9 +3,9 @@ const SETTINGS: readonly RegExp[] = [
   // raftbeat reads these.
   /^(RAFTBEAT_.*|NODE_ENV|NODE_APP_INSTANCE|HOSTNAME|KUBERNETES_.*|TS_NODE_DEV|DEBUG(_.*)?)$/i,
   // The examples and the manual's programs read these.
-  /^(HOST|PORT|POD_IP|NODE_ID|ROLE|PEERS|PEER_TOKEN|STORE|REGISTRY|REPORT_CRON|SINGLE_PROCESS)$/i,
+  /^(HOST|PORT|POD_IP|NODE_ID|ROLE|PEERS|PEER_TOKEN|STORE|REGISTRY|REPORT_CRON|SINGLE_PROCESS|NATS_TOKEN)$/i,
   // These could send a client to the caller's own server.
-  /^((DATABASE|REDIS|NATS|BUS)_URL|PG[A-Z_]+|MYSQL_.*|ETCD(CTL)?_.*|KUBECONFIG|OTEL_.*)$/i,
+  /^((DATABASE|REDIS|BUS)_URL|SENTINELS|PG[A-Z_]+|MYSQL_.*|ETCD(CTL)?_.*|KUBECONFIG|OTEL_.*)$/i,
   // These change what Node prints, or how it connects.
   /^(FORCE_COLOR|NODE_(DEBUG|NO_WARNINGS|TLS_REJECT_UNAUTHORIZED|USE_ENV_PROXY))$/i,
 ];

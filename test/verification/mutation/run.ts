@@ -3,6 +3,9 @@ import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Stryker } from '@stryker-mutator/core';
+import { ignoreShellSettings } from '../../support/shell-settings.js';
+
+ignoreShellSettings();
 
 type MutantResult = Awaited<ReturnType<Stryker['runMutationTest']>>[number];
 
