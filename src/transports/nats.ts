@@ -147,7 +147,10 @@ class NatsBroker implements Broker {
     if (this.#connection.status === undefined) return;
     for await (const { type, error } of this.#connection.status())
       if (type === 'error' && error?.message.includes(`"${this.#subject}.`))
-        fail(`NATS rejected an operation on a raftbeat subject: ${error.message}`, error);
+        fail(
+          `NATS rejected an operation on a raftbeat subject: ${error.message}. Allow "${this.#subject}.>" for this user. If a subscription was denied, also restart this node, because the client does not restore it`,
+          error,
+        );
     fail(
       'the NATS connection is permanently closed; the client gives up after refused logins unless it has ignoreAuthErrorAbort: true, and during an outage unless it has maxReconnectAttempts: -1',
     );

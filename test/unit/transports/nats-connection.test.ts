@@ -89,7 +89,11 @@ test('NatsTransport reports errors on its own subjects, and both remedies for a 
   statuses.end({ type: 'error', error });
   await advance(0);
   expect(a.errors).toMatchObject([
-    { code: 'UNREACHABLE', cause: error, message: expect.stringContaining(error.message) },
+    {
+      code: 'UNREACHABLE',
+      cause: error,
+      message: expect.stringMatching(`${error.message}.*restart this node`),
+    },
     { message: expect.stringMatching(/ignoreAuthErrorAbort: true.*maxReconnectAttempts: -1/) },
   ]);
 });
