@@ -131,7 +131,10 @@ export class RedisLink {
     const { status = 'ready' } = this.#subscriber;
     this.#setClosed(status === 'end' || this.#client.status === 'end');
     if (this.#isClosed) return;
-    if (this.#isEchoed || status !== 'ready') this.#lostEchoes = 0;
+    // The ready check of a Cluster has no timeout, and may have gone to the server that fell silent.
+    const isConnected =
+      status === 'ready' || (status === 'connect' && Object(this.#subscriber).isCluster === true);
+    if (this.#isEchoed || !isConnected) this.#lostEchoes = 0;
     // After a stall, the replies to many probes arrive at once. They count as one, because the echoes may follow.
     else if (this.#probeCount !== null) this.#lostEchoes++;
     if (this.#lostEchoes >= MAX_LOST_ECHOES) this.#reconnect();

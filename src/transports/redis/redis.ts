@@ -25,8 +25,9 @@ export interface RedisTransportOptions extends BusSecretOptions {
    * The `ioredis` client used for publishing. The transport never closes it.
    *
    * Set `socketTimeout: 5000`, or the client stays on a primary that has lost power, even after Sentinel has
-   * replaced it. A `Cluster` needs `slotsRefreshInterval: 5000` instead. Use this client only for raftbeat,
-   * because `socketTimeout` can make your blocking commands hang, and your writes run twice.
+   * replaced it. A `Cluster` needs `slotsRefreshInterval: 5000` instead, and several startup nodes, because it
+   * reconnects only to those. Use this client only for raftbeat, because `socketTimeout` can make your blocking
+   * commands hang, and your writes run twice.
    *
    * A Redis replica is rejected, because its messages would not reach other servers. If a failover demotes
    * the server later, the node warns with `CUT_OFF`, and you must reconnect this client.
@@ -69,8 +70,8 @@ export interface RedisTransportOptions extends BusSecretOptions {
  * import { RedisTransport } from 'raftbeat/redis';
  *
  * const client = new Redis('redis://localhost', { socketTimeout: 5_000, autoResubscribe: false });
- * client.on('error', console.error);
- * const subscriber = client.duplicate().on('error', console.error);
+ * const subscriber = client.duplicate();
+ * for (const redis of [client, subscriber]) redis.on('error', (error) => console.error(String(error)));
  * const transport = new RedisTransport({ client, subscriber, channel: 'billing', secret: secretsFromEnv() });
  * ```
  */

@@ -42,7 +42,7 @@ async function start(changes = {}, options?: object) {
   };
   const a = await new BusEndpoint(new RedisTransport({ client, subscriber })).start('a');
   await advance(1_000);
-  return { a, redis, client, subscribe: subscriber.subscribe, reconnect: subscriber.disconnect };
+  return { a, redis, client, subscriber, subscribe: subscriber.subscribe, reconnect: subscriber.disconnect };
 }
 
 test('RedisTransport counts one lost probe when many are answered at once', async () => {
@@ -59,6 +59,18 @@ test('RedisTransport counts one lost probe when many are answered at once', asyn
   expect(reconnect.mock.calls).toEqual([[true]]);
   await advance(1_500);
   expect(reconnect).toHaveBeenCalledTimes(2);
+});
+
+test.each([
+  [{ isCluster: true, status: 'connect' }, 1],
+  [{ isCluster: true, status: 'reconnecting' }, 0],
+  [{ isCluster: false, status: 'connect' }, 0],
+])('RedisTransport interrupts only the ready check of a Cluster (%j)', async (state, count) => {
+  const { redis, subscriber, reconnect } = await start();
+  Object.assign(subscriber, state);
+  redis.delivers = false;
+  await advance(2_500);
+  expect(reconnect).toHaveBeenCalledTimes(count);
 });
 
 test('RedisTransport subscribes again if ioredis does not', async () => {
