@@ -1,8 +1,10 @@
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ScheduleContext, startJobs } from 'raftbeat/jobs';
 import type * as mysql from 'raftbeat/mysql';
 import type * as replicas from 'raftbeat/replicas';
 import type * as schedules from 'raftbeat/schedule';
+import { cancelRun } from 'raftbeat/schedule';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { IS_BRIEF } from '../../support/brief.js';
 import { cleanups } from '../../support/cleanups.js';
@@ -85,6 +87,22 @@ function startJobsSuite(url: () => string, restart: (downMs: number) => Promise<
     }
     for (live of ['blue', 'green', 'blue']) await expect.poll(() => runs.at(-1)?.color).toBe(live);
     expect(runs.map(({ atMs }) => atMs)).toEqual(runs.map((_, at) => runs[0]!.atMs + 1_000 * at));
+  });
+
+  test('a follower cancels a run, which is not retried', async () => {
+    await createReleasedLease(url(), 'cancel');
+    const attempts: ScheduleContext[] = [];
+    const job = async (context: ScheduleContext) => {
+      if (attempts.push(context) === 1) await once(context.signal, 'abort');
+      context.signal.throwIfAborted();
+    };
+    await startCurrent(url(), 'cancel', job);
+    await expect.poll(() => attempts.length).toBe(1);
+    const { scheduledAt, signal } = attempts[0]!;
+    await cancelRun(await startCurrent(url(), 'cancel', job), 'report', scheduledAt);
+    await expect.poll(() => attempts.length).toBeGreaterThan(1);
+    expect(signal.reason).toMatchObject({ code: 'ABORTED', message: expect.stringContaining('canceled') });
+    expect(Number(attempts[1]?.scheduledAt) - Number(scheduledAt)).toBe(1_000);
   });
 
   // A brief run leaves this to the tests of `runLeaseMs`.
