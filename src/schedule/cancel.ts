@@ -6,7 +6,7 @@ import type { Registration, ScheduleTarget } from './registration.js';
 import { iso } from './reporting/reports.js';
 import { withRun } from './state/outcomes.js';
 import { withCanceledEntry } from './state/recent.js';
-import { decodeState, isCanceled, isTime, isUnfinished, type State } from './state/state.js';
+import { decodeState, isCanceled, isTime, isUnfinished, type Run, type State } from './state/state.js';
 
 /**
  * Cancels one run, from any instance that has registered the schedule. Resolves once the cancel is stored. The
@@ -66,8 +66,13 @@ function nothingToCancel({ reports }: Registration, { run, requestedRunAtMs }: S
   const facts = [
     `${reports.subject} has no running or waiting run for ${isTime(ms) ? iso(ms) : ms}, so nothing was canceled`,
   ];
-  if (run !== null)
-    facts.push(`the run for ${iso(run.scheduledAtMs)} ${isUnfinished(run) ? 'is unfinished' : 'has ended'}`);
+  if (run !== null) facts.push(`the run for ${iso(run.scheduledAtMs)} ${progressOf(run)}`);
   if (requestedRunAtMs !== undefined) facts.push(`a manual run for ${iso(requestedRunAtMs)} is waiting`);
   return new RaftError('BUSY', facts.join('; '));
+}
+
+function progressOf(run: Run): string {
+  const { result } = run;
+  if (isUnfinished(run)) return 'is unfinished';
+  return result === 'timedOut' ? 'has timed out, but its job may still be running' : 'has ended';
 }

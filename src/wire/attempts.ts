@@ -15,9 +15,12 @@ export function isIncomplete({ result, wasAborted }: Outcome): boolean {
   return wasAborted === true || !['succeeded', 'running', 'pending'].includes(result);
 }
 
-/** Tells how far a cancel of the attempt has got. Returns null without a cancel, or if the job may have succeeded. */
+/**
+ * Tells how far a cancel of the attempt has got. Returns null without a cancel, if the job may have succeeded, or
+ * after a timeout, when the state no longer shows whether the job has ended.
+ */
 export function cancelStateOf({ result, wasCanceled }: Outcome): 'canceling' | 'canceled' | null {
-  if (wasCanceled !== true || result === 'succeeded' || result === 'unknown') return null;
+  if (wasCanceled !== true || ['succeeded', 'unknown', 'timedOut'].includes(result)) return null;
   return result === 'running' ? 'canceling' : 'canceled';
 }
 

@@ -181,9 +181,12 @@ export class Reports {
   announceAbortedSuccess(run: Run, state: State, remedy: string): void {
     const isRepeat = (other: Run | ScheduleAttempt | null): boolean =>
       other?.scheduledAtMs === run.scheduledAtMs && other.startedAtMs > run.startedAtMs;
+    const unrepeated = isCanceled(state, run)
+      ? 'The run was canceled, so check how much of its work is done'
+      : 'The run is complete unless the job stops early; in that case, repeat it with runNow(). To stop early and be retried, a job must throw';
     const advice = [state.run, ...recentOf(state)].some(isRepeat)
       ? `Another attempt has started since, so the two may have overlapped; ${remedy}`
-      : 'The run is complete unless the job stops early; in that case, repeat it with runNow(). To stop early and be retried, a job must throw';
+      : unrepeated;
     const message = this.#message(
       `counts ${attemptOf(run)} as a success, although the job returned after its signal was aborted (after ${durationOf(run)} ms). ${advice}`,
     );

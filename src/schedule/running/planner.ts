@@ -280,8 +280,8 @@ export class Planner {
     if (run === null || !this.#isExtra(run)) return 0;
     const endMs = run.finishedAtMs ?? run.startedAtMs;
     if (run.retryAtMs === null) return endMs;
-    // After a timeout, this leader has also waited for its job to return.
-    return run.result === 'timedOut' && this.#isOwn(run) ? now : endMs + defaultDelayMs(run);
+    // After a timeout, the schedule also waits for the job to return, and that time is not stored.
+    return run.result === 'timedOut' ? now : endMs + defaultDelayMs(run);
   }
 
   /**

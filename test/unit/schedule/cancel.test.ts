@@ -1,5 +1,6 @@
 import { cancelRun, type ScheduleOptions } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
+import { cancelStateOf } from '../../../src/wire/attempts.js';
 import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
@@ -126,6 +127,7 @@ test('a job that ignores a cancel is reported as hung, and succeeds when it retu
   await service.runTo(16);
   expect(holder.faults).toEqual([]);
   expect(holder.attempts).toMatchObject([{ result: 'succeeded', wasAborted: true }]);
+  expect(service.messages('SCHEDULE_INTERRUPTED').at(-1)).toContain('The run was canceled');
 });
 
 test('the timeout of a canceled job still ends the wait in stop()', async () => {
@@ -137,6 +139,20 @@ test('the timeout of a canceled job still ends the wait in stop()', async () => 
   await service.finish(holder.process.stop());
   expect(record.state.run).toMatchObject({ result: 'timedOut', retryAtMs: null });
   expect(service.codes).not.toContain('JOB_FAILED');
+});
+
+test('a job that has timed out is not shown as canceled, because it may still be running', async () => {
+  const { service, follower, cancel } = await duringRun('replicas', hang, { timeoutMs: 3_000 });
+  await cancel();
+  expect(follower.attempts.map(cancelStateOf)).toEqual(['canceling']);
+  await service.runTo(15);
+  expect(follower.attempts.map(cancelStateOf)).toEqual([null]);
+});
+
+test('a cancel after the last attempt has timed out says that the job may still be running', async () => {
+  const { service, cancel } = await duringRun('replicas', hang, { timeoutMs: 1_000, maxAttempts: 1 });
+  await service.runTo(13);
+  await expect(cancel()).rejects.toThrow('has timed out, but its job may still be running');
 });
 
 test.each([

@@ -24,7 +24,13 @@ test.each<[string, number, Partial<State>, Partial<ScheduleOptions>, number[]]>(
   ['a delayed retry', 17, { run: storedRun(0, failedAt(1)) }, DELAYS, [0]],
   ['a delayed retry', 12, { run: storedRun(0, failedAt(1)) }, DELAYS, [0, 10]],
   ['the retry of a manual run', 17, manual(failedAt(2)), {}, [1]],
-  ['the retry of a manual run that timed out', 17, manual({ ...failedAt(2), result: 'timedOut' }), {}, [1]],
+  [
+    'the retry of a manual run that timed out',
+    17,
+    manual({ ...failedAt(2), result: 'timedOut' }),
+    {},
+    [1, 10],
+  ],
   [
     'a manual run that has just ended its backoff',
     17,
