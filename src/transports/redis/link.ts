@@ -11,6 +11,8 @@ import type { RedisTransportClient, RedisTransportSubscriber } from './clients.j
  */
 const ECHO_MS = 500;
 const MAX_LOST_ECHOES = 3;
+/** A connection that is still being set up needs several round trips, so it gets more time. */
+const MAX_LOST_ECHOES_IN_SETUP = 10;
 /** How long startup waits for the first probe, in ms. */
 const FIRST_ECHO_MS = 3_000;
 const ROLE_CHECK_MS = 5_000;
@@ -33,6 +35,8 @@ export class RedisLink {
   #isEchoed = false;
   /** The number of consecutive checks at which Redis had confirmed a probe, but none had arrived. */
   #lostEchoes = 0;
+  /** The subscriber's status at the last check. The count restarts when it changes. */
+  #lastStatus = 'ready';
   /** The number of subscribers that PUBLISH reported for the latest probe, once it has replied. */
   #probeCount: number | null = null;
   /** Whether PUBLISH counts the subscriber: `never` if it did not at startup, and `lost` after a failover. */
@@ -134,10 +138,12 @@ export class RedisLink {
     // The ready check of a Cluster has no timeout, and may have gone to the server that fell silent.
     const isConnected =
       status === 'ready' || (status === 'connect' && Object(this.#subscriber).isCluster === true);
-    if (this.#isEchoed || !isConnected) this.#lostEchoes = 0;
+    if (this.#isEchoed || !isConnected || status !== this.#lastStatus) this.#lostEchoes = 0;
     // After a stall, the replies to many probes arrive at once. They count as one, because the echoes may follow.
     else if (this.#probeCount !== null) this.#lostEchoes++;
-    if (this.#lostEchoes >= MAX_LOST_ECHOES) this.#reconnect();
+    this.#lastStatus = status;
+    if (this.#lostEchoes >= (status === 'ready' ? MAX_LOST_ECHOES : MAX_LOST_ECHOES_IN_SETUP))
+      this.#reconnect();
     if (this.#lostEchoes > 0 && this.#mayBeUnsubscribed) this.#subscribe();
     if (this.#isEchoed && status === 'ready') this.#checkCount();
     await this.#sendProbe();

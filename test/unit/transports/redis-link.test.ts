@@ -69,8 +69,20 @@ test.each([
   const { redis, subscriber, reconnect } = await start();
   Object.assign(subscriber, state);
   redis.delivers = false;
-  await advance(2_500);
+  await advance(5_000);
+  expect(reconnect).not.toHaveBeenCalled();
+  await advance(1_000);
   expect(reconnect).toHaveBeenCalledTimes(count);
+});
+
+test('RedisTransport counts afresh once a slow Cluster is ready', async () => {
+  const { redis, subscriber, reconnect } = await start();
+  Object.assign(subscriber, { isCluster: true, status: 'connect' });
+  redis.delivers = false;
+  await advance(4_000);
+  Object.assign(subscriber, { status: 'ready' });
+  await advance(1_000);
+  expect(reconnect).not.toHaveBeenCalled();
 });
 
 test('RedisTransport subscribes again if ioredis does not', async () => {
