@@ -86,7 +86,9 @@ class NatsBroker implements Broker {
   readonly #subject: string;
   #local = '';
   #hasWarnedOfReply = false;
-  #onUndeliverable: (ip: string) => void = () => {};
+  /** Cleared on close, because `#watch` lives as long as the connection, and must not keep a stopped node. */
+  #listener: BrokerListener | null = null;
+  #closes = 0;
   #subscriptions: readonly { unsubscribe(): void }[] = [];
 
   constructor(connection: NatsTransportConnection, subject: string) {
@@ -100,7 +102,7 @@ class NatsBroker implements Broker {
 
   async open(local: string, listener: BrokerListener): Promise<void> {
     this.#local = tokenOf(local);
-    this.#onUndeliverable = listener.onUndeliverable;
+    this.#listener = listener;
     const deliver = (message: NatsTransportMessage): void => void listener.onText(message.string());
     const errors: Error[] = [];
     const listenTo = (subject: string, listen: typeof deliver): { unsubscribe(): void } =>
@@ -117,7 +119,7 @@ class NatsBroker implements Broker {
       if (errors[0] !== undefined) throw errors[0];
     };
     await subscribeWithTimeout(subscribe, () => this.close());
-    void this.#watch(listener.failed);
+    void this.#watch();
   }
 
   publish(text: string, message: BusMessage): void {
@@ -129,20 +131,22 @@ class NatsBroker implements Broker {
       else this.#sendTo(sole, text);
     } catch {
       // The connection was closed.
-      if (sole !== null) queueMicrotask(() => this.#onUndeliverable(sole));
+      if (sole !== null) queueMicrotask(() => this.#listener?.onUndeliverable(sole));
     }
   }
 
   async close(): Promise<void> {
     for (const subscription of this.#subscriptions) subscription.unsubscribe();
     this.#subscriptions = [];
+    this.#listener = null;
+    this.#closes++;
   }
 
   /** Reports server errors about our subjects, and permanent loss of the connection. */
-  async #watch(failed: BrokerListener['failed']): Promise<void> {
-    const subscriptions = this.#subscriptions;
+  async #watch(): Promise<void> {
+    const closes = this.#closes;
     const fail = (what: string, cause?: Error): void => {
-      if (this.#subscriptions === subscriptions) failed(new RaftError('UNREACHABLE', what, { cause }));
+      if (this.#closes === closes) this.#listener?.failed(new RaftError('UNREACHABLE', what, { cause }));
     };
     if (this.#connection.status === undefined) return;
     for await (const { type, error } of this.#connection.status())

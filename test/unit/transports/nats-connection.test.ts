@@ -1,6 +1,7 @@
 import { PassThrough } from 'node:stream';
 import { NatsTransport, type NatsTransportConnection } from 'raftbeat/nats';
 import { beforeEach, expect, test, vi } from 'vitest';
+import { heapBytes } from '../../support/heap.js';
 import { advance, BusEndpoint, fakeBusTime } from '../../support/transports/bus.js';
 
 beforeEach(fakeBusTime);
@@ -96,4 +97,26 @@ test('NatsTransport reports errors on its own subjects, and both remedies for a 
     },
     { message: expect.stringMatching(/ignoreAuthErrorAbort: true.*maxReconnectAttempts: -1/) },
   ]);
+});
+
+test('an open connection does not keep the callbacks of a stopped node', async () => {
+  const statuses = new PassThrough({ objectMode: true });
+  const connection = {
+    publish() {},
+    subscribe: () => ({ unsubscribe() {} }),
+    flush: async () => {},
+    status: () => statuses,
+  };
+  const startAndStop = async () => {
+    const failed = (): void => {};
+    const transport = new NatsTransport({ connection });
+    await transport.start('a', async () => ({}) as never, failed);
+    await transport.stop();
+    return new WeakRef(failed);
+  };
+  const reference = await startAndStop();
+  await advance(60_000);
+  heapBytes();
+  expect(reference.deref()).toBeUndefined();
+  statuses.end();
 });
