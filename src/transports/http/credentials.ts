@@ -7,6 +7,7 @@ const FIELDS = ['key', 'cert', 'ca', 'crl', 'pfx', 'passphrase'] as const;
 const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
 /** OpenSSL skips a block whose markers are not on their own lines. The headers of an encrypted key have hyphens. */
 const PEM_BLOCK = /^\uFEFF?-----BEGIN ([A-Z\d ]+)-----[^-]*(?:-[^-]+)*-----END \1-----(?=[ \t]*$)/gm;
+const COMMENT = /^#.*/gm;
 /** A marker, or the start of a marker at the end of the text. */
 const PEM_FRAGMENT = /-----(?:BEGIN|END)|\n-[-A-Z]*$/;
 
@@ -28,7 +29,9 @@ export function isEmpty(value: unknown): boolean {
 
 /** @throws Error with the reason if the credentials in `changes` cannot replace those in `current` */
 export function checkCredentials(current: HttpTlsOptions, changes: SecureContextOptions): void {
-  const empty = FIELDS.find((field) => field !== 'passphrase' && isEmpty(changes[field]));
+  // A revocation list stays empty until the first certificate is revoked.
+  const mayBeEmpty = isEmpty(current.crl) ? ['passphrase', 'crl'] : ['passphrase'];
+  const empty = FIELDS.find((field) => !mayBeEmpty.includes(field) && isEmpty(changes[field]));
   if (empty !== undefined) throw new Error(`${empty} is empty`);
   for (const field of ['ca', 'cert'] as const)
     if (![changes[field] ?? []].flat().map(String).every(isCompleteBundle))
@@ -56,7 +59,7 @@ function isCompleteBundle(text: string): boolean {
   return (
     certificates.length > 0 &&
     certificates.every((cert) => readCertificate({ cert }) !== null) &&
-    !PEM_FRAGMENT.test(text.replace(PEM_BLOCK, ''))
+    !PEM_FRAGMENT.test(text.replace(PEM_BLOCK, '').replace(COMMENT, ''))
   );
 }
 

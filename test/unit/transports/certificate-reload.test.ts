@@ -139,6 +139,7 @@ test.each<[string, SecureContextOptions]>([
         }) + NEXT.cert.toString(),
     },
   ],
+  ['a CA that is commented out', { ca: CA + CA.replace(/^/gm, '# ') }],
   ['a byte order mark', { ca: `\uFEFF${CA}` }],
   ['several certificates', { cert: [NEXT.cert, NEXT.cert] }],
 ])('a reload accepts %s', async (_, fields) => {
@@ -212,6 +213,11 @@ test.each([
   vi.setSystemTime('2100-01-01');
   const { ip } = await start({ ...tls, reloadCallback: () => ({ ...NEXT, cert: pem('server-only.crt') }) });
   expect(await servedName(ip)).toBe(name);
+});
+
+test('a crl that was empty from the start does not block a renewal', async () => {
+  const { ip } = await start({ crl: [], reloadCallback: () => ({ ...NEXT, crl: [] }) });
+  expect(await servedName(ip)).toBe(NEXT_NAME);
 });
 
 test('calls never overlap, a result from before stop() is dropped, and stop() ends the calls', async () => {
