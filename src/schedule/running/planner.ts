@@ -26,6 +26,9 @@ import { replacesFromMs } from './switch.js';
 /** The interval between warnings that a schedule's stored time is in the future. */
 const SKEW_CHECK_MS = 60_000;
 
+const NO_RESULT_CAUSES =
+  '. Its process may have crashed, stalled or lost its connection, or been killed without receiving SIGTERM, as under npm start or a shell-form CMD';
+
 /**
  * A schedule state to store by compare-and-swap. The runner calls `report` and starts the attempt in `claim`
  * only after the write is known to have succeeded.
@@ -186,13 +189,17 @@ export class Planner {
     if (success !== null) return { state: withRun(state, success, calendar) };
     const { nextDueMs } = seen;
     const limit = attemptLimit(this.#schedule, run, now >= nextDueMs);
-    const end = (ended: Run, what: string): Transition => ({
+    const end = (ended: Run, what: string, causes = ''): Transition => ({
       state: withRun(state, ended, calendar),
       report: () =>
-        isCanceled(state, run) ? reports.canceled(ended, what) : reports.attemptEnded(ended, limit, what),
+        isCanceled(state, run)
+          ? reports.canceled(ended, what)
+          : reports.attemptEnded(ended, limit, what + causes),
     });
-    if (run.retryAtMs === null)
-      return end(failedRun(this.#schedule, run, 'interrupted', { now, nextDueMs }), 'has no recorded result');
+    if (run.retryAtMs === null) {
+      const interrupted = failedRun(this.#schedule, run, 'interrupted', { now, nextDueMs });
+      return end(interrupted, 'has no recorded result', NO_RESULT_CAUSES);
+    }
     // Give up if the attempt limit has been lowered since the retry was planned, or if an older release has
     // planned it despite a cancel.
     if (run.attempt >= limit || isCanceled(state, run))

@@ -150,7 +150,7 @@ describe('for schedules on a single node,', () => {
       'gives up on an interrupted run if the next run is already due',
       -10,
       [0],
-      [/gave up.*has no recorded result/],
+      [/gave up.*has no recorded result\. .* without receiving SIGTERM/],
     ],
   ])('a new leader %s', async (_, due, ticks, errors) => {
     const run = storedRun(due, { result: 'running', term: null, attempt: 3, handovers: 3 });
