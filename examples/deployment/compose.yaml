@@ -1,7 +1,7 @@
 # Two servers and a witness, which votes but never becomes the leader. Any one of the three can fail.
-# Start with: RAFTBEAT_SECRET=... docker compose up
+# Every Compose command needs the secret, so keep RAFTBEAT_SECRET=... in a .env file beside this one.
 x-common: &common
-  image: billing # contains Node, service.js and node_modules in its working directory
+  image: billing # docker build -t billing .
   # Longer than handoverMs (5 s), so the job can finish after SIGTERM.
   stop_grace_period: 20s
   restart: always
@@ -11,7 +11,7 @@ x-server: &server
   command: [node, service.js]
   environment:
     RAFTBEAT_MEMBERS: '["billing-0:7001", "billing-1:7001", {"ip": "witness:7001", "priority": 0}]'
-    RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?set a secret of at least 16 characters}
+    RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?set a secret of at least 16 characters in .env}
     RAFTBEAT_DATA_DIR: /data
 
 services:
@@ -26,9 +26,10 @@ services:
   witness:
     <<: *common
     # Do not use npx, because it does not pass SIGTERM on to the witness.
-    command: node node_modules/.bin/raftbeat witness witness:7001 --members billing-0:7001,billing-1:7001,witness:7001 --preset service --data /data
+    # --bind keeps the witness reachable when its container gets a new address.
+    command: node node_modules/.bin/raftbeat witness witness:7001 --bind 0.0.0.0 --members billing-0:7001,billing-1:7001,witness:7001 --preset service --data /data
     environment:
-      RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?set a secret of at least 16 characters}
+      RAFTBEAT_SECRET: ${RAFTBEAT_SECRET:?set a secret of at least 16 characters in .env}
     volumes: ['witness:/data']
 
 volumes: { billing-0: {}, billing-1: {}, witness: {} }

@@ -29,6 +29,8 @@ metadata:
   name: billing
 spec:
   replicas: 2
+  # Keeps the old pods if a new one crashes within this time. Set it above your startup time.
+  minReadySeconds: 30
   strategy:
     # Start a new pod before stopping an old one, so that the leader always has a successor.
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
@@ -49,6 +51,7 @@ spec:
       containers:
         - name: billing
           image: billing
+          command: [node, service.js] # not `npm start`, which does not pass SIGTERM on
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }

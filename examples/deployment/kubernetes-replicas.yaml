@@ -5,6 +5,8 @@ kind: Deployment
 metadata:
   name: billing
 spec:
+  # Keeps the old pods if a new one crashes within this time. Set it above your startup time.
+  minReadySeconds: 30
   strategy:
     # Start a new pod before stopping an old one, so that the leader always has a successor.
     rollingUpdate: { maxSurge: 1, maxUnavailable: 0 }
@@ -23,6 +25,7 @@ spec:
       containers:
         - name: billing
           image: billing
+          command: [node, replica.ts] # not `npm start`, which does not pass SIGTERM on
           securityContext:
             allowPrivilegeEscalation: false
             capabilities: { drop: [ALL] }

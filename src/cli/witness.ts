@@ -30,7 +30,7 @@ The witness uses the HTTP transport and stores no registry data. A cluster with 
 
   --members ID,...  all members, including the witness
   --data DIR        directory for its term and vote; must persist across restarts
-  --bind HOST       address to listen on (default: the host in ID)
+  --bind HOST       address to listen on; use 0.0.0.0 if ID has a host name (default: the host in ID)
   --preset NAME     timing preset, normally that of the servers: lan, wan or service (default: lan)
 ${SECRET_FILE_HELP}
 

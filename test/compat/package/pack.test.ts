@@ -26,6 +26,8 @@ const ALLOWED = [
   /^CHANGELOG\.md$/,
   /^src\/docs\/[\w-]+\.(?:md|png|svg)$/,
   /^examples\/(?!playground\/)[\w/@.-]+\.(?:md|ts|[cm]js|json|sql|yaml|service)$/,
+  /^examples\/deployment\/Dockerfile$/,
+  /^examples\/deployment\/\.dockerignore$/,
   /^dist\/(?:[\w-]+\/)*[\w-]+(?:\.js|\.d\.ts)$/,
   /^dist\/cjs\/(?:[\w-]+\/)*[\w-]+(?:\.cjs|\.d\.cts)$/,
 ];

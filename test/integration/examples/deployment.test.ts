@@ -81,3 +81,20 @@ test('the Compose file gives each server its own address, and runs the witness w
   }
   expect(services.witness.command).toMatch(/^node /);
 });
+
+test.each(['compose.yaml', 'raftbeat-witness.service'])(
+  'the witness in %s listens on all interfaces',
+  (name) => {
+    expect(read(name)).toMatch(/raftbeat witness .*--bind 0\.0\.0\.0 /);
+  },
+);
+
+test.each(['kubernetes.yaml', 'kubernetes-lease.yaml', 'kubernetes-replicas.yaml'])(
+  '%s starts Node directly, and waits for a new pod before it replaces the next',
+  (name) => {
+    const specs = parseAllDocuments(read(name)).map((document) => document.toJS().spec);
+    const { minReadySeconds, template } = specs.find((spec) => spec?.template);
+    expect(template.spec.containers[0].command[0]).toBe('node');
+    expect(minReadySeconds).toBeGreaterThanOrEqual(30);
+  },
+);
