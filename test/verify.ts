@@ -208,6 +208,12 @@ const PARTS: Readonly<Record<string, Part>> = {
     minutes: 2,
     folders: ['integration/operations'],
   },
+  compose: {
+    about: "the deployment guide's Dockerfile and Compose commands, in real containers",
+    needs: 'a running Docker engine with Compose, openssl',
+    minutes: 2,
+    commands: [tests('integration/compose')],
+  },
   security: {
     about: 'security and fuzz tests of the transports',
     minutes: 1,

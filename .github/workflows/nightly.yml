@@ -34,6 +34,20 @@ jobs:
       - run: .github/install-micromamba.sh
       - run: npm ci
       - run: npm run verify -- ${{ matrix.part }}
+  # This job needs the runner's Docker engine, so it does not run in a container.
+  compose:
+    if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'
+    runs-on: ubuntu-latest
+    env:
+      FAIL_ON_SKIP: '1'
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: actions/setup-node@49933ea5288caeca8642d1e84afbd3f7d6820020 # v4.4.0
+        with:
+          node-version: 24
+      - run: npm ci
+      - run: npm run verify -- compose
   # One job per part, because the larger parts have thousands of mutants each.
   mutation:
     if: github.event_name != 'schedule' || github.event.repository.visibility == 'public'

@@ -6,6 +6,8 @@ const SETTINGS: readonly RegExp[] = [
   /^(HOST|PORT|POD_IP|NODE_ID|ROLE|PEERS|PEER_TOKEN|STORE|REGISTRY|REPORT_CRON|SINGLE_PROCESS|NATS_TOKEN)$/i,
   // These could send a client to the caller's own server.
   /^((DATABASE|REDIS|BUS)_URL|SENTINELS|PG[A-Z_]+|MYSQL_.*|ETCD(CTL)?_.*|KUBECONFIG|OTEL_.*)$/i,
+  // These could make `docker compose down` remove the caller's own project.
+  /^COMPOSE_.*$/i,
   // These change what Node prints, or how it connects.
   /^(FORCE_COLOR|NODE_(DEBUG|NO_WARNINGS|TLS_REJECT_UNAUTHORIZED|USE_ENV_PROXY))$/i,
 ];

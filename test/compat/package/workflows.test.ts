@@ -65,7 +65,12 @@ describe('.ci/run', () => {
 
 test('the workflows run every part of npm run verify, except windows', async () => {
   const existing = tsx('test/verify.ts').stdout.match(/(?<=^ {2})[\w-]+/gm) ?? [];
-  const run = [...(await dryRun('--full')).parts, ...nightly.verify.strategy.matrix.part, 'mutation'];
+  const run = [
+    ...(await dryRun('--full')).parts,
+    ...nightly.verify.strategy.matrix.part,
+    'compose',
+    'mutation',
+  ];
   expect(run.sort()).toEqual(existing.filter((part) => part !== 'windows').sort());
 });
 
@@ -120,6 +125,12 @@ test.each(Object.keys(nightly))(
     );
   },
 );
+
+test('the nightly workflow runs the Compose test outside a container, and fails on a skip', () => {
+  expect(nightly.compose).not.toHaveProperty('container');
+  expect(nightly.compose.env).toEqual({ FAIL_ON_SKIP: '1' });
+  expect(nightly.compose.steps).toContainEqual({ run: 'npm run verify -- compose' });
+});
 
 test('the nightly workflow runs every part of mutation testing', () => {
   const { status, stderr } = tsx('test/verification/mutation/run.ts', '--part', 'none');
