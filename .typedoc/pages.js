@@ -24,7 +24,8 @@ export function load(app) {
     const { name, group, path } = pages[paths.indexOf(app.files.getReflectionPath(page))];
     page.name = name;
     page.frontmatter.category = group;
-    if (path !== CHANGELOG) page.relevanceBoost = PAGE_BOOST;
+    // Notes on past releases should not outrank the guides.
+    if (path !== CHANGELOG && !path.endsWith('upgrading-from-0.md')) page.relevanceBoost = PAGE_BOOST;
   });
   // A page with a section on a topic should rank above pages that only mention it.
   app.renderer.on(IndexEvent.PREPARE_INDEX, ({ searchResults, searchFields, searchFieldWeights }) => {
