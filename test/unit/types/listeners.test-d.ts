@@ -7,6 +7,7 @@ import {
   type RaftError,
   type RaftEvents,
   RaftNode,
+  type RaftNodeEvents,
   type RaftPeerSet,
   type RaftWarning,
 } from 'raftbeat';
@@ -60,6 +61,14 @@ test("overrides and test doubles may use eventemitter3's listener types", () => 
   expectTypeOf<(name: keyof RaftEvents, fn: RaftEvents[keyof RaftEvents]) => void>().toExtend<
     ListenerMethod<void>
   >();
+});
+
+test("the changelog's remedies for the listener types compile", () => {
+  node.on('leaderLost', async () => new Promise<void>((done) => queueMicrotask(() => done())));
+  interface Extended extends RaftNode {
+    readonly region: string;
+  }
+  expectTypeOf<Extended>().toExtend<EventEmitter<RaftNodeEvents>>();
 });
 
 test('NodeOrReplica accepts a node or a replica, but not a group', () => {
