@@ -62,6 +62,8 @@ import { applyMembers, votes } from './voting-rights.js';
  *
  * Node ids are accepted in any spelling and normalized here, before they reach the role modules.
  *
+ * Rules such as D8 are listed under "Differences from Nacos" in the package's `src/docs/protocol.md`.
+ *
  * @example
  * ```ts
  * import { RaftCore, RaftPeerSet } from 'raftbeat';

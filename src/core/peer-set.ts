@@ -63,6 +63,8 @@ export interface LeaderState extends FormerLeaders {
  * Emits `RaftEvents`. A listener that throws only causes an `error` event. Listeners may call back into the
  * set: they see a consistent state, and any events they cause are emitted after those already queued.
  *
+ * Rules such as D8 are listed under "Differences from Nacos" in the package's `src/docs/protocol.md`.
+ *
  * @example
  * ```ts
  * import { RaftPeerSet } from 'raftbeat';

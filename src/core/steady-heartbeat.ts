@@ -4,9 +4,8 @@ import type { Beat, BeatReply } from './messages.js';
 import { makePromise } from './promise.js';
 import type { Core } from './state.js';
 
-// This file is a fast path for `RaftCore.receivedBeat`, and adds no rules. Without the fast path,
-// `receivedBeat` is only 3.8 times as fast as liferaft's equivalent (`npm run bench -- hot`), and the project
-// requires a factor of 5.
+// This file is a fast path for `RaftCore.receivedBeat`, and adds no rules. Almost every heartbeat is routine,
+// and a host receives one for each active group. `npm run bench -- hot` measures this path.
 
 /**
  * Whether a heartbeat is routine: it comes from the current leader, and this node does not have to reject it
