@@ -6,7 +6,7 @@ import { schedule } from 'raftbeat/schedule';
 import { describe, expect, test, vi } from 'vitest';
 import { A, B, C, H, L } from '../support/constants.js';
 import { fakeTimers } from '../support/fake-timers.js';
-import { EVERY_MINUTE, elected } from '../support/schedules/service.js';
+import { EVERY_MINUTE, elected, KINDS } from '../support/schedules/service.js';
 import { electedCluster, NodeCluster, registryCluster } from '../support/virtual/node-cluster.js';
 
 const DEFAULTS = { leaderTimeoutMs: 5_000, handoverMs: 5_000 };
@@ -112,6 +112,35 @@ test('a listener of raftbeat:members hears of each membership change, on the lea
     await cluster.advance(2 * L);
   }
   for (const roles of heard) expect(roles).toEqual(['voter', 'absent', 'observer', 'voter']);
+});
+
+test('a removed follower still lists itself as a member', async () => {
+  const { cluster, leader, followers } = await registryCluster({ durable: true });
+  await cluster.advance(L);
+  await cluster.settle(leader.node.removePeer(followers[0].ip));
+  await cluster.advance(5 * L);
+  expect(followers.map(({ node }) => node.members.length)).toEqual([3, 2]);
+});
+
+test("after a follower's own publish(), only readDatum has the value", async () => {
+  const { cluster, followers } = await registryCluster({ durable: true });
+  const [{ node }] = followers;
+  const reads = node
+    .publish('limit', 10)
+    .then(() => Promise.all([node.getDatum('limit'), node.readDatum('limit')]));
+  const [local, latest] = await cluster.settle(reads);
+  expect({ local, latest }).toMatchObject({ local: null, latest: { value: 10 } });
+});
+
+test.for(KINDS)('all %s show whether a run is in progress', async (kind) => {
+  const service = await elected(kind, DEFAULTS);
+  service.add(EVERY_MINUTE, (_, instance) => instance.work(20_000));
+  const results = () =>
+    service.instances.map(({ process }) => process.metrics().schedules?.[0]?.lastRun?.result);
+  await service.runTo(50);
+  expect(results()).toEqual(['running', 'running', 'running']);
+  await service.runTo(70);
+  expect(results()).toEqual(['succeeded', 'succeeded', 'succeeded']);
 });
 
 test('members includes a node that is down', async () => {
