@@ -1,5 +1,5 @@
 import { abortable } from '../abortable.js';
-import type { ConnectionRunner, Connector } from '../connection-owner.js';
+import type { ConnectionRunner, Connector } from '../connections/connection-owner.js';
 import { Connection } from './connection.js';
 import type { ServiceAccount } from './service-account.js';
 

@@ -5,8 +5,8 @@ import type { Agent } from 'node:https';
 import type { PeerCertificate, TLSSocket } from 'node:tls';
 import { detached } from '../../runtime/process/async-context.js';
 import { abortable } from '../abortable.js';
-import type { OwnedConnection } from '../connection-owner.js';
-import { unreference } from '../self-closing-owner.js';
+import type { OwnedConnection } from '../connections/connection-owner.js';
+import { unreference } from '../connections/self-closing-owner.js';
 
 export interface Endpoint {
   readonly host: string;

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { ConnectionOwner, type ConnectionRunner } from '../connection-owner.js';
+import { ConnectionOwner, type ConnectionRunner } from '../connections/connection-owner.js';
+import { SelfClosingOwner } from '../connections/self-closing-owner.js';
 import type { DedicatedRecord, RecordCallOptions, SharedRecord } from '../record.js';
-import { SelfClosingOwner } from '../self-closing-owner.js';
 import { type ApiReply, connectorFor, type LeaseAddress, LeaseApi } from './api.js';
 import type { Connection } from './connection.js';
 import { errorOf, foreignHolderWarning, isDenied } from './errors.js';

@@ -6,8 +6,8 @@ import { detached } from '../../runtime/process/async-context.js';
 import { reasonOf } from '../../runtime/reason.js';
 import { checkCertificateAgainst } from '../../workarounds/mysql-tls.js';
 import { abortable } from '../abortable.js';
-import type { Connector, OwnedConnection } from '../connection-owner.js';
-import { unreference } from '../self-closing-owner.js';
+import type { Connector, OwnedConnection } from '../connections/connection-owner.js';
+import { unreference } from '../connections/self-closing-owner.js';
 import { withPlainErrors } from './auth-plugins.js';
 import {
   explainHandshake,

@@ -1,6 +1,6 @@
 import { RaftError } from '../../core/errors.js';
 import { reasonOf } from '../../runtime/reason.js';
-import { MAX_LOGIN_WAIT_MS } from '../login-backoff.js';
+import { MAX_LOGIN_WAIT_MS } from '../connections/login-backoff.js';
 import { CREATE_TABLE } from './sql.js';
 
 export const DUPLICATE_ENTRY = 1062;

@@ -1,5 +1,5 @@
 import type { ResultSetHeader } from 'mysql2';
-import type { ConnectionRunner } from '../connection-owner.js';
+import type { ConnectionRunner } from '../connections/connection-owner.js';
 import type { RecordCallOptions, SharedRecord } from '../record.js';
 import { ValueCache } from '../value-cache.js';
 import type { Connection } from './connection.js';

@@ -1,7 +1,7 @@
 import { isBuiltIn } from '../../runtime/built-in.js';
 import { abortable } from '../abortable.js';
 import { CallLimit } from '../call-limit.js';
-import { LOGIN_TIMEOUT_MS, type OwnedConnection } from '../connection-owner.js';
+import { LOGIN_TIMEOUT_MS, type OwnedConnection } from '../connections/connection-owner.js';
 import {
   type Client,
   checkSupported,

@@ -1,5 +1,5 @@
 import type { RaftWarning } from '../../runtime/health/warnings.js';
-import { ConnectionOwner, type Connector, DEFAULT_LIFETIME_MS } from '../connection-owner.js';
+import { ConnectionOwner, type Connector, DEFAULT_LIFETIME_MS } from '../connections/connection-owner.js';
 import type { DedicatedRecord } from '../record.js';
 import { Connection } from './connection.js';
 import type { Pool, Query } from './driver.js';

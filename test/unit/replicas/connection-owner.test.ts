@@ -1,9 +1,12 @@
 // `postgres.test.ts` tests replacements and slow logins through a fake driver.
 import { getEventListeners } from 'node:events';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { ConnectionOwner, type ConnectionRunner } from '../../../src/replicas/connection-owner.js';
+import {
+  ConnectionOwner,
+  type ConnectionRunner,
+} from '../../../src/replicas/connections/connection-owner.js';
+import { SelfClosingOwner } from '../../../src/replicas/connections/self-closing-owner.js';
 import { RecordClient } from '../../../src/replicas/record-client.js';
-import { SelfClosingOwner } from '../../../src/replicas/self-closing-owner.js';
 import { World } from '../../support/virtual/time.js';
 import { never } from './fake-pg.js';
 

@@ -2,7 +2,7 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import { afterAll, beforeAll, beforeEach, describe, type ExpectStatic, test, vi } from 'vitest';
-import { ConnectionOwner } from '../../../../src/replicas/connection-owner.js';
+import { ConnectionOwner } from '../../../../src/replicas/connections/connection-owner.js';
 import { readDocument } from '../../../docs/documents.js';
 import { cleanups } from '../../../support/cleanups.js';
 import { compiled } from '../../../support/compiled.js';

@@ -1,12 +1,12 @@
 import type { Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
+import { closeSignalOf } from '../record-client.js';
 import {
   ConnectionOwner,
   type ConnectionRunner,
   type Connector,
   type OwnedConnection,
 } from './connection-owner.js';
-import { closeSignalOf } from './record-client.js';
 
 /** Longer than the longest interval at which schedules poll their record. */
 const IDLE_MS = 90_000;
