@@ -18,6 +18,7 @@ export const RELEASED = [
   '0.8.0',
   '0.9.0',
   '1.0.0-rc.1',
+  '1.0.0-rc.2',
 ] as const;
 export type Release = (typeof RELEASED)[number];
 
