@@ -33,8 +33,9 @@ export function checkCredentials(current: HttpTlsOptions, changes: SecureContext
   const mayBeEmpty = isEmpty(current.crl) ? ['passphrase', 'crl'] : ['passphrase'];
   const empty = FIELDS.find((field) => !mayBeEmpty.includes(field) && isEmpty(changes[field]));
   if (empty !== undefined) throw new Error(`${empty} is empty`);
-  for (const field of ['ca', 'cert'] as const)
-    if (![changes[field] ?? []].flat().map(String).every(isCompleteBundle))
+  const bundles = { ca: requiredCas(textsOf(current.ca), textsOf(changes.ca)), cert: textsOf(changes.cert) };
+  for (const [field, texts] of Object.entries(bundles))
+    if (!texts.every(isCompleteBundle))
       throw new Error(
         `${field} is not a complete list of PEM certificates, with each marker on its own line`,
       );
@@ -52,6 +53,21 @@ export function checkCredentials(current: HttpTlsOptions, changes: SecureContext
   const { validFrom, validTo } = certificate;
   if (Date.now() < Date.parse(validFrom) || hasExpired(certificate))
     throw new Error(`cert is valid only from ${validFrom} to ${validTo}`);
+}
+
+function textsOf(files: SecureContextOptions['ca']): string[] {
+  return [files ?? []].flat().map(String);
+}
+
+/**
+ * Leaves out the optional files, which are unchanged and have no PEM, unless no CA would remain. It compares by
+ * position, so that one empty file cannot excuse another that is being rewritten.
+ */
+function requiredCas(current: string[], next: string[]): string[] {
+  const required = next.filter(
+    (text, at) => text !== current[at] || PEM_FRAGMENT.test(text.replace(COMMENT, '')),
+  );
+  return required.length > 0 ? required : next;
 }
 
 function isCompleteBundle(text: string): boolean {

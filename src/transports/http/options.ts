@@ -160,7 +160,8 @@ export interface HttpTlsOptions extends SecureContextOptions {
    *
    * An error, a pending call, or an empty, truncated, mismatched or expired result changes nothing. The third in
    * a row causes a `CERTIFICATE_NOT_RELOADED` warning. The dates of a `pfx`, an intermediate or a CRL are not
-   * checked. A bundle that is cut between two certificates is used until the next call.
+   * checked. A bundle that is cut between two certificates is used until the next call. An entry of `ca`
+   * may stay empty, but not become empty.
    *
    * @default none
    */

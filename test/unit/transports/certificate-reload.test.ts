@@ -220,6 +220,35 @@ test('a crl that was empty from the start does not block a renewal', async () =>
   expect(await servedName(ip)).toBe(NEXT_NAME);
 });
 
+test.each([
+  ['is empty', ''],
+  ['holds a line break', '\n'],
+  ['holds a CA that is commented out', CA.replace(/^/gm, '# ')],
+])('an unchanged optional CA file that %s does not block a renewal', async (_, text) => {
+  const read = () => ({ ca: [Buffer.from(text), CA] });
+  const { ip } = await start({
+    ...read(),
+    requestCert: true,
+    reloadCallback: () => ({ ...NEXT, ...read() }),
+  });
+  expect(await servedName(ip)).toBe(NEXT_NAME);
+  expect(await send(ip, '/other', { ...member(), ca: NEXT.cert })).toMatchObject({ status: 404 });
+});
+
+test.each<[string, string | string[], string | string[]]>([
+  ['a CA file that became empty', [CA, CA, ''], [CA, '', '']],
+  ['an optional file that is half written', [CA, ''], [CA, CA.slice(0, 5)]],
+  ['an unchanged file with half a CA', [CA, CA.slice(0, 200)], [CA, CA.slice(0, 200)]],
+  ['an unchanged CA that is indented', [CA, `  ${CA}`], [CA, `  ${CA}`]],
+  ['an unchanged path as the only CA', 'ca.crt', 'ca.crt'],
+  ['a list with only the optional file left', ['# none', CA], ['# none']],
+])('%s blocks a renewal', async (_, before, ca) => {
+  const { ip, warnings } = await start({ ca: before, reloadCallback: () => ({ ...NEXT, ca }) });
+  await reloads(2);
+  expect(warnings).toEqual([expect.stringContaining('ca is not')]);
+  expect(await servedName(ip)).toBe(FIRST_NAME);
+});
+
 test('calls never overlap, a result from before stop() is dropped, and stop() ends the calls', async () => {
   let resolve = (_: SecureContextOptions): void => {};
   const reloadCallback = vi.fn(() => new Promise<SecureContextOptions>((settle) => (resolve = settle)));
