@@ -25,9 +25,9 @@ export interface RedisTransportOptions extends BusSecretOptions {
    * The `ioredis` client used for publishing. The transport never closes it.
    *
    * Set `socketTimeout: 5000`, or the client stays on a primary that has lost power, even after Sentinel has
-   * replaced it. A `Cluster` needs `slotsRefreshInterval: 5000` instead, and several startup nodes, because it
-   * reconnects only to those. Use this client only for raftbeat, because `socketTimeout` can make your blocking
-   * commands hang, and your writes run twice.
+   * replaced it. That option needs ioredis 5.4.1 or later. A `Cluster` needs `slotsRefreshInterval: 5000`
+   * instead, and several startup nodes, because it reconnects only to those. Use this client only for raftbeat,
+   * because `socketTimeout` can make your blocking commands hang, and your writes run twice.
    *
    * A Redis replica is rejected, because its messages would not reach other servers. If a failover demotes
    * the server later, the node warns with `CUT_OFF`, and you must reconnect this client.
@@ -60,8 +60,8 @@ export interface RedisTransportOptions extends BusSecretOptions {
  *
  * Without a `secret`, anyone who can publish to these channels can act as a cluster member.
  *
- * With `channel: 'billing'`, an ACL user needs `&billing:* +publish +subscribe +unsubscribe +hello +info`.
- * A `Cluster` client also needs `+cluster|slots +cluster|info`.
+ * With `channel: 'billing'`, an ACL user needs `&billing:* +publish +subscribe +unsubscribe +hello +info +select`.
+ * The last is only for a database number. A `Cluster` client also needs `+cluster|slots +cluster|info`.
  *
  * @example
  * ```ts
@@ -98,6 +98,13 @@ function rejectNodeRedis(option: string, client: { readonly status?: string }): 
     'BAD_OPTION',
     `${option} is a node-redis client (the "redis" package), but RedisTransport requires ioredis. Install ioredis and pass new Redis(url), or keep node-redis and use PubSubTransport from raftbeat/pubsub on every node`,
   );
+}
+
+/** ioredis attaches the arguments of a refused login to its error, and an uncaught error prints its cause. */
+function rethrowWithoutPassword(error: RaftError): never {
+  const { command } = Object(error.cause);
+  if (['auth', 'hello'].includes(command?.name)) command.args = [];
+  throw error;
 }
 
 class RedisBroker implements Broker {
@@ -138,7 +145,7 @@ class RedisBroker implements Broker {
         await link.verify();
       },
       () => this.close(),
-    );
+    ).catch(rethrowWithoutPassword);
     link.watch();
   }
 
