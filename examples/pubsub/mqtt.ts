@@ -4,7 +4,10 @@ import mqtt from 'mqtt';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
-const { BUS_URL: url = 'mqtt://127.0.0.1' } = process.env;
+const url = URL.parse(process.env['BUS_URL'] ?? 'mqtt://127.0.0.1')?.href ?? '';
+// With other URLs, mqtt.js can skip TLS or print the password.
+if (!/^(mqtts?|wss?|tcp|ssl|tls):\/\/([^/?#]*@)?[^@,?]+$/.test(url))
+  throw new Error('BUS_URL must be mqtt[s]://[user:password@]host[:port], with the password percent-encoded');
 const topic = 'billing-raft';
 
 const client = await mqtt.connectAsync(url, {

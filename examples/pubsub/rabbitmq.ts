@@ -4,7 +4,12 @@ import { type Channel, type ChannelModel, connect } from 'amqplib';
 import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
-const url = new URL(process.env['BUS_URL'] ?? 'amqp://127.0.0.1');
+const url = URL.parse(process.env['BUS_URL'] ?? 'amqp://127.0.0.1');
+// The error of `new URL()` would show the password, and amqplib ignores ?ssl=true.
+if (!url || !/^amqps?:\/\/([^/?#]*@)?[^@,]+$/.test(url.href) || /[?&](ssl|tls)/i.test(url.search))
+  throw new Error(
+    'BUS_URL must be amqp[s]://[user:password@]host[:port][/vhost], with the password percent-encoded',
+  );
 url.searchParams.set('heartbeat', '5'); // seconds; detects a dead connection
 const topic = 'billing-raft';
 

@@ -4,7 +4,12 @@ import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 import { createClient } from 'redis';
 
-const { BUS_URL: url = 'redis://127.0.0.1' } = process.env;
+const url = URL.parse(process.env['BUS_URL'] ?? 'redis://127.0.0.1')?.href ?? '';
+// With other URLs, node-redis can skip TLS or print the password.
+if (!/^rediss?:\/\/([^/?#]*@)?[^@,?]+$/.test(url))
+  throw new Error(
+    'BUS_URL must be redis[s]://[user:password@]host[:port][/db], with the password percent-encoded',
+  );
 const topic = 'billing-raft';
 
 const options = {

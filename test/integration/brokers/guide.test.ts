@@ -1,9 +1,10 @@
-// Runs the NATS and Redis programs of transports.md as written, from the packed package, in three processes.
-import { writeFileSync } from 'node:fs';
+// Runs the NATS program of transports.md and the ioredis example, from the packed package, in three processes.
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { transformSync } from 'esbuild';
 import { Redis } from 'ioredis';
 import { afterAll, describe, type TestContext, test } from 'vitest';
-import { recipesOf } from '../../docs/documents.js';
+import { ROOT, recipesOf } from '../../docs/documents.js';
 import { cleanups } from '../../support/cleanups.js';
 import { Run, until } from '../../support/runs.js';
 import { MEDIUMS } from '../../support/servers/brokers.js';
@@ -30,10 +31,10 @@ const ELECTION_TIMEOUT_MS = 5_000;
 const [directory, remove] = await makeDirectory();
 afterAll(remove);
 
-function install(program: Program, client: string) {
+function install(program: Program, client: string, code: string) {
   const project = join(directory, program.name);
   installPackages(project, client);
-  writeFileSync(join(project, 'main.mjs'), recipesOf('src/docs/transports.md')(`from '${client}'`).code);
+  writeFileSync(join(project, 'main.mjs'), code);
   return {
     ...MEDIUMS.find((medium) => medium.program === program)!,
     example:
@@ -43,8 +44,15 @@ function install(program: Program, client: string) {
   };
 }
 
-const nats = { ...install(NATS, '@nats-io/transport-node'), scheme: 'nats', prefix: 'billing-raft', idle: 0 };
-const redis = { ...install(REDIS, 'ioredis'), scheme: 'redis', prefix: 'billing', idle: 1 };
+const natsCode = recipesOf('src/docs/transports.md')('new NatsTransport').code;
+const redisCode = transformSync(readFileSync(join(ROOT, 'examples/ioredis.ts')), { loader: 'ts' }).code;
+const nats = {
+  ...install(NATS, '@nats-io/transport-node', natsCode),
+  scheme: 'nats',
+  prefix: 'billing-raft',
+  idle: 0,
+};
+const redis = { ...install(REDIS, 'ioredis', redisCode), scheme: 'redis', prefix: 'billing', idle: 1 };
 
 async function serve(context: TestContext, program: Program, ...more: string[]): Promise<Server> {
   const server = await Server.start({ ...program, args: (port) => [...program.args(port), ...more] });
@@ -158,7 +166,7 @@ describe.concurrent('there is a leader again after', () => {
     const server = await serve(context, REDIS);
     const admin = adminOf(context, server);
     const setUser = (rules: string) => admin.call('ACL', 'SETUSER', 'billing', ...rules.split(' '));
-    // These are the permissions in the TSDoc of RedisTransport.
+    // These are the permissions in the TSDoc of RedisTransport, for a URL without a database number.
     const permit = () => setUser('on >test &billing:* +publish +subscribe +unsubscribe +hello +info');
     await permit();
     const url = `redis://billing:test@${server.address}`;

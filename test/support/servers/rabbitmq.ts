@@ -19,7 +19,9 @@ export function hasRabbitMq(): Promise<boolean> {
 }
 
 /** Starts a server for the current test. AMQP, Erlang's distribution and its port mapper all use loopback. */
-export async function startRabbitMq(): Promise<RabbitMq> {
+export async function startRabbitMq(
+  ...settings: readonly [name: string, erlangTerm: string][]
+): Promise<RabbitMq> {
   const [directory, remove] = await makeDirectory();
   const epmd = await Server.start({ name: 'epmd', args: (port) => ['-address', '127.0.0.1', '-port', port] });
   cleanups.push(remove, () => epmd.end());
@@ -49,6 +51,7 @@ export async function startRabbitMq(): Promise<RabbitMq> {
       // With this, the script replaces itself with the server, so that a signal reaches the server.
       'RABBITMQ_ALLOW_INPUT=true',
       ...[`${SCRIPTS}/rabbitmq-server`, '-noinput', '-sname', NODE],
+      ...settings.flatMap((setting) => ['-rabbit', ...setting]),
       // The unused syslog client would bind a UDP socket to all interfaces.
       ...['-syslog', 'protocol', '{rfc3164,udp,[{ip,{127,0,0,1}}]}'],
     ],

@@ -1,7 +1,9 @@
 import { connect } from 'amqplib';
 import { test } from 'vitest';
+import { freeAddress } from '../../../support/ports.js';
 import { hasRabbitMq, startRabbitMq } from '../../../support/servers/rabbitmq.js';
 import { proxyTo } from '../../../support/transports/proxy.js';
+import { BusProgram, CERT, KEY, LEADS, LOGIN, PASSWORD, REFUSED, SECRET, TRUST } from '../settings/suite.js';
 import { expectToRecover, expectToSurvive, expectToSurviveSilence } from './suite.js';
 
 test.runIf(await hasRabbitMq())(
@@ -56,4 +58,20 @@ test.runIf(await hasRabbitMq())('the amqplib example reports that a memory alarm
     begin: () => server.control('set_vm_memory_high_watermark', '0'),
     end: () => server.control('set_vm_memory_high_watermark', '0.4'),
   });
+});
+
+test.runIf(await hasRabbitMq())('the amqplib example logs in over TLS, and prints no password', async () => {
+  const program = BusProgram.ofExample('pubsub/rabbitmq.ts');
+  const secure = await freeAddress();
+  const { address } = await startRabbitMq(
+    ['ssl_listeners', `[{"127.0.0.1",${secure.split(':')[1]}}]`],
+    ['ssl_options', `[{certfile,"${CERT}"},{keyfile,"${KEY}"}]`],
+    ['default_user', '<<"billing">>'],
+    ['default_pass', `<<"${PASSWORD}">>`],
+  );
+  await program.expectToFail(/ACCESS.REFUSED/, `amqp://billing:${SECRET}@${address}`);
+  await program.expectToSay(LEADS, `amqps://${LOGIN}@${secure}/%2F`, TRUST);
+  await program.expectToInsistOnTls('amqps', address);
+  await program.expectToRefuseMistakes('amqp', address);
+  await program.expectToFail(REFUSED, `amqp://${LOGIN}@${address}?ssl=true`);
 });
