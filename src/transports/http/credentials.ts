@@ -61,11 +61,12 @@ function textsOf(files: SecureContextOptions['ca']): string[] {
 
 /**
  * Leaves out the optional files, which are unchanged and have no PEM, unless no CA would remain. It compares by
- * position, so that one empty file cannot excuse another that is being rewritten.
+ * position from either end, so that one empty file cannot excuse another that is being rewritten.
  */
 function requiredCas(current: string[], next: string[]): string[] {
+  const isUnchanged = (at: number) => [current[at], current.at(at - next.length)].includes(next[at]);
   const required = next.filter(
-    (text, at) => text !== current[at] || PEM_FRAGMENT.test(text.replace(COMMENT, '')),
+    (text, at) => !isUnchanged(at) || PEM_FRAGMENT.test(text.replace(COMMENT, '')),
   );
   return required.length > 0 ? required : next;
 }

@@ -235,6 +235,15 @@ test.each([
   expect(await send(ip, '/other', { ...member(), ca: NEXT.cert })).toMatchObject({ status: 404 });
 });
 
+test.each([
+  ['added before', [CA, ''], [CA, CA, '']],
+  ['added after', ['', CA], ['', CA, CA]],
+  ['removed before', [CA, CA, ''], [CA, '']],
+])('a CA that is %s an empty optional file does not block a renewal', async (_, before, ca) => {
+  const { ip } = await start({ ca: before, reloadCallback: () => ({ ...NEXT, ca }) });
+  expect(await servedName(ip)).toBe(NEXT_NAME);
+});
+
 test.each<[string, string | string[], string | string[]]>([
   ['a CA file that became empty', [CA, CA, ''], [CA, '', '']],
   ['an optional file that is half written', [CA, ''], [CA, CA.slice(0, 5)]],
