@@ -7,9 +7,12 @@ import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { RedisTransport } from 'raftbeat/redis';
 
 const { BUS_URL = 'redis://127.0.0.1', SENTINELS, SENTINEL_USERNAME, SENTINEL_PASSWORD } = process.env;
-// With other URLs, ioredis can skip TLS or print the password.
-const url = URL.parse(BUS_URL)?.href ?? '';
-if (!/^rediss?:\/\/([^/?#]*@)?[^@,?]+(\?family=\d)?$/.test(url))
+const isHostOrSocket = /^([\w.-]+(:\d+)?|\/[^@?]+)$/.test(BUS_URL);
+const { href: url = '', search = '' } = isHostOrSocket ? { href: BUS_URL } : (URL.parse(BUS_URL) ?? {});
+const usesTls = url.startsWith('rediss://') || /[?&]tls=true/.test(search);
+// ioredis ignores ?ssl=true, and misreads ?tls=false. With a malformed URL, it can print the password.
+const isMisread = (usesTls ? /[?&]tls=(?!true)/ : /[?&](tls|ssl(?!=false))/i).test(search);
+if (isMisread || !(isHostOrSocket || /^rediss?:\/\/([^/?#]*@)?[^@,]+$/.test(url)))
   throw new Error(
     'BUS_URL must be redis[s]://[user:password@]host[:port][/db], with the password percent-encoded',
   );
@@ -23,7 +26,6 @@ function readSentinels(): SentinelAddress[] | undefined {
   }
 }
 
-const usesTls = url.startsWith('rediss:');
 const client = new Redis(url, {
   socketTimeout: 5_000, // detects a dead primary
   connectTimeout: 5_000,

@@ -6,7 +6,7 @@ import { PubSubTransport } from 'raftbeat/pubsub';
 
 const url = URL.parse(process.env['BUS_URL'] ?? 'mqtt://127.0.0.1')?.href ?? '';
 // With other URLs, mqtt.js can skip TLS or print the password.
-if (!/^(mqtts?|wss?|tcp|ssl|tls):\/\/([^/?#]*@)?[^@,?]+$/.test(url))
+if (!/^(mqtts|wss|ssl|tls|(mqtt(\+unix)?|ws|tcp)(?!.*\?(.*&)?(ssl|tls))):\/\/([^/?#]*@)?[^@,]+$/i.test(url))
   throw new Error('BUS_URL must be mqtt[s]://[user:password@]host[:port], with the password percent-encoded');
 const topic = 'billing-raft';
 

@@ -7,7 +7,8 @@ import { PubSubTransport } from 'raftbeat/pubsub';
 // Connect directly, or through session pooling. LISTEN does not work behind transaction pooling, as in PgBouncer.
 const { BUS_URL: url = 'postgres://127.0.0.1/postgres' } = process.env;
 // For TLS, add ?sslmode=verify-full. With a malformed URL, pg can skip TLS or print the password.
-if (!/^postgres(ql)?:\/\/([^/?#]*@)?[^@#]+$/.test(url))
+const withoutLogin = url.replace(/\/\/[^/?#]*@/, '//').replace(/[?&](user|password)=[^&#]*/g, '');
+if (!/^((postgres|postgresql|pg|socket):)?\/[^@#]*$/.test(withoutLogin))
   throw new Error('BUS_URL must be one postgres:// URL, with the user and password percent-encoded');
 const topic = 'billing-raft';
 

@@ -6,7 +6,7 @@ import { createClient } from 'redis';
 
 const url = URL.parse(process.env['BUS_URL'] ?? 'redis://127.0.0.1')?.href ?? '';
 // With other URLs, node-redis can skip TLS or print the password.
-if (!/^rediss?:\/\/([^/?#]*@)?[^@,?]+$/.test(url))
+if (!/^rediss?:\/\/([^/?#]*@)?[^@,]+$/.test(url) || /^redis:.*\?(.*&)?(ssl|tls)(?!=false)/i.test(url))
   throw new Error(
     'BUS_URL must be redis[s]://[user:password@]host[:port][/db], with the password percent-encoded',
   );

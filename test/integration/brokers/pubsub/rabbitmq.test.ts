@@ -70,7 +70,7 @@ test.runIf(await hasRabbitMq())('the amqplib example logs in over TLS, and print
     ['default_pass', `<<"${PASSWORD}">>`],
   );
   await program.expectToFail(/ACCESS.REFUSED/, `amqp://billing:${SECRET}@${address}`);
-  await program.expectToSay(LEADS, `amqps://${LOGIN}@${secure}/%2F`, TRUST);
+  await program.expectToSay(LEADS, `amqps://${LOGIN}@${secure}/%2F?ssl=true`, TRUST);
   await program.expectToInsistOnTls('amqps', address);
   await program.expectToRefuseMistakes('amqp', address);
   await program.expectToFail(REFUSED, `amqp://${LOGIN}@${address}?ssl=true`);

@@ -40,12 +40,16 @@ describe.runIf(await isInstalled('mosquitto'))('the mqtt.js example', () => {
         return ['-c', config];
       },
     });
-    await program.expectToSay(LEADS, `mqtts://${LOGIN}@${address}`, TRUST);
+    await program.expectToSay(LEADS, `mqtts://${LOGIN}@${address}?ssl=true`, TRUST);
     await program.expectToFail(/Not authorized/, `mqtts://billing:${SECRET}@${address}`, TRUST);
   });
 
   test.each(['mqtts', 'ssl', 'tls', 'wss'])('insists on TLS for %s://', async (scheme) => {
     await program.expectToInsistOnTls(scheme, (await serve(MOSQUITTO)).address);
+  });
+
+  test('takes a client id from the URL', async () => {
+    await program.expectToSay(LEADS, `tcp://${(await serve(MOSQUITTO)).address}?clientId=a`);
   });
 
   test('refuses a URL that its client would misread', async () => {

@@ -10,7 +10,7 @@ describe.runIf(await isInstalled('nats-server'))('the NATS program', () => {
   test('starts on the one server of a list that is up', async () => {
     const [up, down] = [await serve(NATS), await serve(NATS)];
     await down.end();
-    await program.expectToSay(LEADS, `nats://${up.address},nats://${down.address}`);
+    await program.expectToSay(LEADS, `tcp://${up.address},nats://${down.address}`);
     await program.expectToSay(LEADS, ` ${down.address}, [::ffff:127.0.0.1]:${up.port}, `, { NATS_TOKEN: '' });
   });
 

@@ -39,6 +39,12 @@ describe.runIf(await hasPostgres())('the pg example', () => {
     expect(run.output).not.toContain(SECRET);
   });
 
+  test('takes a login in the query, and the short scheme', async () => {
+    const server = await startPostgres();
+    cleanups.push(() => server.end());
+    await program.expectToSay(LEADS, `pg://127.0.0.1:${server.port}?user=postgres&password=@${SECRET}`);
+  });
+
   test('refuses a server without the required TLS, and a URL that its client would misread', async () => {
     const server = await startPostgres();
     cleanups.push(() => server.end());

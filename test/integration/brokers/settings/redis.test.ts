@@ -44,6 +44,12 @@ describe.runIf(hasRedis).each(Object.entries({ ioredis, nodeRedis }))('the %s ex
     await program.expectToSay(LEADS, `rediss://${LOGIN}@${address}/2`, { ...TRUST, SENTINELS: '' });
   });
 
+  test('takes a query that does not contradict the scheme', async () => {
+    const [plain, secure] = [await serve(REDIS), await serve(onlyTls(REDIS))];
+    await program.expectToSay(LEADS, `redis://${plain.address}?family=0&ssl=false`);
+    await program.expectToSay(LEADS, `rediss://${secure.address}/0?ssl_cert_reqs=required`, TRUST);
+  });
+
   test('insists on TLS, however the scheme is typed', async () => {
     await program.expectToInsistOnTls(' REDISS', (await serve(REDIS)).address);
   });
@@ -53,6 +59,17 @@ describe.runIf(hasRedis).each(Object.entries({ ioredis, nodeRedis }))('the %s ex
     await program.expectToRefuseMistakes('redis', address);
     await program.expectToFail(REFUSED, `redis://${LOGIN}@${address}?ssl=true`);
   });
+});
+
+test.runIf(hasRedis)('the ioredis example takes a bare address or a socket', async () => {
+  const socket = join(await temporaryDirectory(), 's');
+  const { address } = await serve(REDIS, '--unixsocket', socket);
+  for (const url of [address, socket]) await ioredis.expectToSay(LEADS, url);
+});
+
+test('the ioredis example refuses a ?tls that its client would invert', async () => {
+  for (const url of ['redis://127.0.0.1?tls=false', 'rediss://127.0.0.1?tls='])
+    await ioredis.expectToRefuse(url);
 });
 
 test.runIf(hasRedis)('neither example prints a wrong password', async () => {
@@ -97,6 +114,8 @@ describe.runIf(hasRedis)('under Sentinel, the ioredis example', () => {
     const env = { ...TRUST, SENTINELS, SENTINEL_PASSWORD: PASSWORD };
     await ioredis.expectToSay(LEADS, url, { ...env, SENTINEL_PASSWORD: SECRET });
     await ioredis.expectToSay(LEADS, url, { ...env, SENTINEL_USERNAME: 'watcher' });
+    const withQuery = `${url.replace('rediss', 'redis')}?tls=true`;
+    await ioredis.expectToSay(LEADS, withQuery, { ...env, SENTINEL_PASSWORD: SECRET });
     await ioredis.expectToSay(/WRONGPASS/, url, env);
   });
 
