@@ -5,8 +5,10 @@ import { fromEnv, secretsFromEnv } from 'raftbeat/env';
 import { PubSubTransport } from 'raftbeat/pubsub';
 
 const url = URL.parse(process.env['BUS_URL'] ?? 'mqtt://127.0.0.1')?.href ?? '';
-// With other URLs, mqtt.js can skip TLS or print the password.
-if (!/^(mqtts|wss|ssl|tls|(mqtt(\+unix)?|ws|tcp)(?!.*\?(.*&)?(ssl|tls))):\/\/([^/?#]*@)?[^@,]+$/i.test(url))
+// mqtt.js can print the password of a malformed URL, and ignores ?ssl=true.
+const isWellFormed = /^(mqtts?|mqtt\+unix|wss?|tcp|ssl|tls):\/\/([^/?#]*@)?[^@,]+$/.test(url);
+const wouldSkipTls = /^(mqtt|ws|tcp):.*\?(.*&)?(ssl|tls)(?!=false)/i.test(url);
+if (!isWellFormed || wouldSkipTls)
   throw new Error('BUS_URL must be mqtt[s]://[user:password@]host[:port], with the password percent-encoded');
 const topic = 'billing-raft';
 

@@ -6,11 +6,9 @@ import { PubSubTransport } from 'raftbeat/pubsub';
 
 const url = URL.parse(process.env['BUS_URL'] ?? 'amqp://127.0.0.1');
 // The error of `new URL()` would show the password, and amqplib ignores ?ssl=true.
-if (
-  !url ||
-  !/^amqps?:\/\/([^/?#]*@)?[^@,]+$/.test(url.href) ||
-  /^amqp:.*\?(.*&)?(ssl|tls)(?!=false)/i.test(url.href)
-)
+const isWellFormed = url !== null && /^amqps?:\/\/([^/?#]*@)?[^@,]+$/.test(url.href);
+const wouldSkipTls = url?.protocol === 'amqp:' && /[?&](ssl|tls)(?!=false)/i.test(url.search);
+if (!isWellFormed || wouldSkipTls)
   throw new Error(
     'BUS_URL must be amqp[s]://[user:password@]host[:port][/vhost], with the password percent-encoded',
   );

@@ -5,8 +5,10 @@ import { PubSubTransport } from 'raftbeat/pubsub';
 import { createClient } from 'redis';
 
 const url = URL.parse(process.env['BUS_URL'] ?? 'redis://127.0.0.1')?.href ?? '';
-// With other URLs, node-redis can skip TLS or print the password.
-if (!/^rediss?:\/\/([^/?#]*@)?[^@,]+$/.test(url) || /^redis:.*\?(.*&)?(ssl|tls)(?!=false)/i.test(url))
+// node-redis can print the password of a malformed URL, and ignores ?ssl=true.
+const isWellFormed = /^rediss?:\/\/([^/?#]*@)?[^@,]+$/.test(url);
+const wouldSkipTls = /^redis:.*\?(.*&)?(ssl|tls)(?!=false)/i.test(url);
+if (!isWellFormed || wouldSkipTls)
   throw new Error(
     'BUS_URL must be redis[s]://[user:password@]host[:port][/db], with the password percent-encoded',
   );
