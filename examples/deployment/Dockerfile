@@ -1,13 +1,17 @@
-# An image for service.js. Copy .dockerignore too, which keeps .env and your node_modules out of it.
+# An image for service.js. Copy .dockerignore too, which keeps .env, .npmrc and your node_modules out of it.
+# The build needs BuildKit (docker-buildx). If you have an .npmrc, pass it with --secret id=npmrc,src=.npmrc.
 FROM node:24
 ENV NODE_ENV=production RAFTBEAT_DATA_DIR=/data
-# A new Docker volume takes its owner from this directory. A bind mount must already belong to user 1000.
-RUN install -d -o node -g node /data
+# A new Docker volume takes its owner from /data. A bind mount must already belong to user 1000.
+RUN install -d -o node -g node /app /data
 WORKDIR /app
 
-# Docker reuses this layer until the dependencies change. *.tgz covers packages installed from a tarball.
+# Docker reuses these layers until the copied files change. *.tgz covers packages installed from a tarball.
+# Also copy anything else that the installation reads, such as workspaces, patches or a Prisma schema.
 COPY --chown=node:node package.json package-lock.json *.tgz ./
-RUN npm ci --omit=dev && npm cache clean --force
+# Your `prepare` script is skipped, because it usually needs a development package, such as husky.
+RUN --mount=type=secret,id=npmrc,target=/root/.npmrc \
+    npm pkg delete scripts.prepare && npm ci --omit=dev && npm cache clean --force
 
 COPY --chown=node:node . .
 USER node
