@@ -19,14 +19,6 @@ export function usageError(message: string): RaftError {
   return new RaftError('BAD_OPTION', message);
 }
 
-/** Matches control characters, line separators, and the characters that reorder text. */
-export const UNPRINTABLE: RegExp = /[\p{Cc}\p{Bidi_Control}\u2028\u2029]+/gu;
-
-/** Strips control characters, so that untrusted text cannot inject terminal escape sequences. */
-export function sanitize(text: string): string {
-  return text.replaceAll(UNPRINTABLE, ' ');
-}
-
 /** Recognizes both our own usage errors and those from `parseArgs`. */
 export function isUsageError(error: unknown): error is Error {
   if (error instanceof RaftError) return error.code === 'BAD_OPTION';

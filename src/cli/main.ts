@@ -2,8 +2,9 @@
 import { readFileSync } from 'node:fs';
 import { textOf } from '../core/errors.js';
 import { errorField } from '../runtime/errors.js';
+import { sanitize } from '../runtime/reporting/printable.js';
 import { redactUrl } from './address.js';
-import { type Command, isUsageError, sanitize, usageError } from './command.js';
+import { type Command, isUsageError, usageError } from './command.js';
 import { demo } from './demo.js';
 import { members } from './members.js';
 import { recover } from './recover.js';

@@ -4,10 +4,11 @@ import { RaftError } from '../core/errors.js';
 import { isSameNodeId } from '../core/node-id.js';
 import { idOf, parseMembers, SECRET_VARIABLES, secretVariables } from '../env/parse.js';
 import { RaftNode } from '../node/node.js';
+import { sanitize } from '../runtime/reporting/printable.js';
 import type { Receive, Transport } from '../runtime/transport.js';
 import { FileStore } from '../stores/file/file.js';
 import { HttpTransport } from '../transports/http/http.js';
-import { type Command, sanitize, usageError } from './command.js';
+import { type Command, usageError } from './command.js';
 import { readSecret, SECRET_FILE_HELP } from './options.js';
 
 const OPTIONS = {

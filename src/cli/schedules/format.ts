@@ -1,6 +1,7 @@
 // Formats the output of `raftbeat schedules`. Names and errors come from the application, so all of it is sanitized.
 
 import { withoutColors } from '../../runtime/color-codes.js';
+import { sanitize, UNPRINTABLE } from '../../runtime/reporting/printable.js';
 import {
   cancelStateOf,
   canRunAgain,
@@ -15,7 +16,6 @@ import type { JobFault, ScheduleAttempt } from '../../wire/metrics-reply.js';
 import { describeRecentLoss } from '../../wire/recent-loss.js';
 import { type ActionReply, MAX_LISTED_JOBS, type ScheduleReport } from '../../wire/schedules.js';
 import { describeUnreadable } from '../../wire/unreadable.js';
-import { sanitize, UNPRINTABLE } from '../command.js';
 import { tableOf } from '../table.js';
 import type { Report } from './replies.js';
 

@@ -14,6 +14,7 @@ import { HiddenGetter } from '../hidden-getter.js';
 import type { HostedSchedule, Scheduling } from '../jobs/schedule-host.js';
 import { detached } from '../process/async-context.js';
 import { reasonOf } from '../reason.js';
+import { printable } from '../reporting/printable.js';
 import { type InstanceView, reportOf } from './report.js';
 
 const MAX_SUGGESTED_NAMES = 5;
@@ -162,7 +163,7 @@ function actionError(cause: unknown): RaftError {
 function logAction({ log }: Target, instance: string, name: string, message: string): void {
   if (log !== undefined) log(name, message);
   // biome-ignore lint/suspicious/noConsole: there is no logger to report to
-  else console.error(`raftbeat ${instance}: ${message}`);
+  else console.error(printable(`raftbeat ${instance}: ${message}`));
 }
 
 /** `toJSON` returns null for a time that is out of range, where `toISOString` would throw. */

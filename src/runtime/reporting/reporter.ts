@@ -8,6 +8,7 @@ import { HiddenGetter } from '../hidden-getter.js';
 import { maskUrls } from '../short-error.js';
 import { type AttemptFields, type LogFields, type Logger, LogWriter } from './logger.js';
 import { LOSS_REASONS } from './loss-reason.js';
+import { printable } from './printable.js';
 import { StderrFallback } from './stderr-fallback.js';
 
 const debug = createDebug('raftbeat:node');
@@ -91,7 +92,7 @@ export class Reporter {
     group: string | undefined,
   ): void {
     const { code, message } = problem;
-    debug('%s: %s %s', event, code, message);
+    if (debug.enabled) debug('%s: %s %s', event, code, printable(message));
     const fallBack = (): void => {
       if (!hasListener) this.#stderr.print(event, problem, group);
     };

@@ -1,6 +1,7 @@
 import type { RaftError, RaftErrorCode } from '../../core/errors.js';
 import { jobSubjectIn } from '../../wire/phrases.js';
 import type { RaftWarning } from '../health/warnings.js';
+import { printable } from './printable.js';
 
 /** Advice for errors that need an operator. */
 const ADVICE: Readonly<Partial<Record<string, string>>> = {
@@ -59,8 +60,9 @@ export class StderrFallback {
     if (!this.#admit(code, job, causeOf(message))) return;
     const advice = ADVICE[code];
     const text = advice === undefined ? message : `${message}. What to do: ${advice}`;
+    const entry = `raftbeat ${this.#ip}: ${code}: ${where}${text} (listen for '${event}' to handle it)`;
     // biome-ignore lint/suspicious/noConsole: there is no logger or listener to report to
-    console.error(`raftbeat ${this.#ip}: ${code}: ${where}${text} (listen for '${event}' to handle it)`);
+    console.error(printable(entry));
   }
 
   /** Records a cause, unless it is known or a limit has been reached. `job` is empty if it concerns no job. */

@@ -162,6 +162,13 @@ test('a second run is refused with 409 until the first has started', async () =>
   expect(await post('action=runNow&schedule=NAME')).toMatchObject({ status: 409, body: { code: 'BUSY' } });
 });
 
+test('the error of a failed action cannot forge an entry on stderr', async () => {
+  const { service, post } = await afterFailure('replicas');
+  vi.spyOn(service.record, 'swap').mockRejectedValue(new Error('down\nraftbeat a: \x1b[2J'));
+  await post('action=pause&schedule=NAME');
+  expect(console.error).toHaveBeenCalledWith(expect.stringContaining('down\n    raftbeat a:  [2J'));
+});
+
 test('while the database is down, the data is still served and an action fails with the cause', async () => {
   const { service, jobs, post } = await afterFailure('replicas');
   service.isRecordDown = true;

@@ -1,22 +1,27 @@
 import { format } from 'node:util';
 import createDebug from 'debug';
-import { RaftNode } from 'raftbeat';
+import { RaftError, RaftNode } from 'raftbeat';
 import { RaftHost } from 'raftbeat/host';
 import { inMemory, Replica } from 'raftbeat/replicas';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { World } from '../../support/virtual/time.js';
 
+function captureDebug(): string[] {
+  const lines: string[] = [];
+  const log = vi.spyOn(createDebug, 'log').mockImplementation((...args) => lines.push(format(...args)));
+  const enabled = createDebug.disable();
+  createDebug.enable('raftbeat*');
+  onTestFinished(() => {
+    createDebug.enable(enabled);
+    log.mockRestore();
+  });
+  return lines;
+}
+
 test.each(['node', 'group', 'replica'] as const)(
   "DEBUG logs each change of a %s's leader once",
   async (kind) => {
-    const lines: string[] = [];
-    const log = vi.spyOn(createDebug, 'log').mockImplementation((...args) => lines.push(format(...args)));
-    const enabled = createDebug.disable();
-    createDebug.enable('raftbeat*');
-    onTestFinished(() => {
-      createDebug.enable(enabled);
-      log.mockRestore();
-    });
+    const lines = captureDebug();
     const world = new World();
     const clock = world.host();
     const raft = {
@@ -38,3 +43,9 @@ test.each(['node', 'group', 'replica'] as const)(
     ]);
   },
 );
+
+test('DEBUG strips the terminal escapes of an error', () => {
+  const lines = captureDebug();
+  new RaftNode({ ip: 'a' }).on('error', () => {}).emit('error', new RaftError('JOB_FAILED', 'bad\x1b[2J'));
+  expect(lines).toEqual([expect.stringContaining('JOB_FAILED bad [2J')]);
+});

@@ -5,6 +5,8 @@ import { RaftHost } from 'raftbeat/host';
 import { Replica } from 'raftbeat/replicas';
 import { MemoryRecord } from 'raftbeat/testing';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { parseAllDocuments } from 'yaml';
+import { errorOf } from '../../../src/replicas/kubernetes/errors.js';
 
 const ignore = (): void => {};
 
@@ -103,4 +105,52 @@ test.each([
   const lines = captureStderr();
   new RaftNode({ ip: 'a' }).emit('error', new RaftError(code, 'it failed'));
   expect(lines).toEqual([expect.stringContaining(advice)]);
+});
+
+const FORGED = 'bad row\r\nraftbeat a: STORE_FAILED\x1b[2J\x9b2J\u2028\u202eend';
+
+test.each([
+  ['node', () => new RaftNode({ ip: 'a' })],
+  ['group', () => new RaftHost({ ip: 'a' }).group('jobs')],
+  ['replica', () => new Replica({ record: new MemoryRecord() })],
+])('a %s indents the further lines of a message, and strips terminal escapes', (_, create) => {
+  const lines = captureStderr();
+  const raft = create() as RaftNode;
+  raft.emit('error', new RaftError('JOB_FAILED', FORGED));
+  raft.emit('warning', { code: 'SCHEDULE_INTERRUPTED', message: FORGED });
+  expect(lines).toEqual(
+    Array(2).fill(expect.stringContaining('bad row\n    raftbeat a: STORE_FAILED [2J 2J end (')),
+  );
+});
+
+test('a huge error is printed without its middle, so that its cause and the advice remain', () => {
+  const lines = captureStderr();
+  new RaftNode({ ip: 'a' }).emit('error', new RaftError('STORE_FAILED', `start ${'x'.repeat(1e6)} cause`));
+  expect(lines[0]?.length).toBeLessThan(8_100);
+  expect(lines[0]).toMatch(
+    /^raftbeat a: STORE_FAILED: start x+ \[992\d{3} characters omitted\] x+ cause\. What to do/,
+  );
+});
+
+test('the Role in a Kubernetes error can still be applied as it is printed', () => {
+  const lines = captureStderr();
+  const body = { message: 'User "system:serviceaccount:shop:app" cannot get leases' };
+  const error = errorOf({ status: 403, body }, { namespace: 'shop', name: 'billing' });
+  new RaftNode({ ip: 'a' }).emit('error', error as RaftError);
+  const yamlIn = (text = '') =>
+    parseAllDocuments(text.split('\n').slice(1, -1).join('\n')).map((each) => each.toJS());
+  expect(yamlIn(lines[0])).toMatchObject([{ kind: 'Role' }, { kind: 'RoleBinding' }]);
+  expect(yamlIn(lines[0])).toEqual(yamlIn(error.message));
+});
+
+test('a listener and a logger get the whole error', () => {
+  const cause = new Error(FORGED + 'x'.repeat(10_000));
+  const [listener, error] = [vi.fn(), vi.fn()];
+  const raft = new RaftNode({ ip: 'a', logger: { info: ignore, warn: ignore, error } }).on('error', listener);
+  raft.emit('error', new RaftError('JOB_FAILED', cause.message, { cause }));
+  expect(listener.mock.lastCall?.[0]).toMatchObject({ message: cause.message, cause });
+  expect(error.mock.lastCall).toEqual([
+    { node: 'a', event: 'error', code: 'JOB_FAILED', stack: expect.stringContaining(cause.message) },
+    `raftbeat: ${cause.message}`,
+  ]);
 });
