@@ -218,8 +218,8 @@ export class LeaderView {
     if (this.#source === null) return;
     const ifVoluntary = (): string => {
       if (this.#owner.isStopping()) return this.#shutdownReason;
-      const hasJobFault = this.jobs?.hasFailedJob || this.jobs?.shouldAvoidLeadership;
-      return hasJobFault ? 'it resigned with a failed or hung job' : 'it resigned';
+      // `hasFailedJob` would be wrong here, because it stays true for a while after a job has recovered.
+      return this.jobs?.shouldAvoidLeadership ? 'it resigned with a failed or hung job' : 'it resigned';
     };
     LOSS_REASONS.set(event, explainLoss(event, this.#source.core, ifVoluntary));
   }

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { encodeEntry } from '../../../src/replicas/lease-entry.js';
 import { seeds } from '../../support/sweeps.js';
 import {
@@ -12,6 +12,7 @@ const HEARTBEAT = TIMEOUT / 5;
 const REFUSED = (): Fate => ({ fails: 'before' });
 const SILENT = (): Fate => ({ requestMs: Infinity });
 const WORKING = (): Fate => ({});
+const UNSEEN = 'this replica could not read the shared record in time to see whether the lease was renewed';
 
 function eventsOf({ replica }: SimProcess): string[] {
   const events: string[] = [];
@@ -85,12 +86,13 @@ describe('the log of a follower says why the lease ended', () => {
     const reasons: string[] = [];
     const info = (_: unknown, text: string) =>
       reasons.push(...(/old is no longer the leader, because (.*)/.exec(text)?.slice(1) ?? []));
+    const followers: SimProcess[] = [];
     for (const _ of [1, 2, 3]) {
-      world.start({ logger: { info, warn() {}, error() {} } });
+      followers.push(world.start({ logger: { info, warn() {}, error() {} } }));
       await world.run(HEARTBEAT / 3);
     }
     await world.run(TIMEOUT);
-    return { world, leader, reasons };
+    return { world, leader, followers, reasons };
   }
 
   test.each([0, 70, 140])(
@@ -116,6 +118,42 @@ describe('the log of a follower says why the lease ended', () => {
     world.record.value = JSON.stringify({ ...entry, writer: 'w', label: 'next', term: entry.term + 1 });
     await world.run(2 * HEARTBEAT);
     expect(reasons).toEqual(Array(3).fill('its lease has expired'));
+  });
+
+  test.each([
+    ['refused', REFUSED],
+    ['unanswered', SILENT],
+  ])('unless its own reads are %s', async (_, link) => {
+    const { world, leader, followers, reasons } = await withFollowers();
+    for (const follower of followers) follower.link = link;
+    await world.run(2 * TIMEOUT);
+    expect(leader.replica.isLeader()).toBe(true);
+    expect(reasons).toEqual(Array(3).fill(UNSEEN));
+  });
+
+  test('unless its last read before the expiry has failed', async () => {
+    const { world, leader, followers, reasons } = await withFollowers();
+    leader.pausedUntil = Infinity;
+    await world.run(0.65 * TIMEOUT);
+    for (const follower of followers) follower.link = REFUSED;
+    await world.run(TIMEOUT);
+    expect(reasons).toEqual(Array(3).fill(UNSEEN));
+  });
+
+  test('unless it is cut off right after it first reads that lease', async () => {
+    const { world } = await withFollowers();
+    const info = vi.fn();
+    const late = world.start({ logger: { info, warn() {}, error() {} } });
+    late.replica.on('makeLeader', () => Object.assign(late, { link: REFUSED }));
+    await world.run(2 * TIMEOUT);
+    expect(info.mock.lastCall?.[1]).toContain(UNSEEN);
+  });
+
+  test('unless a pause has hidden a release', async () => {
+    const { world, leader, followers, reasons } = await withFollowers();
+    followers[0]!.pausedUntil = world.now + 0.6 * TIMEOUT;
+    await Promise.all([leader.replica.stop(), world.run(2 * TIMEOUT)]);
+    expect(reasons).toEqual([...Array(2).fill('it released its lease'), 'another replica holds the lease']);
   });
 
   test('after another replica overwrites the lease in the same term', async () => {
