@@ -1,5 +1,6 @@
 import { RaftError } from '../core/errors.js';
 import type { RaftRequest } from '../core/messages.js';
+import { errorField } from '../runtime/errors.js';
 import { HttpClient, RawHttpClient, type RawHttpClientOptions } from '../transports/http/client.js';
 import { describeBlocked } from '../transports/http/client-errors.js';
 import { BODY_LIMIT_BYTES, settingsOf } from '../transports/http/options.js';
@@ -79,8 +80,8 @@ export function httpOptions(
 
 /** @param hint appended to the message of a `TIMEOUT` error */
 export async function withTimeout<T>(
-  { url }: Address,
-  { timeoutMs }: ClientOptions,
+  { url, isTls }: Address,
+  { timeoutMs, tls }: ClientOptions,
   ask: (signal: AbortSignal) => Promise<T>,
   hint = '',
 ): Promise<T> {
@@ -88,9 +89,22 @@ export async function withTimeout<T>(
   try {
     return await ask(signal);
   } catch (cause) {
-    if (!signal.aborted) throw cause;
+    if (!signal.aborted) throw isTls ? cause : withHttpsAdvice(cause, tls);
     throw new RaftError('TIMEOUT', `${url} did not respond within ${timeoutMs} ms${hint}`, { cause });
   }
+}
+
+/**
+ * A TLS server hangs up on plain HTTP. The TLS flags must not imply HTTPS, because a script may pass them to
+ * nodes without TLS too.
+ */
+function withHttpsAdvice(error: unknown, tls: ClientOptions['tls']): unknown {
+  if (!(error instanceof RaftError) || error.code !== 'UNREACHABLE') return error;
+  const hasFlags = Object.keys(tls).length > 0;
+  if (!hasFlags && errorField(error.cause, 'code') !== 'ECONNRESET') return error;
+  const ignored = hasFlags ? ' (--ca, --cert and --key are otherwise ignored)' : '';
+  const message = `${error.message}; if it uses TLS, start its URL with https://${ignored}`;
+  return new RaftError(error.code, message, { cause: error });
 }
 
 function parse(status: number, body: Buffer): unknown {

@@ -16,7 +16,7 @@ export const CLIENT_FLAGS = {
 
 export const CLIENT_HELP = `  --json            print JSON
   --timeout MS      request timeout in milliseconds (default: 10000)
-  --ca FILE         CA certificate for verifying nodes over HTTPS
+  --ca FILE         CA certificate for verifying nodes; start their URLs with https://
   --cert FILE       client certificate for mutual TLS
   --key FILE        private key of the client certificate`;
 

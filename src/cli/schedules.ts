@@ -41,6 +41,7 @@ export const schedules: Command = {
     "Lists schedules, shows a schedule's recent attempts and errors, runs, pauses or resumes it, or cancels a run.",
   details: `With the cluster's secret, URL is the address of any node or host, as for \`raftbeat state\`.
 With a token or --header, URL is that of a dashboard, such as https://example.com/jobs. Actions then require \`controls: true\`.
+A remote dashboard's URL with neither a scheme nor a port uses HTTPS.
 
   --run-now         request an extra run of NAME
   --run-again TIME  request the run of NAME that was due at TIME, such as 2026-01-10T03:00:00Z; the time zone is required
