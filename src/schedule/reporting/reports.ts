@@ -58,6 +58,8 @@ export class Reports {
    * completing it here clears the loss.
    */
   #lastLost: { readonly atMs: number; readonly scheduledAtMs: number | null } | null = null;
+  /** The attempt whose retry this node last announced, unless it has withdrawn that announcement. */
+  #announcedRetry: Run | null = null;
   #failedInARow = 0;
   readonly #counts = { succeeded: 0, failed: 0, interrupted: 0 };
 
@@ -115,7 +117,7 @@ export class Reports {
   ignoredCancelFault({ scheduledAtMs }: Run): JobFault {
     return this.#fault(
       'hung',
-      `is blocked, because the run for ${iso(scheduledAtMs)} was canceled, but its job has not ended. If the job cannot be left to finish, kill its process with SIGKILL. The run is not retried, but the other jobs of that process are interrupted`,
+      `is blocked, because the run for ${iso(scheduledAtMs)} was canceled, but its job has not ended. If the job cannot be left to finish, first end its child processes and database statements, which would outlive it (see "Stop a harmful run" in operating-schedules.md). Then kill its process with SIGKILL. The run is not retried, but the other jobs of that process are interrupted`,
     );
   }
 
@@ -124,6 +126,14 @@ export class Reports {
       'SCHEDULE_INTERRUPTED',
       `is canceling the run for ${iso(scheduledAtMs)} at an operator's request`,
     );
+  }
+
+  /** Corrects this node's announcement of a retry, if `state` shows that a cancel has dropped that retry. */
+  observe(state: State): void {
+    const run = this.#announcedRetry;
+    if (run === null || !isCanceled(state, run)) return;
+    this.#announcedRetry = null;
+    this.canceled(run, ENDINGS[run.result] ?? 'did not succeed');
   }
 
   /** Reports the end of a canceled run, wherever its last attempt ran. */
@@ -231,6 +241,7 @@ export class Reports {
       this.#localLoss ??= { text: summary, scheduledAtMs, isCleared };
       this.#noteLoss(scheduledAtMs);
     }
+    this.#announcedRetry = retryAtMs === null ? null : run;
     this.#emitFailure(run, message, cause);
   }
 

@@ -368,6 +368,7 @@ export class Runner implements Task, ActiveRunner {
     this.#schedule.seen.observe(state, this.#planner?.hasSeenAll === true);
     this.#schedule.startupRun?.observe(state);
     this.#attempt?.observe(state);
+    this.#schedule.reports.observe(state);
   }
 
   async #write(next: Transition): Promise<void> {

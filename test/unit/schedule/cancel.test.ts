@@ -5,7 +5,14 @@ import { A } from '../../support/constants.js';
 import { forbidUnhandledRejections } from '../../support/promises.js';
 import { kindsOr } from '../../support/schedules/kinds.js';
 import { fail, hang, iso, untilAborted, wallMs } from '../../support/schedules/schedule-cluster.js';
-import { elected, fault, type Job, type Kind } from '../../support/schedules/service.js';
+import {
+  elected,
+  fault,
+  type Instance,
+  type Job,
+  type Kind,
+  type Service,
+} from '../../support/schedules/service.js';
 import { ScheduleRecord, singleNode, storedRun } from '../../support/schedules/stored-state.js';
 
 forbidUnhandledRejections();
@@ -29,6 +36,12 @@ async function duringRun(kind: Kind, first: Job, options: Partial<ScheduleOption
     service.messages('SCHEDULE_INTERRUPTED').map((text) => text.replace(/^\S+ \S+ /, ''));
   const { instance: holder, signal } = service.starts[0]!;
   return { service, record, job, follower, holder, signal, cancel, request, warnings };
+}
+
+/** Returns what `on` has said about retrying a run. */
+function retryNewsOf({ problems }: Service, on: Instance): string[] {
+  const messages = problems.filter(({ instance }) => instance === on).map(({ message }) => message);
+  return messages.filter((message) => /will (not )?retry/.test(message));
 }
 
 describe.each(kindsOr('nodes'))('on %s, a cancel from a follower', (kind) => {
@@ -63,6 +76,61 @@ describe.each(kindsOr('nodes'))('on %s, a cancel from a follower', (kind) => {
       { result: 'failed', error: 'mail server is down', wasCanceled: true },
     ]);
     expect(service.leader.faults).toEqual([]);
+  });
+
+  test.each([
+    ['failed', fail, {}],
+    ['timed out', hang, { timeoutMs: 100 }],
+  ])('corrects the announced retry of an attempt that has %s, once', async (ending, job, options) => {
+    const { service, holder, cancel } = await duringRun(kind, job, { ...options, retryDelaysMs: [5_000] });
+    await service.runTo(12);
+    expect(service.codes).not.toContain('SCHEDULE_INTERRUPTED');
+    await cancel();
+    await service.runTo(19);
+    expect(retryNewsOf(service, holder)).toEqual([
+      expect.stringContaining('will retry'),
+      expect.stringContaining(`${ENDED} ${ending}`),
+    ]);
+  });
+
+  test('corrects the announced retry of a job that fails before its instance reads the cancel', async () => {
+    const job: Job = (_, on) => on.work(700).then(fail);
+    const { service, holder, signal, cancel } = await duringRun(kind, job, LEASED);
+    await cancel();
+    await service.runTo(19);
+    expect(signal.aborted).toBe(false);
+    expect(service.ticks).toEqual([10]);
+    expect(retryNewsOf(service, holder)).toEqual([
+      expect.stringContaining('will retry'),
+      expect.stringContaining(`${ENDED} failed`),
+    ]);
+  });
+
+  test('corrects the retry that a former leader announced', async () => {
+    const { service, holder, cancel } = await duringRun(kind, fail, { retryDelaysMs: [8_000] });
+    await service.finish<unknown>(holder.raft.resign());
+    await service.runTo(13);
+    await cancel();
+    await service.runTo(19);
+    expect(retryNewsOf(service, holder).at(-1)).toContain(`${ENDED} failed`);
+  });
+
+  test('aborts the job even if a manual request has the same time', async () => {
+    const { service, follower, signal, cancel, request } = await duringRun(kind, untilAborted);
+    await request(10);
+    await cancel();
+    await service.runTo(15);
+    expect(signal.reason).toMatchObject({ code: 'ABORTED' });
+    expect(follower.attempts).toMatchObject([{ result: 'interrupted', wasCanceled: true }]);
+  });
+
+  test('without a run lease, shows "canceled" after a change of leader, while the job runs on', async () => {
+    const { service, follower, holder, cancel } = await duringRun(kind, hang);
+    await cancel();
+    await service.finish<unknown>(holder.raft.resign());
+    await service.runTo(18);
+    expect(follower.attempts.map(cancelStateOf)).toEqual(['canceled']);
+    expect(holder.faults).toMatchObject(fault('hung', 'was canceled, but its job has not ended'));
   });
 
   test('withdraws a waiting request, and leaves the run in progress alone', async () => {
@@ -122,7 +190,12 @@ test('a job that ignores a cancel is reported as hung, and succeeds when it retu
   await service.runTo(11.5);
   expect(holder.faults).toEqual([]);
   await service.runTo(14);
-  expect(holder.faults).toEqual(fault('hung', 'If the job cannot be left to finish, kill its process'));
+  expect(holder.faults).toEqual(
+    fault(
+      'hung',
+      'If the job cannot be left to finish, first end its child processes and database statements',
+    ),
+  );
   expect(service.codes).toContain('JOB_NOT_RUNNING');
   await service.runTo(16);
   expect(holder.faults).toEqual([]);
@@ -171,6 +244,14 @@ test.each([
     expect(holder.faults).toEqual([]);
   },
 );
+
+test('a last attempt that fails before it hears of the cancel has no retry to correct', async () => {
+  const job: Job = (_, on) => on.work(700).then(fail);
+  const { service, cancel, warnings } = await duringRun('replicas', job, { maxAttempts: 1 });
+  await cancel();
+  await service.runTo(15);
+  expect(warnings()).toEqual([CANCELING]);
+});
 
 test.each(['deletion', 'restore'])(
   'a cancel that has reached its job outlasts a %s of the state',
