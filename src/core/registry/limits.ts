@@ -12,7 +12,7 @@ export interface RegistryLimits {
   /** The maximum size of uncommitted writes. Further writes fail with `BUSY`. @default 16 Mi */
   readonly maxTailSize: number;
   /**
-   * The amount of committed log to retain. A follower that falls further behind must fetch a snapshot.
+   * The amount of committed log to keep in memory. A follower that falls further behind must fetch a snapshot.
    * Raise it if writes outpace that download.
    * @default 16 Mi
    */
