@@ -89,6 +89,29 @@ test('a sole voter leads until its store is taken over', async () => {
   });
 });
 
+test('after a restart, the core gives no second vote in the same term', async () => {
+  const first = await startAlone();
+  expect(await first.askVote(B)).toMatchObject({ granted: true });
+  await first.stop();
+  const second = await startAlone(first.store);
+  expect(await second.askVote(C)).toMatchObject({ granted: false, term: 5, voteFor: B });
+});
+
+test('after a pause that outlasts the lease, isLeader() is false before any timer runs', async () => {
+  const network = new MemoryNetwork();
+  const members = [A, { ip: B, priority: 0 }];
+  const voter = new RaftNode({ ip: B, members, leaderTimeoutMs: L, transport: network.transport() });
+  const peers = new RaftPeerSet({ local: A, members });
+  const { isLeader, stop } = await driveCore(peers, network.transport(), new TestStore(null), L);
+  await Promise.all([voter.start(), advance(10 * L)]);
+  expect(isLeader()).toBe(true);
+  const resumedAt = performance.now() + L;
+  const now = vi.spyOn(performance, 'now').mockReturnValue(resumedAt);
+  expect(isLeader()).toBe(false);
+  now.mockRestore();
+  await Promise.all([stop(), voter.stop(), advance(10 * L)]);
+});
+
 test('a reply and the next input wait for the save', async () => {
   const { store, askVote } = await startAlone();
   store.hangs = true;

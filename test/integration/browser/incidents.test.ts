@@ -257,3 +257,15 @@ test('stops a requested run and the run in progress, and then offers to run it a
   expect(service.ticks).toEqual([10]);
   await expectToFit(page, 'canceled');
 });
+
+test.each([
+  [true, 1],
+  [false, 0],
+])('with controls: %s, a run that waits for its retry has %d buttons to stop it', async (controls, count) => {
+  const service = (await elected('replicas')).add({ retryDelaysMs: [5_000] }, fail);
+  await service.runTo(11.5);
+  const { page } = await open(dashboard(service.leader.raft, { authorize: () => true, controls }));
+  await page.getByRole('button', { name: /^report/ }).click();
+  await until(page, '.details', 'Last success');
+  expect(await page.getByRole('button', { name: 'Stop run' }).count()).toBe(count);
+});
